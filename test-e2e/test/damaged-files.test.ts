@@ -113,7 +113,7 @@ describe('a node in a cluster of three', () => {
     // All records must be in the log file, because records in the journal would be written over the damage.
     await expectWhole()
     const lines = await comeBack(damage)
-    expect(lines.map(({ event }) => event)).toContainEqual(expect.stringContaining('torn tail cut'))
+    expect(lines.map(({ event }) => event)).toContainEqual(expect.stringContaining('torn tail truncated'))
     await expectWhole()
   })
 
@@ -267,7 +267,7 @@ describe('a node whose disk is full', () => {
     )
     expect(node.running).toBe(true)
     const events = node.lines().map(({ event }) => event)
-    expect(events).toContainEqual(expect.stringContaining('new records are refused'))
+    expect(events).toContainEqual(expect.stringContaining('new records are rejected'))
     expect(events).toContainEqual(expect.stringContaining('enough space is free again'))
     expect(existsSync(node.errorFile) ? node.errors() : '').toBe('')
   })

@@ -85,7 +85,7 @@ describe('a clean shutdown', () => {
       await Promise.all(writers.map((writer) => progress(writer, 50)))
       const { events, clean } = await comeBack(id)
       expect(clean).toBe(true)
-      expect(events).not.toContainEqual(expect.stringContaining('torn tail cut'))
+      expect(events).not.toContainEqual(expect.stringContaining('torn tail truncated'))
       expect(existsSync(join(node.data, '.kafka_cleanshutdown'))).toBe(false)
     },
   )

@@ -91,7 +91,7 @@ it('a program with the certificate of a client is not a node', async () => {
     copyFileSync(authority.issue('/OU=clients/CN=alice').path, certificate?.path ?? '')
     node.start()
     expect(await node.ended()).not.toBe(0)
-    expect(node.errors()).toContain('peer.principals does not have')
+    expect(node.errors()).toContain('is not in peer.principals')
   } finally {
     await intruder.stop()
   }

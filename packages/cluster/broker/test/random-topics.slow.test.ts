@@ -181,7 +181,9 @@ class Model {
 
   /** A kill right after a folder was made leaves it empty. A start cannot prove that it is its own, and says so. */
   private async isLeftAlone(id: number, name: string): Promise<boolean> {
-    const isNamed = this.cluster.log.lines.some(({ event }) => event.includes(`left alone in /data: ${name} (`))
+    const isNamed = this.cluster.log.lines.some(({ event }) =>
+      event.includes(`unrecognized entries in /data: ${name} (`),
+    )
     return isNamed && (await this.cluster.list(id, `/data/${name}`)).length === 0
   }
 

@@ -35,7 +35,7 @@ it('a broker without file handles goes on by itself when there are some, and los
   const shortage = exhaust(broker)
   // This needs a new segment, and so a file.
   expect((await broker.append('t', bigBatch(1_000_000))).error).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
-  expect(broker.log.lines.map(({ event }) => event).join()).toContain('lacks file handles: raise LimitNOFILE')
+  expect(broker.log.lines.map(({ event }) => event).join()).toContain('is out of file descriptors: raise LimitNOFILE')
   // The checkpoint of the journal syncs the index files, and writes files of its own.
   await eventually(() => expect([...shortage.refused].join()).toMatch(/index|checkpoint/))
   shortage.end()

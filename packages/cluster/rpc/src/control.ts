@@ -41,17 +41,17 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
   /** The partition epoch that the broker knows. The controller ignores a report with another epoch. */
   partitionEpoch: field(4, sint32),
   /**
-   * The replica has no log, or an empty one that does not count as complete: as far as the broker can see nothing was ever written to it.
+   * The replica has no log, or an empty one that is not considered complete: as far as the broker knows, nothing was ever written to it.
    */
   blank: field(5, bool),
-  /** The replica was in quarantine before the present leader epoch began, so it has not led in it. */
+  /** The replica was quarantined before the current leader epoch began, so it has not led in it. */
   hasNotLed: field(6, bool),
-  /** The replica may have acknowledged records in the present leader epoch, and asks for a new one, in which these do not count. */
+  /** The replica may have acknowledged records in the current leader epoch, and requests a new one, in which those acks are void. */
   revokesAcks: field(7, bool),
 })
 export type QuarantinedPartition = TypeOf<typeof QuarantinedPartition>
 
-/** A number that a broker raises and writes into a log directory before it reports it. */
+/** A number that a broker increments and writes into a log directory before it reports it. */
 export const DirectoryStamp = proto('DirectoryStamp', { directoryId: field(1, string), stamp: field(2, uint64) })
 export type DirectoryStamp = TypeOf<typeof DirectoryStamp>
 
@@ -83,7 +83,7 @@ export const Register = proto('Register', {
   appliedTerm: optional(14, sint64),
   /** The CRC-32 of its payload. Null from older releases, and if the broker has it from a snapshot. */
   appliedChecksum: optional(15, uint32),
-  /** As far as the broker remembers, all lower producer ids were given out. Null from older releases. */
+  /** As far as the broker knows, all lower producer ids were allocated. Null from older releases. */
   nextProducerId: optional(16, sint64),
 })
 export type Register = TypeOf<typeof Register>
@@ -110,7 +110,7 @@ export const Heartbeat = proto('Heartbeat', {
   /** The broker asks to stay fenced, because its disk is full or it is still opening its logs. */
   wantFence: field(4, bool),
   offlineDirectories: repeated(5, string),
-  /** Repeated until another broker is the leader. */
+  /** Resent until another broker is the leader. */
   missingAtLeaders: repeated(6, MissingRecords),
   /** The paths of `offlineDirectories`, in the same order. Older brokers do not send them. */
   offlinePaths: repeated(7, string),
@@ -128,7 +128,7 @@ export const AlterPartitionItem = proto('AlterPartitionItem', {
   leaderEpoch: field(4, sint32),
   partitionEpoch: field(5, sint32),
   isr: repeated(6, IsrMember),
-  /** The leader offers the partition to these followers, which it does not reach. `isr` is the present ISR, so older releases change nothing. */
+  /** The leader offers the partition to these followers, which it cannot reach. `isr` is the current ISR, so older releases change nothing. */
   resignsTo: repeated(7, sint32),
 })
 export type AlterPartitionItem = TypeOf<typeof AlterPartitionItem>
@@ -136,7 +136,7 @@ export const AlterPartitionAnswer = proto('AlterPartitionAnswer', {
   topicId: field(1, string),
   partition: field(2, uint32),
   requestId: field(3, uint64),
-  /** A Kafka error code. 0 means that the proposal was applied or equals the present ISR. */
+  /** A Kafka error code. 0 means that the proposal was applied or equals the current ISR. */
   error: field(4, sint32),
   isr: repeated(5, sint32),
   partitionEpoch: field(6, sint32),
@@ -197,7 +197,7 @@ export const ControllerFrame = frame('ControllerFrame', {
       fenced: field(3, bool),
       mayShutDown: field(4, bool),
       committedIndex: field(5, sint64),
-      /** The present controllers. Empty if the configuration of the nodes names them. */
+      /** The current controllers. Empty if they are configured statically. */
       controllers: repeated(6, ControllerAddress),
     }),
   ],
@@ -206,7 +206,7 @@ export const ControllerFrame = frame('ControllerFrame', {
     6,
     /**
      * The broker responds to its client when it has applied `index`. If `error` is not 0 there is no body. REQUEST_TIMED_OUT: another controller
-     * takes over and may still carry the request out. NOT_CONTROLLER: it was not carried out, and can be sent to the next controller; with the index
+     * takes over and may still execute the request. NOT_CONTROLLER: it was not executed, and can be sent to the next controller; with the index
      * -1 it comes from an older release, and may mean either.
      */
     proto('ForwardReply', {

@@ -16,7 +16,7 @@ import {
 /** The version of the protocol between nodes. Both sides use the lower one. */
 export const PROTOCOL_VERSION = 3
 export const OLDEST_PROTOCOL_VERSION = 1
-/** Since this version nodes learn from each other who the controllers are, so that these can change while the cluster runs. */
+/** Since this version nodes discover the controllers from each other, so that these can change while the cluster runs. */
 export const CONTROLLERS_LEARNED_SINCE = 2
 /** Since this version nodes can read ACLs, SCRAM credentials and client quotas in the metadata log. */
 export const SECURITY_RECORDS_SINCE = 3
@@ -50,7 +50,7 @@ export type ControllerAddress = TypeOf<typeof ControllerAddress>
 
 /** A user on whose behalf a node acts. */
 export const HelloUser = proto('HelloUser', {
-  /** Null if the user has not logged in. */
+  /** Null if the user is not authenticated. */
   name: optional(1, string),
   /** The IP address. */
   host: field(2, string),
@@ -82,13 +82,13 @@ export const Hello = proto('Hello', {
   address: optional(11, ControllerAddress),
   /** raft and broker: the controllers that this node knows. */
   controllers: repeated(12, ControllerAddress),
-  /** raft: tells a process from another one with the same directory id. Null from older releases. */
+  /** raft: distinguishes processes with the same directory id. Null from older releases. */
   processId: optional(13, string),
-  /** kafkaUser: for whom the node opens the connection. */
+  /** kafkaUser: on whose behalf the node opens the connection. */
   user: optional(14, HelloUser),
   /** raft: an entry of the log at which `voters` are in effect. Null from older releases, and if `blank`. */
   votersAt: optional(15, HelloPosition),
-  /** requests: the stream is to be passed on to this broker. A relay repeats it in its answer; older releases do not. */
+  /** requests: the stream is to be relayed to this broker. A relay echoes it in its response; older releases do not. */
   relayTo: optional(16, sint32),
 })
 export type Hello = TypeOf<typeof Hello>

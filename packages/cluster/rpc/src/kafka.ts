@@ -1,8 +1,8 @@
 import { bytes, field, proto, type TypeOf, uint32 } from './proto-message.ts'
 
 /**
- * In both directions between a client inside of a node and another broker (`Hello.purpose` is `kafka`): a part of the bytes of Kafka's protocol, cut
- * anywhere. `taken` is how many bytes the sender has taken in since its last frame: the other side may send so many more.
+ * In both directions between a client inside a node and another broker (`Hello.purpose` is `kafka`): a chunk of the Kafka protocol stream, split
+ * anywhere. `taken` is flow control credit: the bytes that the sender has consumed since its last frame.
  */
 export const KafkaBytes = proto('KafkaBytes', { data: field(1, bytes), taken: field(2, uint32) })
 export type KafkaBytes = TypeOf<typeof KafkaBytes>

@@ -6,11 +6,11 @@ export const AskedPartition = proto('AskedPartition', {
   offsets: repeated(3, uint64),
 })
 
-/** Broker → leader, on its own connection (`Hello.purpose` is `offsets`): asks where the logs of these partitions begin and end. */
+/** Broker → leader, on its own connection (`Hello.purpose` is `offsets`): requests the start and end offsets of these partitions. */
 export const OffsetsQuestion = proto('OffsetsQuestion', { partitions: repeated(1, AskedPartition) })
 export type OffsetsQuestion = TypeOf<typeof OffsetsQuestion>
 
-/** From one offset up to the other the log has no record for consumers. */
+/** An offset range without records for consumers. */
 export const Skip = proto('Skip', { from: field(1, uint64), to: field(2, uint64) })
 
 export const LogBounds = proto('LogBounds', {

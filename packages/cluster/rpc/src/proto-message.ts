@@ -125,7 +125,7 @@ export const bytes: WireType<Uint8Array> = {
   read: (from) => from.bytes(),
 }
 
-/** An enum: a fixed set of words, numbered from 0 in this order. The first one is the default. */
+/** An enum: a fixed set of strings, numbered from 0 in this order. The first one is the default. */
 export function choice<const W extends readonly string[]>(
   protoName: string,
   words: W,

@@ -13,7 +13,7 @@ export const RaftVoter = proto('RaftVoter', { id: field(1, int32), directoryId: 
 export const RaftVoters = proto('RaftVoters', {
   voters: repeated(1, RaftVoter),
   clusterId: field(2, string),
-  /** All nodes that shall be voters. Empty until an operator changes the voters of a running cluster. */
+  /** The target voter set. Empty until an operator changes the voters of a running cluster. */
   addresses: repeated(3, ControllerAddress),
 })
 
@@ -81,7 +81,7 @@ export const RaftFrame = frame('RaftFrame', {
 })
 export type RaftFrame = ReturnType<typeof RaftFrame.decode>
 
-/** The transfer of a snapshot in chunks over the bulk lane. It can be continued from any position. */
+/** The transfer of a snapshot in chunks over the bulk lane. It can be resumed from any position. */
 export const SnapshotFrame = frame('SnapshotFrame', {
   request: [
     1,

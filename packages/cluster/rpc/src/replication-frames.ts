@@ -120,7 +120,7 @@ class FieldWriter {
     this.bytes = Buffer.allocUnsafe(size)
   }
 
-  /** Zero is the default, and is left out. */
+  /** Zero is the default, and is omitted. */
   number(tag: number, value: number): void {
     if (value !== 0) this.field(numberKey(tag), value)
   }
@@ -135,11 +135,11 @@ class FieldWriter {
   }
 }
 
-/** Reads the messages of a frame, and their fields, in the order in which it is asked for them. It stops at anything else. */
+/** Reads the messages of a frame, and their fields, in the order requested. It stops at anything else. */
 class FieldReader {
   private readonly bytes: Uint8Array
   private at = 0
-  /** The end of the present message. */
+  /** The end of the current message. */
   private end = 0
   private isStopped = false
 
@@ -147,7 +147,7 @@ class FieldReader {
     this.bytes = bytes
   }
 
-  /** Whether the frame has nothing but what was read. If not, the values that were read mean nothing. */
+  /** Whether the frame has nothing but what was read. If not, the values that were read are invalid. */
   get hasReadAll(): boolean {
     return !this.isStopped && this.at === this.end && this.at === this.bytes.length
   }

@@ -56,7 +56,7 @@ export const DivergingMessage = proto('DivergingMessage', {
 export const RefusedMessage = proto('RefusedMessage', {
   session: field(1, uint64),
   code: field(2, RefusedCode),
-  /** With `outOfRange`: the follower has missed a purge, and must copy the log anew from this offset. */
+  /** With `outOfRange`: the follower has missed a purge, and must copy the log again from this offset. */
   restartAt: optional(3, uint64),
 })
 export const ProgressMessage = proto('ProgressMessage', {

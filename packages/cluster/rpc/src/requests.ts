@@ -8,11 +8,11 @@ export const BrokerRequest = proto('BrokerRequest', {
   apiKey: field(2, int32),
   apiVersion: field(3, int32),
   body: field(4, bytes),
-  /** The topics that the body names, as the sender knows them. A broker that has another topic of such a name cannot answer. */
+  /** The topics that the body names, as the sender knows them. A broker with a different topic of that name cannot respond. */
   topics: repeated(5, NamedTopic),
 })
 export type BrokerRequest = TypeOf<typeof BrokerRequest>
 
-/** The response, in the same version. The body is empty if the broker cannot answer. */
+/** The response, in the same version. The body is empty if the broker cannot respond. */
 export const BrokerResponse = proto('BrokerResponse', { requestId: field(1, uint64), body: field(2, bytes) })
 export type BrokerResponse = TypeOf<typeof BrokerResponse>

@@ -1,26 +1,26 @@
-// Node reports only the limits of the process's own control group, and not in every layout. Those of a pod or of a systemd slice are further up.
+// Node reports only the limits of the process's own cgroup, and not in every layout. Those of a pod or of a systemd slice are further up.
 import { readFileSync } from 'node:fs'
 import { availableParallelism, totalmem } from 'node:os'
 
-/** What the control groups of a process, and all groups above them, let it use. Null where they set no limit. */
+/** The limits of a process's cgroups and all their ancestors. Null where they set none. */
 export interface CgroupLimits {
   readonly memoryBytes: number | null
-  /** The quota of processor time in cores, such as 1.5. */
+  /** The CPU quota in cores, such as 1.5. */
   readonly cores: number | null
 }
 
-/** What a process may use of its machine. */
+/** The resources available to a process. */
 export interface Resources {
   /** Null if only the machine limits it. */
   readonly memoryBytes: number | null
-  /** Whole cores, at least one. */
+  /** An integer, at least 1. */
   readonly cores: number
 }
 
 /** Returns the text of a file, which is empty if it cannot be read. */
 type Read = (path: string) => string
 
-/** What this process may use. Only Linux has control groups. */
+/** The resources available to this process. Only Linux has cgroups. */
 export function ownResources(): Resources {
   const { memoryBytes, cores } = cgroupLimits(textOf)
   return {
@@ -29,14 +29,14 @@ export function ownResources(): Resources {
   }
 }
 
-/** Reads the limits of versions 1 and 2. A machine can have both, each with some of the controllers. */
+/** Reads the limits of cgroup v1 and v2. A machine can have both, each with some of the controllers. */
 export function cgroupLimits(read: Read): CgroupLimits {
   const numbers = (path: string): number[] => read(path).trim().split(' ').map(Number)
   const unified = foldersOf('', read)
   const memory = [
-    // Above memory.high the kernel slows the process down until it stands still.
+    // Above memory.high the kernel throttles the process until it stalls.
     ...unified.flatMap((folder) => [...numbers(`${folder}/memory.max`), ...numbers(`${folder}/memory.high`)]),
-    // This one includes the groups above, which a container does not see.
+    // This one includes the ancestor cgroups, which a container does not see.
     ...foldersOf('memory', read).flatMap((folder) => [
       Number(/^hierarchical_memory_limit (\d+)/m.exec(read(`${folder}/memory.stat`))?.[1]),
       ...numbers(`${folder}/memory.limit_in_bytes`),
@@ -57,7 +57,7 @@ function lowest(values: readonly number[]): number | null {
   return limits.length === 0 ? null : Math.min(...limits)
 }
 
-/** The folders of the process's group and of those above it, for a controller of version 1. The empty name stands for version 2. */
+/** The directories of the process's cgroup and its ancestors, for a v1 controller. The empty name stands for v2. */
 function foldersOf(controller: string, read: Read): readonly string[] {
   const group = read('/proc/self/cgroup')
     .split('\n')
@@ -65,7 +65,7 @@ function foldersOf(controller: string, read: Read): readonly string[] {
     .find((parts) => parts?.[1]?.split(',').includes(controller))?.[2]
   if (group === undefined) return []
   return mountsOf(controller, read).flatMap(({ root, at }) => {
-    // A container has its own group, and not the root of all groups, at the mount point.
+    // A container has its own cgroup, not the root cgroup, at the mount point.
     const [above, names] = [namesIn(root), namesIn(group)]
     if (names.includes('..') || above.some((name, depth) => name !== names[depth])) return []
     const below = names.slice(above.length)
@@ -85,7 +85,7 @@ function mountsOf(controller: string, read: Read): readonly { readonly root: str
     })
 }
 
-/** The list of mounts has blanks and backslashes as octal numbers. */
+/** The mount table escapes spaces and backslashes in octal. */
 function unescaped(field: string): string {
   return field.replaceAll(/\\([0-7]{3})/g, (_, code: string) => String.fromCodePoint(Number.parseInt(code, 8)))
 }

@@ -3,7 +3,7 @@ import { compress, compressAsync, inflate, inflateAsync, InvalidBatch } from '@m
 import { IoError } from '@millrace/base'
 import type { Codec, Compute, Done } from '@millrace/base'
 
-/** The default size of Node's thread pool: more calls at once would only hold more half-finished output in memory. */
+/** The default size of Node's thread pool: more concurrent calls would only hold more half-finished output in memory. */
 const MAX_CONCURRENT = 4
 
 /**

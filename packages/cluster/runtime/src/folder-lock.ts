@@ -4,18 +4,18 @@ import { Level } from 'level'
 import { MillraceError } from '@millrace/base'
 import { ioError } from './io-error.ts'
 
-/** The folder inside the locked folder that holds the lock: an empty LevelDB database. */
+/** The subdirectory that holds the lock: an empty LevelDB database. */
 export const FOLDER_LOCK = '.millrace-lock'
 
-/** A folder that no other process can lock. */
+/** A directory that no other process can lock. */
 export interface FolderLock {
-  /** Unlocks the folder. The operating system does so too when the process ends. */
+  /** Unlocks the directory. The operating system does so too when the process exits. */
   release(): Promise<void>
 }
 
 /**
- * Locks a folder, and creates it if it does not exist. Node has no file locks. LevelDB uses those of the kernel, so the lock of a killed process is
- * gone with it. Rejects with a `MillraceError` DIRECTORY_LOCKED if the folder is locked already, by this process or another one.
+ * Locks a directory, and creates it if it does not exist. Node has no file locks. LevelDB uses those of the kernel, so the lock of a killed process is
+ * gone with it. Rejects with a `MillraceError` DIRECTORY_LOCKED if the directory is locked already, by this process or another one.
  */
 export async function lockFolder(path: string): Promise<FolderLock> {
   const at = join(path, FOLDER_LOCK)
@@ -37,7 +37,7 @@ async function open(path: string, at: string): Promise<FolderLock | null> {
     if (code !== 'LEVEL_LOCKED') return null
     throw new MillraceError('DIRECTORY_LOCKED', `${path} is in use by another process.`, {
       cause: error,
-      fix: 'Stop that process, or set another folder in log.dirs.',
+      fix: 'Stop that process, or set another directory in log.dirs.',
     })
   }
   return { release: () => level.close() }
@@ -52,7 +52,7 @@ async function recreate(path: string, at: string): Promise<FolderLock> {
   }
   const lock = await open(path, at)
   if (lock !== null) return lock
-  throw new MillraceError('IO_FAILED', `The folder ${path} cannot be locked.`, {
+  throw new MillraceError('IO_FAILED', `The directory ${path} cannot be locked.`, {
     fix: 'Check that this process may write to it and that its disk is not full.',
   })
 }

@@ -9,7 +9,7 @@ const CODES: ReadonlyMap<string, IoErrorCode> = new Map<string, IoErrorCode>([
   ['ENOTEMPTY', 'EEXIST'],
   ['ENOSPC', 'ENOSPC'],
   ['EDQUOT', 'ENOSPC'],
-  // A limit for the size of a file, set for the process or by the file system.
+  // A file size limit, set for the process or by the file system.
   ['EFBIG', 'ENOSPC'],
   ['EROFS', 'EROFS'],
   ['EMFILE', 'EMFILE'],
@@ -21,7 +21,7 @@ const CODES: ReadonlyMap<string, IoErrorCode> = new Map<string, IoErrorCode>([
   ['EBUSY', 'EBUSY'],
   ['EADDRINUSE', 'EADDRINUSE'],
   ['EIO', 'EIO'],
-  // A folder where a file was expected, and the errors of file systems that detect a wrong checksum. libuv has no names for the last two.
+  // A directory where a file was expected, and the errors of file systems that detect a wrong checksum. libuv has no names for the last two.
   ['EISDIR', 'EIO'],
   ['EILSEQ', 'EIO'],
   ['EBADMSG', 'EIO'],

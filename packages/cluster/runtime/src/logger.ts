@@ -18,7 +18,7 @@ export interface LoggerOptions {
 
 /**
  * A logger that writes one JSON object per line to standard output, with `level`, `time` (ISO 8601), `event` and
- * the fields. It writes synchronously, so that no line is lost when the process ends.
+ * the fields. It writes synchronously, so that no line is lost when the process exits.
  */
 export function processLogger(options: LoggerOptions = {}): Logger {
   const out = destination(options.write)
@@ -33,7 +33,7 @@ export function processLogger(options: LoggerOptions = {}): Logger {
   return new PinoLogger(pino(settings, stream))
 }
 
-/** JSON escapes only some of the characters that a terminal obeys. The others can be escaped in the same way. */
+/** JSON escapes only some terminal control characters. The others can be escaped in the same way. */
 function plainLines(out: DestinationStream): DestinationStream {
   return { write: (line) => out.write(terminalText(line, '\n')) }
 }
@@ -41,7 +41,7 @@ function plainLines(out: DestinationStream): DestinationStream {
 function destination(write: ((line: string) => void) | undefined): DestinationStream {
   if (write !== undefined) return { write }
   const stdout = pino.destination({ fd: 1, sync: true })
-  // The node must go on when the reader of its output has gone.
+  // The node must keep running when the reader of its output has gone.
   stdout.on('error', () => {})
   return stdout
 }

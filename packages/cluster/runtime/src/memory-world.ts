@@ -54,7 +54,7 @@ export function memoryWorld(options: MemoryWorldOptions): World {
     compute: new NodeCompute(),
     log,
     fatal: (code, cause) => {
-      log.error({ node: options.name, code, cause }, 'the node stops because of an error')
+      log.error({ node: options.name, code, cause }, 'the node is stopping because of an error')
       options.fatal?.(code, cause)
       throw new BrokenInvariant(`node ${options.name} stopped because of an error: ${code}: ${String(cause)}`)
     },

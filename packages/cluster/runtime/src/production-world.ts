@@ -22,7 +22,7 @@ export const FATAL_EXIT_CODES: Readonly<Record<FatalCode, number>> = {
 
 const FATAL_REASONS: Readonly<Record<FatalCode, string>> = {
   'broken-invariant': 'internal error, please report it with its cause',
-  'disk-failed': 'no log directory can be read and written; repair a disk and start the node again',
+  'disk-failed': 'no log directory can be read and written; repair a disk and restart the node',
   'store-failed': 'the metadata log cannot be used; check its disk and the cause',
 }
 
@@ -32,7 +32,7 @@ export interface ProductionOptions {
   /** Added to the log lines of the network, of the metadata log's store and of a fatal error. `startNode` adds it to all others. */
   readonly node?: number
   readonly tcp?: TcpOptions
-  /** Ends the process and must not return; default: `process.exit`. */
+  /** Exits the process and must not return; default: `process.exit`. */
   readonly exit?: (code: number) => never
 }
 
@@ -58,10 +58,10 @@ export function productionWorld(options: ProductionOptions = {}): World {
   }
 }
 
-/** Logs a fatal error and ends the process. The exit code tells a supervisor the kind of error. */
+/** Logs a fatal error and exits. The exit code indicates the kind of error to a supervisor. */
 export function fatalExit(clock: Clock, log: Logger, exit: (code: number) => never): World['fatal'] {
   return (code, cause) => {
-    log.error({ code, cause, upUs: clock.monotonicUs() }, `the node stops: ${FATAL_REASONS[code]}`)
+    log.error({ code, cause, upUs: clock.monotonicUs() }, `the node is stopping: ${FATAL_REASONS[code]}`)
     return exit(FATAL_EXIT_CODES[code])
   }
 }

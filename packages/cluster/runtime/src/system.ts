@@ -1,7 +1,7 @@
-// All that differs between operating systems, as Node and libuv show it. The rest of the code asks for a rule, and never for the name of a system.
+// All differences between operating systems, as Node and libuv expose them. Other code tests for a capability, never for the name of a system.
 import type { IoErrorCode } from '@millrace/base'
 
-/** The rules of an operating system. */
+/** The capabilities of an operating system. */
 export interface System {
   readonly name: 'linux' | 'macos' | 'windows'
   /**
@@ -9,23 +9,23 @@ export interface System {
    * `fdatasync` flushes that cache on both: it is F_FULLFSYNC and FlushFileBuffers.
    */
   readonly syncsOnWrite: boolean
-  /** Whether a file or folder can be synced only through a descriptor that is open for writing. */
+  /** Whether a file or directory can be synced only through a descriptor that is open for writing. */
   readonly syncNeedsWriteAccess: boolean
-  /** The errors by which a file system says that it has no sync of folders. Only its own journal protects names there. */
+  /** The errors of a file system that does not support directory syncs. Only its own journal protects names there. */
   readonly noFolderSync: readonly string[]
-  /** Whether an open file cannot be replaced, and its folder cannot be renamed. Virus scanners also open files that have just been written. */
+  /** Whether an open file cannot be replaced, and its directory cannot be renamed. Virus scanners also open files that have just been written. */
   readonly openFilesBlockRenames: boolean
-  /** Whether the usual file system takes names that differ only in case for the same. Nodes expect that everywhere, because any system can mount one. */
+  /** Whether the default file system is case-insensitive. Nodes assume that everywhere, because any system can mount one. */
   readonly ignoresCase: boolean
   /** Whether a synced write of LevelDB is on disk. On macOS it calls a plain `fsync`, which leaves it in the drive's cache. */
   readonly levelFlushesDrive: boolean
-  /** Whether LevelDB's errors are in the language of the user. They have no codes, so {@link LEVEL_FAILURES} may not recognise them. */
+  /** Whether LevelDB's errors are localized. They have no codes, so {@link LEVEL_FAILURES} may not recognise them. */
   readonly translatesErrors: boolean
-  /** Whether a process can be stopped in order, or paused, with a signal. On Windows every signal from another process kills it. */
+  /** Whether a process can be stopped gracefully, or paused, with a signal. On Windows every signal from another process kills it. */
   readonly hasSignals: boolean
   /**
-   * The options of `spawn` for a process that only its parent stops, so not Ctrl-C. On Windows `detached` takes the console away, and each
-   * process that such a one starts gets a window. Without it the process is killed when its parent ends.
+   * The options of `spawn` for a process that only its parent stops, so not Ctrl-C. On Windows `detached` detaches the console, and each
+   * child of that process gets a window. Without it the process is killed when its parent exits.
    */
   readonly background: { readonly detached: boolean; readonly windowsHide: boolean }
 }
@@ -62,12 +62,12 @@ const WINDOWS: System = {
 /** The supported systems, by their names. */
 export const SYSTEMS: Readonly<Record<System['name'], System>> = { linux: LINUX, macos: MACOS, windows: WINDOWS }
 
-/** The system on which this process runs. Another Unix gets the rules of macOS, which rely on less than those of Linux. */
+/** The system on which this process runs. Another Unix gets the capabilities of macOS, which assume less than those of Linux. */
 export function thisSystem(): System {
   return process.platform === 'linux' ? LINUX : process.platform === 'win32' ? WINDOWS : MACOS
 }
 
-/** What file systems and file managers put into a folder that is otherwise empty. */
+/** What file systems and file managers put into a directory that is otherwise empty. */
 export const SYSTEM_FILES: readonly string[] = [
   'lost+found',
   '.DS_Store',
@@ -80,7 +80,7 @@ export const SYSTEM_FILES: readonly string[] = [
   'System Volume Information',
 ]
 
-/** The words in errors of LevelDB that show a problem of the machine, and no damage. */
+/** The texts in LevelDB errors that indicate an environment error rather than corruption. */
 export const LEVEL_FAILURES: readonly (readonly [words: string, code: IoErrorCode])[] = [
   ['Permission denied', 'EACCES'],
   ['No space left', 'ENOSPC'],

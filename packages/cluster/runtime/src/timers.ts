@@ -1,4 +1,4 @@
-// Imported, because tests of other programs replace the global functions by simulated ones, and the nodes must go on then.
+// Imported, because application tests replace the globals with fake timers, and the nodes must keep running.
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import { type Clock, LONGEST_TIMER_MS, type Timer, type Timers } from '@millrace/base'
 
@@ -8,10 +8,10 @@ const ROUNDS_PER_TURN = 16
 /**
  * Timers of Node's event loop.
  *
- * `after` has the resolution of `setTimeout`, 1 ms, and never runs early by the monotonic clock. With a delay of 0 it runs when the present input is
+ * `after` has the resolution of `setTimeout`, 1 ms, and never runs early by the monotonic clock. With a delay of 0 it runs when the current input is
  * processed.
  *
- * `endOfTurn` uses `setImmediate`: Node runs it after the poll phase, when the data of all sockets and the answers of all disk
+ * `endOfTurn` uses `setImmediate`: Node runs it after the poll phase, when the data of all sockets and the results of all disk
  * calls that were ready have been handled. `process.nextTick` or a microtask would run between two sockets, so nothing would be
  * batched. Callbacks that are registered by such a callback run in the same turn, up to a limit.
  */
@@ -88,7 +88,7 @@ class SystemTimer implements Timer {
   }
 
   private readonly fire = (): void => {
-    // The clock of the event loop counts whole milliseconds and may be up to 1 ms ahead of the monotonic clock.
+    // The clock of the event loop counts integer milliseconds and may be up to 1 ms ahead of the monotonic clock.
     if (this.clock.monotonicUs() < this.dueUs) this.timeout = this.arm()
     else this.run()
   }

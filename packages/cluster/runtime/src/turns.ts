@@ -2,7 +2,7 @@ import { setImmediate as scheduleImmediate } from 'node:timers'
 
 /**
  * Runs callbacks in a later turn of the event loop, in the order in which they were
- * registered: for implementations in memory, whose answers are ready at once.
+ * registered: for in-memory implementations, whose results are ready at once.
  */
 export class LaterTurns {
   private queue: (() => void)[] = []

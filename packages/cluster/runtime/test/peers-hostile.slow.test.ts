@@ -315,7 +315,7 @@ describe('a node that opens streams', () => {
     vi.advanceTimersByTime(5000)
     vi.useRealTimers()
     await untilReal(() => handler.events.length > 0, 'the end')
-    expect(handler.end).toBe('closed broken no answer within 5000 ms')
+    expect(handler.end).toBe('closed broken no response within 5000 ms')
   })
 
   test('can close while the other side is silent', async () => {

@@ -20,9 +20,9 @@ interface Batching {
 }
 
 it.each([
-  ['No space left on device', 'is full; writing waits', 'has space again'],
-  ['Too many open files', 'lacks file handles', 'file handles again'],
-  ['Cannot allocate memory', 'lacks memory', 'memory again'],
+  ['No space left on device', 'is full; writes are blocked', 'has space again'],
+  ['Too many open files', 'out of file descriptors', 'file descriptors again'],
+  ['Cannot allocate memory', 'out of memory', 'memory again'],
 ])('a write waits during a shortage, and is complete after it: %s', async (problem, began, ended) => {
   const folder = temporaryFolder()
   const log = new MemoryLogger()

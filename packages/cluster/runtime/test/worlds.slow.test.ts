@@ -108,7 +108,7 @@ describe('a fatal error', () => {
     expect(log.lines[0]).toMatchObject({
       level: 'error',
       fields: { code: 'disk-failed' },
-      event: expect.stringMatching(/^the node stops: no log directory can be read and written/),
+      event: expect.stringMatching(/^the node is stopping: no log directory can be read and written/),
     })
   })
 

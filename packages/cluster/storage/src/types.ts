@@ -3,7 +3,7 @@ import type { LargeState } from './log/large-state.ts'
 
 export type { BatchVerdict } from '@millrace/records'
 
-/** Increases with every truncation. Results of operations that began in an older generation do not count. */
+/** Increases with every truncation. Results of operations that began in an older generation are ignored. */
 export type Generation = number
 
 /** The topic settings that a log uses. Bytes and milliseconds; `LONG_MAX` for no limit. */
@@ -28,7 +28,7 @@ export interface LogConfig {
   readonly maxCompactionLagMs: number
   /** A log is compacted when a larger part of it is dirty. */
   readonly minCleanableDirtyRatio: number
-  /** Segments that wait for a compaction that is due do not count for `retentionBytes`. Default false, as in Kafka. */
+  /** Segments with a pending compaction do not count toward `retentionBytes`. Default false, as in Kafka. */
   readonly compactsFirst?: boolean
 }
 
@@ -41,7 +41,7 @@ export interface CompactionCounts {
   readonly cleanedBytes: number
   /** Time of the last successful pass; null before the first one. */
   readonly lastPassMs: number | null
-  /** Since when the log that waits longest needs compaction; null if none does. */
+  /** Since when the longest-waiting log has needed compaction; null if none does. */
   readonly waitingSinceMs: number | null
 }
 
@@ -56,26 +56,26 @@ export interface CompactionSettings {
 }
 
 export interface LogEvents {
-  /** All records below `end` are on disk. Ignore the call if `generation` is not the log's present one. */
+  /** All records below `end` are on disk. Ignore the call if `generation` is not the log's current one. */
   durable(end: number, generation: Generation): void
-  /** The disk failed, and the log refuses reads and appends from now on. */
+  /** The disk failed, and the log rejects reads and appends from now on. */
   failed(error: IoError): void
   /**
-   * Returns the last offset of the producer's last batch, or null if the producer is not remembered. Compaction keeps the header of that
+   * Returns the last offset of the producer's last batch, or null if the producer is unknown. Compaction keeps the header of that
    * batch. Without this method it keeps the headers of all producers.
    */
   lastBatchOf?(producerId: number): number | null
   /** Compaction keeps the tombstones and transaction markers from this offset on, because a follower is about to copy them. */
   purgeLimit?(): number
-  /** Compaction has removed tombstones or transaction markers below `end`, within this call. Reads that are under way may still have them. */
+  /** Compaction has removed tombstones or transaction markers below `end`, within this call. Reads that are in progress may still have them. */
   purged?(end: number): void
-  /** The log is damaged, and refuses reads and appends from now on. `PartitionLog.quarantined` has the reason. */
+  /** The log is damaged, and rejects reads and appends from now on. `PartitionLog.quarantined` has the reason. */
   quarantined?(reason: string): void
   /** Whether no other replica is in sync. Then a part that cannot be read fails its reads, but does not quarantine the log. */
   isLastCopy?(): boolean
 }
 
-/** Memory for the results of reads. Do not use it for anything else until the read has answered. */
+/** Memory for the results of reads. Do not use it for anything else until the read completes. */
 export interface ReadMemory {
   /** Returns `bytes` bytes that nothing else uses. */
   take(bytes: number): Uint8Array
@@ -85,7 +85,7 @@ export interface ReadMemory {
 
 /**
  * State that the owner of a log derives from its batch headers. The log calls these methods for every change. Snapshots of the state are
- * stored beside the segments (Kafka's producer snapshots), so that a start need not read the log.
+ * stored beside the segments (Kafka's producer snapshots), so that startup need not read the log.
  */
 export interface BatchObserver {
   /**
@@ -160,7 +160,7 @@ export interface PartitionLog {
   readonly highWatermark: number
   /** Below this offset the log may lack tombstones and transaction markers; 0 if it lacks none. */
   readonly purgedEnd: number
-  /** The reason if the log is damaged; else null. A quarantined log must not be served or counted as a replica. */
+  /** The reason if the log is damaged; else null. A quarantined log must not be served or treated as a replica. */
   readonly quarantined: string | null
   /**
    * A repair has replaced damaged parts of the log by gaps. The log must not be used while another replica may have the records. If it is
@@ -170,7 +170,7 @@ export interface PartitionLog {
   /** The observer that `LogDirectoryOptions.observe` created for this log; null if there is none. */
   readonly observer: BatchObserver | null
   /**
-   * The last truncation is not on disk yet. Until it is, a crash of the process costs all records that were appended since, also those that
+   * The last truncation is not on disk yet. Until it is, a crash of the process loses all records that were appended since, also those that
    * were appended with `atOnce`. `LogDirectoryOptions.caughtUp` is called afterwards.
    */
   readonly truncating: boolean
@@ -224,12 +224,12 @@ export interface PartitionLog {
   epochEnd(epoch: number): EpochEnd | null
   /** Finds the first record at or after `timestamp`, or null. The caller handles the special timestamps of ListOffsets. */
   offsetForTimestamp(timestamp: number, done: Done<TimestampHit | null>): void
-  /** The record with the largest timestamp, or null for an empty log. */
+  /** The record with the max timestamp, or null for an empty log. */
   maxTimestamp(done: Done<TimestampHit | null>): void
   /** The log is used from now on, although it was repaired. That is on disk when `done` is called. */
   acceptRepair(done: Done<void>): void
   /**
-   * A follower takes over the `purgedEnd` of its leader, with the leader's epoch. Append nothing until `done` is called, which may be within
+   * A follower adopts the `purgedEnd` of its leader, with the leader's epoch. Append nothing until `done` is called, which may be within
    * the call.
    */
   adoptPurge(mark: EpochEnd, done: Done<void>): void
@@ -242,18 +242,18 @@ export interface PartitionLog {
 }
 
 export interface RetentionOptions {
-  /** Gives the right time for one that was shown by a wall clock that was wrong. */
+  /** Corrects a timestamp that was taken while the wall clock was wrong. */
   readonly rightMs?: ((shownMs: number) => number) | undefined
   /** Whether the replica leads. Others keep what their leader has. Default true. */
   readonly isLeader?: boolean
   /**
-   * With this function the call takes only a moment. If it leaves work, `again` is called in a later turn, and should repeat the call. Without
+   * With this function the call returns quickly. If it leaves work, `again` is called in a later turn, and should repeat the call. Without
    * it the call reads the age of all expired segments itself.
    */
   readonly again?: () => void
 }
 
-/** The present internal state of a log, for checks in tests and the simulator. */
+/** The current internal state of a log, for checks in tests and the simulator. */
 export interface LogInspection {
   /**
    * Oldest first, at least one. `size` counts bytes of complete batches. The file may be longer for a moment, and the last one lacks the
@@ -278,7 +278,7 @@ export interface OpenedLogs {
   readonly damaged: readonly DamagedLog[]
   /** Partitions that lost an incomplete write at their end. No acknowledged record is missing. */
   readonly torn: readonly TornLog[]
-  /** `<topic>-<partition>` of unknown folders that cannot be read. They may have been moved here from another directory. */
+  /** `<topic>-<partition>` of unknown partition directories that cannot be read. They may have been moved here from another log directory. */
   readonly unreadable?: readonly string[]
 }
 
@@ -300,25 +300,25 @@ export interface TornLog {
 export interface LogDirectory {
   readonly path: string
   readonly directoryId: Uuid
-  /** Opens all logs, and recovers them after a crash. A folder whose topic id `known` refuses is moved to `stray/`. */
+  /** Opens all logs, and recovers them after a crash. A partition whose topic id `known` rejects is moved to `stray/`. */
   open(done: Done<OpenedLogs>): void
-  /** The owner stops. An `open` that waits for free disk space fails with ENOSPC, and a disk that stays stalled is given up. */
+  /** Signals shutdown. An `open` that waits for free disk space fails with ENOSPC, and a disk that stays stalled is abandoned. */
   stopWaiting(): void
-  /** Creates a log. Its folder and `partition.metadata` are on disk when `done` is called. */
+  /** Creates a log. Its directory and `partition.metadata` are on disk when `done` is called. */
   create(request: CreateLog, done: Done<PartitionLog>): void
   /**
-   * Renames the folder to `<topic>-<partition>.<uuid>-delete`, then removes it after the `fileDeleteDelayMs` that the log was configured
+   * Renames the directory to `<topic>-<partition>.<uuid>-delete`, then removes it after the `fileDeleteDelayMs` that the log was configured
    * with.
    */
   delete(log: PartitionLog): void
-  /** Closes a log and moves its folder to `stray/`. */
+  /** Closes a log and moves its directory to `stray/`. */
   moveAside(log: PartitionLog, done: Done<void>): void
-  /** Moves the folder of a quarantined or diverged log to `stray/`, and creates an empty log at `offset`. */
+  /** Moves the directory of a quarantined or diverged log to `stray/`, and creates an empty log at `offset`. */
   replace(log: PartitionLog, offset: number, done: Done<PartitionLog>): void
   /**
-   * Compacts the logs that need it, one after another in the background, the one with the largest dirty part first. Does nothing while a
+   * Compacts the logs that need it, one after another in the background, the dirtiest first. Does nothing while a
    * compaction runs. Compacts only below the high watermark, in synced segments that get no more appends. Offsets do not change. A gap
-   * (`isGap`) replaces removed batches, so that the batches of a log always follow each other without a hole.
+   * (`isGap`) replaces removed batches, so that the batches of a log are always contiguous.
    */
   compact(settings: CompactionSettings): void
   readonly compaction: CompactionCounts
@@ -331,19 +331,19 @@ export interface LogDirectory {
   /** The space that the disk has left, and its size. */
   readonly usableBytes: number
   readonly totalBytes: number
-  /** How much must be free so that a full directory takes records again. */
+  /** The free space at which a full directory accepts records again. */
   readonly neededBytes: number
-  /** The disk has less free space than the reserve, or a write failed for lack of space. Appends are refused until space is free again. */
+  /** The disk has less free space than the reserve, or a write failed for lack of space. Appends are rejected until space is free again. */
   readonly full: boolean
   /**
-   * A call to the disk has not ended within `stallTimeoutMs`. Until it has, what needs a synchronous call fails with EAGAIN, and `open` and `close`
-   * give up after a while.
+   * A disk call has not completed within `stallTimeoutMs`. Until it has, anything that needs a synchronous call fails with EAGAIN, and `open` and `close`
+   * eventually time out.
    */
   readonly stalled: boolean
-  /** The disk for other files in this directory. Its calls count for `stalled`, and fail when `open` or `close` gives up. */
+  /** The disk for other files in this directory. Its calls affect `stalled`, and fail when `open` or `close` times out. */
   readonly disk: Disk
   /**
-   * The disk does not keep up, and too many appends wait in memory for the journal. More are accepted, but a leader should hold them back.
+   * The disk cannot keep up, and too many appends wait in memory for the journal. More are accepted, but a leader should apply backpressure.
    */
   readonly overloaded: boolean
 }
@@ -368,9 +368,9 @@ export interface LogDirectoryOptions {
   readonly path: string
   readonly directoryId: Uuid
   readonly flushMode: FlushMode
-  /** Appends are refused while less than this is free. A part of it is reserved in a file, in case other programs fill the disk. */
+  /** Appends are rejected while less than this is free. A part of it is reserved in a file, in case other processes fill the disk. */
   readonly reserveBytes: number
-  /** How long the disk may take for a call that clients wait for, before it counts as stalled. No limit unless given. */
+  /** How long the disk may take for a call that clients wait for, before it is considered stalled. No limit unless given. */
   readonly stallTimeoutMs?: number
   /** Called when `full` or `stalled` has changed. */
   readonly roomChanged?: () => void
@@ -382,10 +382,10 @@ export interface LogDirectoryOptions {
   readonly indexCacheBytes?: number
   /** Segment files held open at once. 1,024 unless given. */
   readonly maxOpenFiles?: number
-  /** In `pagecache` mode, the longest time before data is synced. No limit unless given. */
+  /** In `pagecache` mode, the max time before data is synced. No limit unless given. */
   readonly backgroundFlushMs?: number
   /**
-   * In `fsync` mode, the most bytes of one log that only the journal has before they are written to the segment. 256 KiB unless given; 0
+   * In `fsync` mode, the max bytes of one log that only the journal has before they are written to the segment. 256 KiB unless given; 0
    * writes at once.
    */
   readonly delayedBytes?: number
@@ -395,6 +395,6 @@ export interface LogDirectoryOptions {
   readonly roundEnded?: () => void
   /** Creates the observer of a log's batches. Called once for each log. */
   readonly observe?: () => BatchObserver
-  /** Returns false for a topic that the cluster does not know. Its folder is moved to `stray/`. */
+  /** Returns false for a topic that the cluster does not know. Its directory is moved to `stray/`. */
   readonly known?: (topicId: Uuid, partition: number) => boolean
 }

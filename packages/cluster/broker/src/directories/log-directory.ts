@@ -56,7 +56,7 @@ export class LogDirectory {
 
   /** Fails a call in a later turn, because the disk does not answer. */
   refuse<T>(done: Done<T>): void {
-    const error = this.failure ?? new IoError('EAGAIN', this.path, 'the disk does not answer')
+    const error = this.failure ?? new IoError('EAGAIN', this.path, 'the disk does not respond')
     this.timers.after(0, () => done(error, undefined as T))
   }
 

@@ -1,8 +1,8 @@
 import type { Done } from '@millrace/base'
 
-/** A test of one rule of an interface. `run` rejects if the implementation breaks the rule. */
+/** A test of one requirement of an interface. `run` rejects if the implementation violates it. */
 export interface ContractCase {
-  /** The rule, as a sentence. */
+  /** The requirement, as a sentence. */
   readonly name: string
   run(): Promise<void>
 }
@@ -49,7 +49,7 @@ export function withCode(code: string): { code: string; name: string } {
   return { code, name: 'IoError' }
 }
 
-/** Creates the cases of a contract. Each gets its own host, which is ended also after a failure. */
+/** Creates the cases of a contract. Each gets its own fixture, which is torn down even after a failure. */
 export function contractCases<H extends ContractHost>(
   make: () => Promise<H>,
   rules: Readonly<Record<string, (host: H) => Promise<void>>>,

@@ -3,7 +3,7 @@ import type { DirEntry, Disk, File, IoError, OpenHow, Volume } from '@millrace/b
 import { ask, contractCases, withCode } from './contract-case.ts'
 import type { ContractCase, ContractHost } from './contract-case.ts'
 
-/** A disk under test, and a folder on it that exists and is empty. */
+/** A disk under test, and a directory on it that exists and is empty. */
 export interface DiskHost extends ContractHost {
   readonly disk: Disk
   readonly root: string
@@ -86,7 +86,7 @@ const APPENDING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
     file.truncateNow(5)
     assert.equal(await content(host, file), 'ab\0\0\0')
   },
-  'a file that is open for reading refuses to append and to truncate': async (host) => {
+  'a file that is open for reading rejects appends and truncations': async (host) => {
     await write(host, 'a', 'old')
     const file = await open(host, 'a', 'read')
     assert.throws(() => file.appendNow([bytes('x')]), withCode('EACCES'))
@@ -245,13 +245,13 @@ const CLOSING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
 }
 
 const NAMES: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'opening a missing file for reading, or a file in a missing folder, is ENOENT': async (host) => {
+  'opening a missing file for reading, or a file in a missing directory, is ENOENT': async (host) => {
     await assert.rejects(() => open(host, 'missing', 'read'), withCode('ENOENT'))
     await assert.rejects(() => open(host, 'no/such/file', 'create'), withCode('ENOENT'))
     await write(host, 'file', 'x')
     await assert.rejects(() => open(host, 'file/inner', 'append'), withCode('ENOENT'))
   },
-  'a folder cannot be opened as a file': async (host) => {
+  'a directory cannot be opened as a file': async (host) => {
     await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/folder`, done))
     await assert.rejects(() => open(host, 'folder', 'read'), withCode('EIO'))
   },
@@ -268,7 +268,7 @@ const NAMES: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
     const call = ask<void>(host, (done) => host.disk.rename(`${host.root}/missing`, `${host.root}/to`, done))
     await assert.rejects(() => call, withCode('ENOENT'))
   },
-  'a folder is renamed with its content, but not to a folder that is not empty': async (host) => {
+  'a directory is renamed with its content, but not to a directory that is not empty': async (host) => {
     await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/from/deep`, done))
     await write(host, 'from/deep/file', 'x')
     await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/full/inner`, done))
@@ -309,7 +309,7 @@ const NAMES: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
 }
 
 const FOLDERS: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'mkdir creates parents and accepts an existing folder, but not an existing file': async (host) => {
+  'mkdir creates parents and accepts an existing directory, but not an existing file': async (host) => {
     for (let time = 0; time < 2; time++) await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/a/b/c`, done))
     await write(host, 'a/b/c/file', 'x')
     const onto = ask<void>(host, (done) => host.disk.mkdir(`${host.root}/a/b/c/file`, done))
@@ -324,7 +324,9 @@ const FOLDERS: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
     assert.deepEqual(seen, ['a file 0', 'b file 4', 'c directory 0'])
     assert.ok(entries.every(({ modifiedMs }) => Number.isSafeInteger(modifiedMs) && modifiedMs >= 0))
   },
-  'a listing is complete for many entries, empty for an empty folder, and ENOENT for a missing one': async (host) => {
+  'a listing is complete for many entries, empty for an empty directory, and ENOENT for a missing one': async (
+    host,
+  ) => {
     assert.deepEqual(await ask<readonly DirEntry[]>(host, (done) => host.disk.list(host.root, done)), [])
     for (let at = 0; at < 40; at++) await write(host, `file-${String(at).padStart(2, '0')}`, 'x')
     const entries = await ask<readonly DirEntry[]>(host, (done) => host.disk.list(host.root, done))
@@ -333,13 +335,13 @@ const FOLDERS: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
     const missing = ask<readonly DirEntry[]>(host, (done) => host.disk.list(`${host.root}/missing`, done))
     await assert.rejects(() => missing, withCode('ENOENT'))
   },
-  'removing a folder removes its content': async (host) => {
+  'removing a directory removes its content': async (host) => {
     await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/a/b`, done))
     await write(host, 'a/b/file', 'x')
     await ask<void>(host, (done) => host.disk.remove(`${host.root}/a`, done))
     assert.deepEqual(await ask<readonly DirEntry[]>(host, (done) => host.disk.list(host.root, done)), [])
   },
-  'a folder can be synced, a missing one cannot': async (host) => {
+  'a directory can be synced, a missing one cannot': async (host) => {
     await ask<void>(host, (done) => host.disk.syncDir(host.root, done))
     const missing = ask<void>(host, (done) => host.disk.syncDir(`${host.root}/missing`, done))
     await assert.rejects(() => missing, withCode('ENOENT'))

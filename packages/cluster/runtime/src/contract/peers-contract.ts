@@ -26,7 +26,7 @@ const OPENING: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = 
       assert.equal(far.hello, 'it is me')
     }
   },
-  'the opener receives a refusal with its reason, and nothing after it': async (host) => {
+  'the opener receives a rejection with its reason, and nothing after it': async (host) => {
     const hellos: string[] = []
     const listener = await listen(host, (hello) => {
       hellos.push(Buffer.from(hello).toString())
@@ -36,7 +36,7 @@ const OPENING: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = 
     near.stream = host.opener.open(listener.address, 'control', bytes('hello'), near)
     near.stream.send(bytes('too early'))
     await host.until(() => near.closedWhy !== null, 'the refusal')
-    assert.deepEqual(hellos, ['hello'], 'the frame behind the hello is no hello')
+    assert.deepEqual(hellos, ['hello'], 'the frame after the hello is not a hello')
     assert.deepEqual(near.events, ['closed refused wrong cluster: “ä” %41'])
   },
   'opening to an address without a listener fails quickly, in a later turn': async (host) => {
@@ -283,7 +283,7 @@ interface TrackedHost extends PeersHost {
   readonly listeners: Listener[]
 }
 
-/** Closes what a case left open before its host ends. */
+/** Closes what a case left open before teardown. */
 function tracked(host: PeersHost): TrackedHost {
   const streams: PeerStream[] = []
   const listeners: Listener[] = []

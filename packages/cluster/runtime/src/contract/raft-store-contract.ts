@@ -16,7 +16,7 @@ export function raftStoreContract(make: () => Promise<RaftStoreHost>): ContractC
   return contractCases(async () => tracked(await make()), { ...STARTING, ...DAMAGED, ...WRITING, ...READING })
 }
 
-/** Closes what a case left open before its host ends. */
+/** Closes what a case left open before teardown. */
 function tracked(host: RaftStoreHost): RaftStoreHost {
   const opened: RaftStore[] = []
   const stores: RaftStoreFactory = {

@@ -222,7 +222,7 @@ interface TrackedHost extends StreamsHost {
   readonly listeners: Listener[]
 }
 
-/** Closes what a case left open before its host ends. */
+/** Closes what a case left open before teardown. */
 function tracked(host: StreamsHost): TrackedHost {
   const streams: ByteStream[] = []
   const listeners: Listener[] = []

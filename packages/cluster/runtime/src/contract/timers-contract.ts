@@ -15,7 +15,7 @@ export function timersContract(make: () => Promise<TimersHost>): ContractCase[] 
 }
 
 const CLOCK: Readonly<Record<string, (host: TimersHost) => Promise<void>>> = {
-  'the monotonic clock counts whole microseconds and never goes back': async ({ clock, timers, until }) => {
+  'the monotonic clock returns integer microseconds and never goes back': async ({ clock, timers, until }) => {
     let last = clock.monotonicUs()
     let turns = 0
     for (; turns < 100; turns++) {
@@ -27,7 +27,7 @@ const CLOCK: Readonly<Record<string, (host: TimersHost) => Promise<void>>> = {
       last = now
     }
   },
-  'the wall clock counts whole milliseconds': async ({ clock }) => {
+  'the wall clock returns integer milliseconds': async ({ clock }) => {
     assert.ok(Number.isSafeInteger(clock.wallMs()) && clock.wallMs() >= 0)
   },
 }

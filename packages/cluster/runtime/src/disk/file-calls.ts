@@ -2,7 +2,7 @@ import type fs from 'node:fs'
 
 type Ended = (error: NodeJS.ErrnoException | null) => void
 
-/** The functions of `node:fs` whose failures, or whose rules on other systems, tests play. */
+/** The functions of `node:fs` that tests replace to simulate failures or other operating systems. */
 export interface FileCalls {
   open(path: string, flags: number, mode: number, done: (error: NodeJS.ErrnoException | null, fd: number) => void): void
   openSync(path: string, flags: number, mode: number): number

@@ -17,7 +17,7 @@ interface Folder {
   modifiedMs: number
 }
 
-/** A disk in memory with the errors and the rules for open files of a real one. */
+/** A disk in memory with the errors and the open-file semantics of a real one. */
 export class MemoryDisk implements Disk, MemorySpace {
   readonly clock: Clock
   readonly turns = new LaterTurns()
@@ -80,7 +80,7 @@ export class MemoryDisk implements Disk, MemorySpace {
   }
 
   renameNow(from: string, to: string): void {
-    if (isWithin(names(from), names(to))) throw new IoError('EIO', from, 'a folder cannot be moved into itself')
+    if (isWithin(names(from), names(to))) throw new IoError('EIO', from, 'a directory cannot be moved into itself')
     const source = this.place(from)
     const target = this.place(to)
     const node = source.folder.entries.get(source.name)

@@ -2,7 +2,7 @@ import type { Clock } from '@millrace/base'
 import type { LaterTurns } from '../turns.ts'
 import type { MemoryBytes } from './memory-bytes.ts'
 
-/** A file's content and time of change. Open files keep it after the file was deleted, as on a real disk. */
+/** A file's content and modification time. Open files keep it after the file was deleted, as on a real disk. */
 export interface MemoryNode {
   readonly bytes: MemoryBytes
   modifiedMs: number

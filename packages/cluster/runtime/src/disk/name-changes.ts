@@ -5,12 +5,12 @@ import { ioError } from '../io-error.ts'
 import type { System } from '../system.ts'
 import type { FileCalls } from './file-calls.ts'
 
-/** The pauses between the attempts of a rename that an open file prevents. A virus scanner, or a close on another thread, ends within them. */
+/** The backoff between retries of a rename that an open file prevents. A virus scanner, or a close on another thread, finishes within it. */
 const PAUSES_MS = [5, 20, 100, 400, 1_000]
-/** The same for a synchronous rename, during which the node stands still. */
+/** The same for a synchronous rename, which blocks the event loop. */
 const SHORT_PAUSES_MS = [1, 5, 25]
 
-/** Renames files and folders, and syncs their names. */
+/** Renames files and directories, and syncs their names. */
 export class NameChanges {
   private readonly calls: FileCalls
   private readonly system: System
@@ -35,7 +35,7 @@ export class NameChanges {
     } catch (cause) {
       const error = this.refusal(from, to, cause as NodeJS.ErrnoException)
       const pauseMs = SHORT_PAUSES_MS[attempt]
-      // The files in a folder are closed in later turns, so waiting would not help.
+      // The files in a directory are closed in later turns, so waiting would not help.
       if (error.code !== 'EBUSY' || pauseMs === undefined || isFolder(from)) throw error
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs)
       this.renameNow(from, to, attempt + 1)
@@ -47,14 +47,14 @@ export class NameChanges {
     const ended = (error: NodeJS.ErrnoException | null): void =>
       done(error === null || system.noFolderSync.includes(error.code ?? '') ? null : ioError(folder, error))
     calls.open(folder, system.syncNeedsWriteAccess ? constants.O_RDWR : constants.O_RDONLY, 0o644, (error, fd) => {
-      // A missing permission says nothing about the file system.
+      // A permission error is unrelated to the file system.
       if (error?.code === 'EPERM') done(ioError(folder, error))
       else if (error !== null) ended(error)
       else calls.fsync(fd, (failed) => calls.close(fd, (unclosed) => ended(failed ?? unclosed)))
     })
   }
 
-  /** Windows has one error for a file that is open, a folder that exists, and a missing permission. */
+  /** Windows has one error for a file that is open, a directory that exists, and a missing permission. */
   private refusal(from: string, to: string, cause: NodeJS.ErrnoException): IoError {
     if (!this.system.openFilesBlockRenames || cause.code !== 'EPERM') return ioError(from, cause)
     return new IoError(isFolder(to) ? 'EEXIST' : 'EBUSY', from, cause.message, cause)

@@ -18,25 +18,25 @@ const FLAGS = {
   // With O_DSYNC a write returns when it is on disk, in a third of the time of a write and a sync.
   overwrite: O_RDWR | O_CREAT | O_DSYNC,
 } satisfies Record<OpenHow, number>
-/** Concurrent `stat` calls of one listing. Each may keep a thread of the pool, which all disks share. */
+/** Concurrent `stat` calls of one listing. Each may block a thread of the pool, which all disks share. */
 const STATS_AT_ONCE = 4
 
 function noFile(path: string): IoError {
   return new IoError('EIO', path, 'not a regular file')
 }
 
-/** Whether a file that is to be read was refused only because write access was asked for, too. Its syncs then fail. */
+/** Whether opening a file for reading failed only because write access was requested, too. Its syncs then fail. */
 function isOnlyReadable(error: NodeJS.ErrnoException | null, how: OpenHow, flags: number): boolean {
   return how === 'read' && flags !== O_RDONLY && ['EPERM', 'EACCES', 'EROFS', 'EBUSY'].includes(error?.code ?? '')
 }
 
-/** The machine's file system. It keeps the promises of `Disk` by the rules of its {@link System}. */
+/** The machine's file system. It provides the guarantees of `Disk` with the semantics of its {@link System}. */
 export class NodeDisk implements Disk {
   private readonly calls: FileCalls
   private readonly system: System
   private readonly names: NameChanges
 
-  /** Tests pass other `calls` to let system calls fail, or to play another system. */
+  /** Tests pass other `calls` to make system calls fail, or to simulate another system. */
   constructor(calls: FileCalls = nodeFs, system = thisSystem()) {
     this.calls = calls
     this.system = system
@@ -132,7 +132,7 @@ export class NodeDisk implements Disk {
   }
 }
 
-/** Goes up from `path` while the parent folder is on the same device. A folder that does not exist yet counts as on its parent's device. */
+/** Goes up from `path` while the parent directory is on the same device. A directory that does not exist yet is assumed to be on its parent's device. */
 async function mountPointOf(path: string): Promise<string> {
   const parent = dirname(path)
   const device = await deviceOf(path)
@@ -156,7 +156,7 @@ function failure(path: string, error: unknown): ReturnType<typeof ioError> | nul
   return error === null || error === undefined ? null : ioError(path, error)
 }
 
-/** One call of `list`: reads sizes and times of all entries, in the order of their names. Entries that are deleted meanwhile are left out. */
+/** One call of `list`: reads sizes and times of all entries, in the order of their names. Entries that are deleted meanwhile are omitted. */
 class Listing {
   private readonly path: string
   private readonly found: readonly string[]

@@ -144,7 +144,7 @@ export class NodeFile implements File {
   }
 
   private writeEnded(error: IoError | null): void {
-    // On a full disk the caller can repeat the whole write. After any other error the kernel may have dropped pages.
+    // On a full disk the caller can retry the whole write. After any other error the kernel may have dropped pages.
     if (error !== null && error.code !== 'ENOSPC') this.poison ??= error
     this.ended()
   }
@@ -204,7 +204,7 @@ export class NodeFile implements File {
     if (this.closing !== null && this.inFlight === 0) this.release()
   }
 
-  /** Called only when no other call uses the descriptor: the system may give its number to another file at once. */
+  /** Called only when no other call uses the descriptor: the system may reuse its number at once. */
   private release(): void {
     const done = this.closing as Done<void>
     this.calls.close(this.fd, (error) => done(error === null || error === undefined ? null : ioError(this.path, error)))

@@ -1,14 +1,14 @@
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import type { Done } from '@millrace/base'
 
-// Taken when the module is loaded: test runners can replace the global clocks by simulated ones, which would stop the nodes.
+// Captured when the module is loaded: test runners can replace the global clocks by fake ones, which would stop the nodes.
 const steadyNow = performance.now.bind(performance)
 
-/** The life of a node's process. Every callback from outside runs through it: not while the process is paused, and never after its end. */
+/** The lifecycle of a node's process. It gates every external callback: none runs while the process is paused, or after it has exited. */
 export class Life {
   private alive = true
   private paused = false
-  /** Callbacks that came while the process was paused, and those that came before these had run. */
+  /** Callbacks queued while the process was paused, or while the queue was draining. */
   private held: (() => void)[] = []
   private readonly last: (() => void)[] = []
 
@@ -16,7 +16,7 @@ export class Life {
     return !this.alive
   }
 
-  /** Whether callbacks wait. */
+  /** Whether callbacks are queued. */
   get holds(): boolean {
     return this.alive && (this.paused || this.held.length > 0)
   }
@@ -42,13 +42,13 @@ export class Life {
     setImmediate(this.catchUp)
   }
 
-  /** Runs `callback` now, or when the process goes on. After the end it runs as well, so it must look at `over`. */
+  /** Runs `callback` now, or when the process resumes. It also runs after the exit, so it must check `over`. */
   enter(callback: () => void): void {
     if (this.holds) this.held.push(callback)
     else callback()
   }
 
-  /** A callback that does nothing after the end. */
+  /** A callback that does nothing after the exit. */
   run(callback: () => void): () => void {
     const unlessOver = (): void => {
       if (this.alive) callback()
@@ -67,7 +67,7 @@ export class Life {
   }
 }
 
-/** The way on which events of one kind, such as those of the network, reach a process. It can be slow, and keeps their order. */
+/** The path on which events of one kind, such as network events, reach a process. It can add latency, and keeps their order. */
 export class Path {
   private delayMs = 0
   private underway: { readonly dueMs: number; readonly run: () => void }[] = []
@@ -77,7 +77,7 @@ export class Path {
     return this.delayMs === 0 && this.underway.length === 0
   }
 
-  /** Events take this long from now on, and those that are underway no longer than that. */
+  /** Sets the latency. Events in flight also arrive within it. */
   slow(delayMs: number): void {
     this.delayMs = delayMs
     const latestMs = steadyNow() + delayMs

@@ -1,7 +1,7 @@
 import type { ByteHandler, ByteStream, ByteStreams, PeerHandler, Peers } from '@millrace/base'
 import type { Entrance, Life } from './life.ts'
 
-/** The connections of clients. They are closed when the process ends. */
+/** The connections of clients. They are closed when the process exits. */
 export function mortalStreams(inner: ByteStreams, entrance: Entrance, life: Life): ByteStreams {
   const open = new Set<ByteStream>()
   life.atEnd(() => {
@@ -31,7 +31,7 @@ export function mortalStreams(inner: ByteStreams, entrance: Entrance, life: Life
   }
 }
 
-/** The operating system accepts connections also while a process is paused. The process learns of them, and gets their data, when it goes on. */
+/** The operating system accepts connections even while a process is paused. The process receives them and their data when it resumes. */
 class AcceptedHandler implements ByteHandler {
   private readonly entrance: Entrance
   private handler: ByteHandler | null = null
@@ -60,7 +60,7 @@ class AcceptedHandler implements ByteHandler {
   }
 }
 
-/** The stream as the process has it: its callbacks enter the process like all others. */
+/** The stream as the process sees it: its callbacks enter the process like all others. */
 function insideOf(stream: ByteStream, entrance: Entrance): ByteStream {
   return {
     remote: stream.remote,

@@ -2,20 +2,20 @@ import type { Disk, File, RaftStore, RaftStoreFactory, Timer, Timers, Tls, World
 import { Entrance, Life, Path } from './life.ts'
 import { mortalPeers, mortalStreams } from './mortal-network.ts'
 
-/** A world that can end like a killed process: its sockets and timers are closed, and operations in progress never complete. */
+/** A world that can be killed like a process: its sockets and timers are closed, and operations in progress never complete. */
 export interface MortalWorld {
   readonly world: World
-  /** Ends the world. Does nothing if it has ended already. */
+  /** Kills the world. Idempotent. */
   die(): void
-  /** Calls `run` when the world ends, or immediately if it has ended already. */
+  /** Calls `run` when the world is killed, or immediately if it already was. */
   atEnd(run: () => void): void
   /** Stops the world like SIGSTOP: nothing reaches the node until `resume`. */
   pause(): void
-  /** Lets the node go on with everything that came in the meantime, in its order. */
+  /** Resumes the node, and delivers the queued events in order. */
   resume(): void
 }
 
-/** The ways to a node that can be slow. */
+/** The paths to a node that can add latency. */
 export interface Paths {
   readonly network: Path
   readonly disk: Path
@@ -68,7 +68,7 @@ function mortalTls({ streams }: World, tls: Tls, entrance: Entrance, life: Life)
   }
 }
 
-/** Cancels the remaining timers at the end, because each would keep the process running. */
+/** Cancels the remaining timers on exit, because each would keep the process running. */
 function mortalTimers(inner: Timers, life: Life): Timers {
   const waiting = new Set<Timer>()
   life.atEnd(() => {
@@ -78,7 +78,7 @@ function mortalTimers(inner: Timers, life: Life): Timers {
   return {
     after: (delayUs, run) => {
       if (life.over) return { cancel: () => undefined }
-      // A timer that ran out during a pause can still be cancelled until its callback runs.
+      // A timer that expired during a pause can still be cancelled until its callback runs.
       const ended = life.run(() => {
         if (waiting.delete(timer)) run()
       })

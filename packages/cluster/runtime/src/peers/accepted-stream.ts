@@ -101,7 +101,7 @@ export class AcceptedStream implements PeerStream {
     if (handler !== null) setImmediate(() => handler.closed(why, detail))
   }
 
-  /** Ends this side after everything sent before. grpc-js takes the status of a stream from an `error` event, also if the status is OK. */
+  /** Closes this side after everything sent before. grpc-js takes the status of a stream from an `error` event, also if the status is OK. */
   private end(code: status, details: string): void {
     if (this.over) return
     this.over = true

@@ -11,7 +11,7 @@ export interface DirectLink {
   acceptor(): { readonly node: string; readonly accept: AcceptPeer } | undefined
   /** How the link to this node is interrupted, if it is. */
   cut(other: string): 'broken' | 'silent' | undefined
-  /** Whether this node stands still, so that nothing can be delivered to it. */
+  /** Whether this node is paused, so that nothing can be delivered to it. */
   paused(receiver: string): boolean
   /** Called when both ends are closed. */
   over(): void
@@ -46,7 +46,7 @@ export class DirectConnection implements EndTurns {
     return (opener === one && this.acceptor === other) || (opener === other && this.acceptor === one)
   }
 
-  /** Delivers the frames that were held back while the link was silent or a node paused. */
+  /** Delivers the frames that were buffered while the link was silent or a node paused. */
   wake(): void {
     this.near.schedule()
     this.far.schedule()
@@ -75,7 +75,7 @@ export class DirectConnection implements EndTurns {
     if (this.link.cut(acceptor) === 'silent' || this.link.paused(isForAcceptor ? acceptor : this.link.opener)) return
     const to = isForAcceptor ? this.far : this.near
     for (const frame of from.take()) {
-      // Frames behind a hello that was refused are lost.
+      // Frames after a rejected hello are lost.
       if (to.closed) break
       if (to === this.far && to.handler === null) this.greet(frame)
       else to.receive(frame)

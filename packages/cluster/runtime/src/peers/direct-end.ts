@@ -5,7 +5,7 @@ import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 export type Why = 'local' | 'remote' | 'broken' | 'refused'
 
-/** How a stream ended, from the point of view of one end. */
+/** How a stream was closed, from the point of view of one end. */
 export interface Ending {
   readonly why: Why
   readonly detail: string

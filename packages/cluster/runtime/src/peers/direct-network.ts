@@ -39,7 +39,7 @@ export class DirectNetwork {
     if (how === 'broken') this.breakWhere((connection) => connection.joins(one, other))
   }
 
-  /** Heals a link and delivers the frames that were held back. */
+  /** Heals a link and delivers the frames that were buffered. */
   heal(one: string, other: string): void {
     this.cuts.delete(linkName(one, other))
     for (const connection of this.connections) if (connection.joins(one, other)) connection.wake()
@@ -50,12 +50,12 @@ export class DirectNetwork {
     this.breakWhere((connection) => connection.joins(one, other))
   }
 
-  /** Delivers nothing to a node until `resume`, as if its process stood still. What the node has sent still arrives. */
+  /** Delivers nothing to a node until `resume`, as in a process pause. What the node has sent still arrives. */
   pause(node: string): void {
     this.paused.add(node)
   }
 
-  /** Delivers what was held back for a paused node. */
+  /** Delivers what was buffered for a paused node. */
   resume(node: string): void {
     this.paused.delete(node)
     for (const connection of this.connections) connection.wake()

@@ -60,7 +60,7 @@ export class FrameQueue {
   }
 
   private writeDirectly(stream: Writable, parts: readonly Uint8Array[]): boolean {
-    // grpc-js has ended the stream, and is about to report the end of the call.
+    // grpc-js has closed the stream, and is about to report the end of the call.
     if (!stream.writable) return false
     const message = messageOf(parts)
     this.count(message.length - PREFIX_BYTES)

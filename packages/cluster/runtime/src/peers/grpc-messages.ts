@@ -1,4 +1,4 @@
-// gRPC's messages on an HTTP/2 stream: a byte that says whether the message is compressed, four bytes with its length, and its content.
+// gRPC's messages on an HTTP/2 stream: a compressed flag byte, four bytes with its length, and its content.
 import { status } from '@grpc/grpc-js'
 import { gatherInto } from '@millrace/base'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
@@ -19,11 +19,11 @@ export function messageOf(parts: readonly Uint8Array[]): Buffer {
 export interface MessageReceiver {
   /** The receiver may keep and change the bytes. */
   message(bytes: Uint8Array): void
-  /** The stream must be ended with this status. Nothing follows. */
+  /** The stream must be closed with this status. Nothing follows. */
   invalid(code: status, details: string): void
 }
 
-/** Cuts the bytes of a stream without compression into messages. A message within one chunk is not copied, any other one once. */
+/** Splits an uncompressed stream into messages. A message within one chunk is not copied, any other one once. */
 export class MessageReader {
   private readonly receiver: MessageReceiver
   private prefixBytes = 0
@@ -47,7 +47,7 @@ export class MessageReader {
 
   private readPrefix(byte: number): void {
     if (this.prefixBytes++ === 0) {
-      if (byte !== 0) this.fail(status.INTERNAL, 'a message is compressed, but its stream names no compression')
+      if (byte !== 0) this.fail(status.INTERNAL, 'a message is compressed, but its stream declares no compression')
       return
     }
     this.length = this.length * 256 + byte

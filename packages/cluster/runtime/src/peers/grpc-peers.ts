@@ -22,7 +22,7 @@ const PROBE_TIMEOUT_MS = 500
 /**
  * Streams between nodes over gRPC, with the service of proto/millrace/peer.proto.
  *
- * When a process ends, its peers see broken streams at once, because its sockets close. When a host disappears, keepalive
+ * When a process exits, its peers see broken streams at once, because its sockets close. When a host disappears, keepalive
  * detects it after at most 8 s. `open` connects once and waits for at most 5 s. `queuedBytes` counts the bytes that are not
  * written to the network yet: `send` returns false from 256 KiB on, `drained` follows at 32 KiB.
  */

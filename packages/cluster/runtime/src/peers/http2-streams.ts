@@ -1,5 +1,5 @@
 // Finds the HTTP/2 stream of a call, so that its messages need not pass the streams, filters and promises of grpc-js. Connections,
-// TLS, keepalive, headers and the status stay with grpc-js. It does not offer its HTTP/2 streams, but Node reports them on diagnostics
+// TLS, keepalive, headers and the status stay with grpc-js. It does not expose its HTTP/2 streams, but Node reports them on diagnostics
 // channels. If Node does not, or grpc-js uses a stream in another way than expected, all messages go through grpc-js.
 import { subscribe } from 'node:diagnostics_channel'
 import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
@@ -34,11 +34,11 @@ export function watchHttp2Streams(): void {
 export interface ExpectedStream {
   /** The metadata with which the call must be made. */
   readonly metadata: Metadata
-  /** Call this when the call has ended. */
+  /** Call this when the call completes. */
   forget(): void
 }
 
-/** `found` is called when the other node answers the call, before the first message. */
+/** `found` is called when the other node responds, before the first message. */
 export function expectStream(found: (stream: Http2Stream) => void): ExpectedStream {
   // Random, because a process may have loaded several copies of this module.
   const id = crypto.randomUUID()
@@ -92,7 +92,7 @@ function watchSession(session: Http2Session | undefined): void {
   session.on('stream', () => (arriving = null))
 }
 
-/** Nodes do not compress their messages. Those of other programs are left to grpc-js. */
+/** Nodes do not compress their messages. Those of other clients are left to grpc-js. */
 function isUncompressed(headers: IncomingHttpHeaders): boolean {
   return (headers['grpc-encoding'] ?? 'identity') === 'identity'
 }

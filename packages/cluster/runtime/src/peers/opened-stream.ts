@@ -13,7 +13,7 @@ import { runCallback } from './run-callback.ts'
 const OPEN_TIMEOUT_MS = 5000
 const CLOSE_TIMEOUT_MS = 1000
 
-/** Where a stream leads, and how it is protected. */
+/** The target of a stream, and its TLS settings. */
 export interface StreamTarget {
   readonly to: Address
   readonly lane: Lane
@@ -49,7 +49,7 @@ export class OpenedStream implements PeerStream {
     this.call.on('data', this.received)
     this.call.on('error', () => {})
     this.call.on('status', (end: StatusObject) => setImmediate(() => this.ended(end)))
-    this.timeout = setTimeout(() => this.fail(`no answer within ${OPEN_TIMEOUT_MS} ms`), OPEN_TIMEOUT_MS)
+    this.timeout = setTimeout(() => this.fail(`no response within ${OPEN_TIMEOUT_MS} ms`), OPEN_TIMEOUT_MS)
     this.queue.send(hello)
   }
 

@@ -17,7 +17,7 @@ import { AcceptedStream } from './accepted-stream.ts'
 import { SERVER_OPTIONS } from './peer-service.ts'
 import type { peerService } from './peer-service.ts'
 
-/** Enough for all lanes of all nodes of a large cluster, for reconnects, and for connections that are not encrypted yet. */
+/** Enough for all lanes of all nodes of a large cluster, for reconnects, and for connections in the TLS handshake. */
 const MAX_CONNECTIONS = 2048
 /** A connection without a stream is closed after this time. */
 const IDLE_TIMEOUT_MS = 10_000
@@ -92,7 +92,7 @@ export class PeerListener {
     })
   }
 
-  /** Closes connections that do not use HTTP/2, without an answer that a Kafka client could misread, and logs where clients must connect. */
+  /** Closes connections that do not use HTTP/2, without a response that a Kafka client could misread, and logs where clients must connect. */
   private checkFirstByte(socket: Socket, asNode: () => void): void {
     const listen = (): void => {
       const first = socket.read() as Buffer | null

@@ -6,7 +6,7 @@ import { loadSync } from '@grpc/proto-loader'
 import { assert } from '@millrace/base'
 import type { Lane } from '@millrace/base'
 
-/** The largest frame, in both directions. */
+/** The max frame size, in both directions. */
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 /**
  * HTTP/2's flow control window for data from the accepting to the opening node. The other direction keeps the default of 64 KB. Both values matter, because
@@ -39,7 +39,7 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.initial_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 1000,
   'grpc.enable_retries': 0,
-  // A frame in the retry buffer would count as written at once, which would defeat the back-pressure.
+  // A frame in the retry buffer would count as written at once, which would defeat the backpressure.
   'grpc.per_rpc_retry_buffer_size': 0,
   'grpc.service_config_disable_resolution': 1,
   'grpc.enable_http_proxy': 0,

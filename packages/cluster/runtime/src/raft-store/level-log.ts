@@ -167,7 +167,7 @@ function addChecked(extent: LogExtent, index: number, value: Buffer): void {
 
 /**
  * Classifies an error of LevelDB by its text. A lock, a missing permission, a full disk, too many open files and a lack of
- * memory are problems of the machine, and become an `IoError`. Everything else counts as damage of the log, unless the text may be one of these in another language.
+ * memory are environment errors, and become an `IoError`. Everything else is treated as log corruption, unless the text may be one of these, localized.
  */
 function levelFailure(path: string, error: unknown): Error {
   const { cause } = error as Error

@@ -21,13 +21,13 @@ export interface LevelStoreOptions {
 }
 
 /**
- * Opens Raft stores in LevelDB. The folder of a store has the file `quorum-state`, the folder `log-<generation>` of the current
+ * Opens Raft stores in LevelDB. The directory of a store has the file `quorum-state`, the directory `log-<generation>` of the current
  * generation, and damaged files for inspection: `damaged-<generation>` and `quorum-state.damaged-<generation>`.
  *
  * `open` reads the whole log and compares it with `quorum-state`. If the log is damaged, it begins an empty log of the next generation by replacing
  * `quorum-state`. The new state keeps the highest known term and vote, and the reason of the damage until the node writes `healed`.
  * An operator undoes that with the file {@link ACCEPT_DAMAGED_LOG}.
- * For a problem of the machine (permission, full disk, lock of another process) `open` fails and changes nothing.
+ * For an environment error (permission, full disk, lock of another process) `open` fails and changes nothing.
  */
 export class LevelStoreFactory implements RaftStoreFactory {
   private readonly options: LevelStoreOptions
@@ -63,7 +63,7 @@ class Opening {
     return this.replaceDamaged(`quorum-state is ${recorded}`, last?.hardState ?? null)
   }
 
-  /** Makes the last log that was in use the current one again, if it is complete in itself. The operator's file counts once. */
+  /** Makes the last log that was in use the current one again, if it is self-consistent. The operator's file applies once. */
   private async acceptDamaged(): Promise<void> {
     const { path, options } = this
     try {
@@ -80,7 +80,7 @@ class Opening {
     await syncFolder(path)
   }
 
-  /** Returns false for a log that only took the place of a damaged one. The highest known term and vote stay. */
+  /** Returns false for a log that only replaced a damaged one. The highest known term and vote stay. */
   private async reinstate(generation: number): Promise<boolean> {
     const isRenamed = !(await this.generations()).includes(generation)
     const from = isRenamed ? join(this.path, `damaged-${generation}`) : this.logPath(generation)
@@ -100,11 +100,11 @@ class Opening {
     if (isRenamed) await rename(from, this.logPath(generation))
     await (await QuorumStateFile.create(this.quorumPath, state)).close()
     const fields = { path: this.path, lastIndex: state.lastIndex, lastTerm: state.lastTerm }
-    this.options.log.warn(fields, 'the damaged metadata log is used as it is, as the operator has asked')
+    this.options.log.warn(fields, 'the damaged metadata log is used as is, at the operator's request')
     return true
   }
 
-  /** Whether nothing was ever written to this store: the folder is empty, or a crash interrupted its creation. */
+  /** Whether nothing was ever written to this store: the directory is empty, or a crash interrupted its creation. */
   private async isUnfinished(last: StoredState | null): Promise<boolean> {
     if ((await this.numbered(/^(?:log|damaged)-(\d+)$/)).length === 0) return true
     return last !== null && last.generation === 1 && last.sequence === 0
@@ -151,7 +151,7 @@ class Opening {
 
   /**
    * Begins an empty log of the next generation. The damaged `quorum-state` is replaced last, so
-   * that the next start after a crash finds the damage again.
+   * that the next startup after a crash finds the damage again.
    */
   private async replaceDamaged(reason: string, hardState: HardState | null): Promise<RaftStore> {
     const generation = (await this.numbered(/^(?:log|damaged|quorum-state\.damaged)-(\d+)$/)).at(-1) ?? 0
@@ -176,7 +176,7 @@ class Opening {
       await this.renameOldLogs(state.generation)
       return new LevelStore(this.opened(log, file, state, new LogExtent()))
     } catch (error) {
-      // Else the store would stay locked for this process, which may try again when the disk has space.
+      // Otherwise the store would stay locked for this process, which may retry when the disk has space.
       await log.close()
       await file?.close()
       throw error
@@ -200,7 +200,7 @@ class Opening {
     return { path: this.path, log, file, state, extent, timers, logger }
   }
 
-  /** The generations of the logs in the folder, ascending. */
+  /** The generations of the logs in the directory, ascending. */
   private generations(): Promise<number[]> {
     return this.numbered(/^log-(\d+)$/)
   }
@@ -222,7 +222,7 @@ function checkAgainst(recorded: StoredState, state: StoredState): void {
   if (ahead < 0) throw new LogDamaged(`the log has lost its last ${-ahead} writes according to quorum-state`)
   if (ahead > 1) throw new LogDamaged(`quorum-state is ${ahead} writes older than the log`)
   if (state.generation !== recorded.generation)
-    throw new LogDamaged('the log is of another generation than quorum-state')
+    throw new LogDamaged('the log and quorum-state have different generations')
   if (ahead === 0 && !sameState(recorded, state)) throw new LogDamaged('quorum-state and the log differ')
 }
 

@@ -21,26 +21,26 @@ export interface OpenedStore {
   readonly logger: Logger
 }
 
-/** Interval between attempts to write during a shortage. */
+/** The retry backoff for writes during a shortage. */
 const RETRY_US = 1_000_000
 
-/** What the log says when a shortage begins, and when it is over. */
+/** The log messages for the start and the end of a shortage. */
 type ShortageEvents = readonly [began: string, ended: string]
 const NO_SPACE: ShortageEvents = [
-  'the disk of the metadata log is full; writing waits until space is freed',
-  'the disk of the metadata log has space again; writing continues',
+  'the disk of the metadata log is full; writes are blocked until space is freed',
+  'the disk of the metadata log has space again; writes resume',
 ]
 const NO_HANDLES: ShortageEvents = [
-  'the metadata log waits, because the system lacks file handles: raise LimitNOFILE or "ulimit -n", and fs.file-max if the whole machine has none left',
-  'the metadata log has file handles again; writing continues',
+  'the metadata log is blocked, because the system is out of file descriptors: raise LimitNOFILE or "ulimit -n", and fs.file-max if the whole machine has none left',
+  'the metadata log has file descriptors again; writes resume',
 ]
 const NO_MEMORY: ShortageEvents = [
-  'the metadata log waits, because the system lacks memory: free some, or give the node more',
-  'the metadata log has memory again; writing continues',
+  'the metadata log is blocked, because the system is out of memory: free memory, or give the node more',
+  'the metadata log has memory again; writes resume',
 ]
 const IN_USE: ShortageEvents = [
-  'the metadata log waits, because another program uses its files: exclude them from virus scans and backups',
-  'the files of the metadata log are free again; writing continues',
+  'the metadata log is blocked, because another process uses its files: exclude them from virus scans and backups',
+  'the files of the metadata log are available again; writes resume',
 ]
 const SHORTAGES: Partial<Record<IoErrorCode, ShortageEvents>> = { ENOSPC: NO_SPACE, EMFILE: NO_HANDLES, EBUSY: IN_USE }
 
@@ -52,7 +52,7 @@ const SHORTAGES: Partial<Record<IoErrorCode, ShortageEvents>> = { ENOSPC: NO_SPA
  * has the sequence number of the file, or the next one. If it has a lower one, acknowledged writes were lost, for example by a disk that ignored a
  * sync. This check costs a second, cheap sync per round.
  *
- * Without disk space, file handles or memory a round is repeated until it succeeds. LevelDB's own log may then end with an incomplete record, and
+ * Without disk space, file descriptors or memory a round is retried until it succeeds. LevelDB's own log may then end with an incomplete record, and
  * everything written after it would be lost, so the database is closed and opened again before the next attempt.
  */
 export class LevelStore implements RaftStore {
@@ -73,11 +73,11 @@ export class LevelStore implements RaftStore {
   private scheduled = false
   /** Trimmed entries may still have to be deleted. */
   private trimmed = true
-  /** A write of LevelDB failed or has not ended: the database must be opened again before the next one. */
+  /** A write of LevelDB failed or has not completed: the database must be reopened before the next one. */
   private mustReopen = false
-  /** Reads that have not ended. */
+  /** Reads in flight. */
   private readonly reading = new Set<Promise<unknown>>()
-  /** The last entries of reads that have not ended. A truncation lowers them. */
+  /** The last entries of reads in flight. A truncation lowers them. */
   private readonly ends = new Set<ReadEnd>()
   private failed: IoError | null = null
   private closing: Done<void> | null = null
@@ -199,7 +199,7 @@ export class LevelStore implements RaftStore {
     while (!(await this.tryRound(steps, state))) await new Promise<void>((run) => void this.timers.after(RETRY_US, run))
   }
 
-  /** Writes a round. Returns false if it must be repeated; any other failure is final. */
+  /** Writes a round. Returns false if it must be retried; any other failure is final. */
   private async tryRound(steps: LevelStep[], state: StoredState): Promise<boolean> {
     try {
       if (this.mustReopen) await this.reopen()
@@ -214,13 +214,13 @@ export class LevelStore implements RaftStore {
     } catch (error) {
       const failure = writeFailure(this.path, error)
       if (this.waitsAfter(failure)) return false
-      // What is on disk now is unknown, so nothing more may be written. The next start checks it.
+      // What is on disk now is unknown, so nothing more may be written. The next startup checks it.
       this.failed = failure
       return true
     }
   }
 
-  /** Whether the failure is a shortage, so that the call must be repeated. */
+  /** Whether the failure is a shortage, so that the call must be retried. */
   private waitsAfter({ code, message }: IoError): boolean {
     if (!isShortage({ code }) || this.closing !== null) return false
     const events = SHORTAGES[code] ?? NO_MEMORY
@@ -254,7 +254,7 @@ export class LevelStore implements RaftStore {
       this.trimmed =
         this.closing === null && (firstIndex < this.extent.firstIndex || (await this.log.hasTrimmed(firstIndex)))
     } catch {
-      // The entries are not part of the log any more; the next start deletes them.
+      // The entries are not part of the log any more; the next startup deletes them.
       this.trimmed = false
       this.mustReopen = true
     }
@@ -267,7 +267,7 @@ export class LevelStore implements RaftStore {
 }
 
 function newer(old: HardState | null, change: HardState): HardState {
-  assert(change.term >= (old?.term ?? 0), `the term fell from ${old?.term} to ${change.term}`)
+  assert(change.term >= (old?.term ?? 0), `the term decreased from ${old?.term} to ${change.term}`)
   return change
 }
 

@@ -84,7 +84,7 @@ class MemoryRaftStore implements RaftStore {
 
   private check(change: RaftWrite): void {
     const term = change.hardState?.term ?? this.term
-    assert(term >= this.term, `the term fell from ${this.term} to ${term}`)
+    assert(term >= this.term, `the term decreased from ${this.term} to ${term}`)
     this.term = term
     this.extent.cut(change)
     for (const entry of change.append ?? []) this.extent.add(entry.index, entry.term)

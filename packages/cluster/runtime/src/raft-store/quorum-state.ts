@@ -7,13 +7,13 @@ import { thisSystem } from '../system.ts'
 import { decodeState, encodeState } from './stored-state.ts'
 import type { StoredState } from './stored-state.ts'
 
-/** Each slot has its own page, so that an incomplete write after a power cut damages only one of them. */
+/** Each slot has its own page, so that an incomplete write after a power loss damages only one of them. */
 const SLOT_BYTES = 4096
 const SLOTS = 2
 
 /**
  * The file `quorum-state` next to the log, with the state that the log must have. It has two slots that are overwritten in turn. Because the file
- * does not grow, the file system's metadata does not change, so a sync costs only one write. The newest slot with a correct checksum counts.
+ * does not grow, the file system's metadata does not change, so a sync costs only one write. The newest slot with a correct checksum applies.
  */
 export class QuorumStateFile {
   private readonly handle: FileHandle
@@ -46,7 +46,7 @@ export class QuorumStateFile {
 
   /** Writes the state into the older slot. It is on disk when the promise is fulfilled. */
   async write(state: StoredState): Promise<void> {
-    // The log must be on disk before this file says so. A sync of any file flushes all that the drive has in its cache.
+    // The log must be on disk before this file records it. A sync of any file flushes all that the drive has in its cache.
     if (!thisSystem().levelFlushesDrive) await this.handle.datasync()
     await writeSlot(this.handle, slot(state), slotAt(state.sequence))
     await this.handle.datasync()
@@ -72,12 +72,12 @@ export async function readQuorumState(path: string): Promise<StoredState | 'miss
   return first.sequence > second.sequence ? first : second
 }
 
-/** Syncs a folder, so that the names of its files are on disk. */
+/** Syncs a directory, so that the names of its files are on disk. */
 export function syncFolder(path: string): Promise<void> {
   return onDisk((disk, done) => disk.syncDir(path, done))
 }
 
-/** Renames a file or folder, also if another program has it open for a moment. */
+/** Renames a file or directory, even if another process briefly has it open. */
 export function rename(from: string, to: string): Promise<void> {
   return onDisk((disk, done) => disk.rename(from, to, done))
 }

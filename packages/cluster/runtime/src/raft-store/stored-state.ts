@@ -3,9 +3,9 @@ import type { HardState } from '@millrace/base'
 
 /** The state of a store. Every change writes it twice: into the log's batch and into the file `quorum-state`. */
 export interface StoredState {
-  /** The number in the name of the current log folder. */
+  /** The number in the name of the current log's directory. */
   readonly generation: number
-  /** Rises by one with every synced batch. */
+  /** Increases by one with every synced batch. */
   readonly sequence: number
   readonly hardState: HardState | null
   readonly firstIndex: number

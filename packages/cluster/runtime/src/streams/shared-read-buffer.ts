@@ -1,11 +1,11 @@
 import { Socket } from 'node:net'
 import type { OnReadOpts } from 'node:net'
 
-/** The most that libuv reads at once. */
+/** The max bytes that libuv reads at once. */
 const READ_BYTES = 64 * 1024
 
 /**
- * All sockets of this thread read into this buffer. A new buffer for every read would cost 0.1 to 0.2 s of processor time per GB
+ * All sockets of this thread read into this buffer. A new buffer for every read would cost 0.1 to 0.2 s of CPU time per GB
  * for allocation and garbage collection, and a receiver that keeps a few bytes would keep the whole buffer.
  */
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES)

@@ -5,7 +5,7 @@ import type { ChunkReceiver } from './shared-read-buffer.ts'
 
 /** With more unsent bytes in the socket than this `write` returns false. */
 const HIGH_WATER_BYTES = 1024 * 1024
-/** How long a closed stream waits until everything is sent and the other side has ended its half. */
+/** How long a closed stream waits until everything is sent and the other side has half-closed. */
 const LINGER_MS = 2000
 
 /** Node's public count, `writableLength`, changes only when a whole write is done, which can have many megabytes. */
@@ -94,7 +94,7 @@ export class TcpStream implements ByteStream, ChunkReceiver {
   }
 
   /**
-   * Sends what was written and ends this half of the connection. Incoming data is read and discarded until the other side ends its half
+   * Sends what was written and half-closes the connection. Incoming data is read and discarded until the other side half-closes
    * too: closing a socket with unread data resets the connection, and the other side might lose the last bytes sent.
    */
   private finish(reason: string): void {

@@ -17,14 +17,14 @@ import { TcpStream } from './tcp-stream.ts'
 
 /** Options of {@link TcpStreams}. */
 export interface TcpOptions {
-  /** The most accepted connections of one listener. Further ones are closed at once, and nobody learns of them. Default: no limit, because nodes count the connections of their clients themselves. */
+  /** The max accepted connections per listener. Further ones are closed silently. Default: no limit, because nodes limit client connections themselves. */
   readonly maxConnections?: number
 }
 
 export const NO_DELAY = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 }
 
 /**
- * Byte streams over TCP. When the other side ends its half, everything written before is still sent, then the stream closes. Closing a listener
+ * Byte streams over TCP. When the other side half-closes, everything written before is still sent, then the stream closes. Closing a listener
  * does not close accepted streams. Without a free file descriptor new connections are closed, and the listener continues.
  */
 export class TcpStreams implements ByteStreams {

@@ -1,7 +1,7 @@
 import { type DerValue, objectIdOf, partsOf, subjectNameOf, TAG } from '@millrace/certificates'
 import type { X509Certificate } from 'node:crypto'
 
-/** The names that Java writes; for other attributes it writes their number and the encoded value. */
+/** The names that Java writes; for other attributes it writes their OID and the encoded value. */
 const KEYWORDS: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
   '2.5.4.6': 'C',
@@ -15,7 +15,7 @@ const KEYWORDS: Readonly<Record<string, string>> = {
 }
 
 /**
- * The subject of a certificate as Java writes it (RFC 2253), because Kafka's settings and access rules name clients by it:
+ * The subject of a certificate as Java writes it (RFC 2253), because Kafka's settings and ACLs identify clients by it:
  * `CN=node-1,OU=Messaging,O=Example`.
  */
 export function subjectOf({ raw, subject }: X509Certificate): string {

@@ -3,7 +3,7 @@ import type { TLSSocket } from 'node:tls'
 import type { RateLimitedLog } from '@millrace/base'
 import { subjectOf } from './distinguished-name.ts'
 
-/** What the other side probably did wrong, by the code of OpenSSL's error. */
+/** What the peer probably did wrong, by the code of OpenSSL's error. */
 const REASONS: readonly (readonly [code: RegExp, reason: string])[] = [
   [
     /HTTP_REQUEST|WRONG_VERSION_NUMBER|PACKET_LENGTH|UNEXPECTED_MESSAGE/,
@@ -11,9 +11,9 @@ const REASONS: readonly (readonly [code: RegExp, reason: string])[] = [
   ],
   [
     /UNSUPPORTED_PROTOCOL|PROTOCOL_VERSION|NO_SHARED_CIPHER/,
-    'it has no version or cipher suite of TLS that the listener accepts',
+    'it offers no TLS version or cipher suite that the listener accepts',
   ],
-  [/PEER_DID_NOT_RETURN/, 'it sent no certificate, which ssl.client.auth=required asks for'],
+  [/PEER_DID_NOT_RETURN/, 'it sent no certificate, which ssl.client.auth=required requires'],
   [
     /UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_UNKNOWN|CERTIFICATE_EXPIRED/,
     'it does not accept the certificate of this node; check its truststore',
@@ -23,8 +23,8 @@ const REASONS: readonly (readonly [code: RegExp, reason: string])[] = [
 type EndedSocket = TLSSocket & { readonly _parent?: Socket }
 
 /**
- * Closes a connection whose handshake failed: Node leaves one open whose handshake only took too long. Logs a line for each kind of error in ten seconds,
- * with the number of the others.
+ * Closes a connection whose handshake failed: Node leaves one open whose handshake timed out. Logs each kind of error once in ten seconds,
+ * with the number of suppressed messages.
  */
 export function closeAfterFailure(
   log: RateLimitedLog,
@@ -33,20 +33,20 @@ export function closeAfterFailure(
   socket: Socket,
 ): void {
   const authorizationError = (socket as TLSSocket).authorizationError ?? null
-  // Node has ended a socket with a refused certificate already. The connection below it still knows its address.
+  // Node has already closed a socket with a rejected certificate. The underlying socket still has its address.
   const remote = socket.remoteAddress ?? (socket as EndedSocket)._parent?.remoteAddress
   const certificate = (socket as TLSSocket).getPeerX509Certificate()
   socket.destroy()
-  // Programs that check whether the port is open connect and say nothing.
+  // Port probes connect and send nothing.
   if (authorizationError === null && error.code === 'ECONNRESET' && socket.bytesRead === 0) return
   const code = authorizationError === null ? (error.code ?? '') : String(authorizationError)
   const [, reason = error.message] =
     authorizationError === null
       ? (REASONS.find(([pattern]) => pattern.test(code)) ?? [])
-      : [code, `its certificate is not accepted: ${code}`]
+      : [code, `its certificate was rejected: ${code}`]
   log.warn(
     `tls/${listener}/${code.slice(0, 60)}`,
     { listener, remote, ...(certificate !== undefined && { certificate: subjectOf(certificate) }), reason },
-    'closed a connection that could not be encrypted',
+    'closed a connection whose TLS handshake failed',
   )
 }

@@ -4,17 +4,17 @@ import type { RateLimitedLog } from '@millrace/base'
 import { closeAfterFailure } from './handshake-failures.ts'
 import type { KeyWatch } from './key-watch.ts'
 
-/** What the handshakes of one listener may use. */
+/** The limits for the handshakes of one listener. */
 export interface HandshakeLimits {
   readonly handshakeTimeoutMs: number
-  /** The most unfinished ones. A further connection takes the place of the oldest, or is closed if that is not slow. */
+  /** The max pending handshakes. A further connection evicts the oldest, or is closed if that is not slow. */
   readonly maxHandshakes: number
   readonly slowHandshakeMs: number
 }
 
 export const HANDSHAKE_LIMITS: HandshakeLimits = {
   handshakeTimeoutMs: 10_000,
-  // A core finishes about as many in a second.
+  // About as many as a core completes per second.
   maxHandshakes: 1000,
   slowHandshakeMs: 2000,
 }
@@ -34,10 +34,10 @@ interface Unfinished {
   readonly finished: (socket: TLSSocket) => void
 }
 
-/** The unfinished TLS handshakes of a listener. */
+/** The pending TLS handshakes of a listener. */
 export class Handshakes {
   private readonly parts: HandshakeParts
-  /** Has no address of its own: it gets accepted connections. */
+  /** Does not listen itself: it is passed accepted connections. */
   private readonly server: Server
   /** By the address of the client, the oldest first. */
   private readonly unfinished = new Map<string, Unfinished>()
@@ -54,7 +54,7 @@ export class Handshakes {
     this.server.setSecureContext(this.parts.keys.options)
   }
 
-  /** `finished` gets the encrypted connection. Without it the connection is closed. */
+  /** `finished` gets the TLS socket. Without it the connection is closed. */
   begin(socket: Socket, finished: Unfinished['finished']): void {
     if (socket.destroyed || !this.makeRoomFor(socket)) return
     const remote = remoteOf(socket)
@@ -72,7 +72,7 @@ export class Handshakes {
     const victim = isSlow ? oldest.socket : socket
     const remote = remoteOf(victim)
     const reason = `${this.unfinished.size} connections have not finished their handshakes`
-    log.warn(`tls/${listener}/handshakes`, { listener, remote, reason }, 'closed a connection before it was encrypted')
+    log.warn(`tls/${listener}/handshakes`, { listener, remote, reason }, 'closed a connection before its TLS handshake')
     this.unfinished.delete(remote)
     victim.destroy()
     return isSlow

@@ -8,7 +8,7 @@ import { derCertificate, readPkcs12 } from '@millrace/certificates'
 export interface KeyMaterial {
   readonly options: SecureContextOptions
   readonly certificate: X509Certificate
-  /** The certificate and those of its issuers that are sent with it. */
+  /** The certificate chain that is sent. */
   readonly chain: readonly X509Certificate[]
 }
 
@@ -29,7 +29,7 @@ export async function readKeyMaterial(settings: TlsSettings): Promise<KeyMateria
     throw invalid(
       placeOf(keystore),
       'the private key does not belong to the first certificate',
-      'Put the certificate of the node first, then those of its issuers.',
+      'Put the node's certificate first, followed by its CA chain.',
     )
   const options: SecureContextOptions = {
     key: privateKey.export({ type: 'pkcs8', format: 'pem' }),
@@ -67,7 +67,7 @@ async function readKeystore(store: TlsStore): Promise<Keystore> {
     throw invalid(
       store.key ?? place,
       'it has no private key',
-      'It must have a part that begins with -----BEGIN PRIVATE KEY-----.',
+      'It must contain a PEM block that begins with -----BEGIN PRIVATE KEY-----.',
     )
   const certificates = certificatesIn(file ?? pemText(store.certificates?.value ?? ''), store.certificates ?? place)
   return { key, passphrase: store.keyPassword?.value, certificates }
@@ -82,7 +82,7 @@ async function readTruststore(store: TlsStore): Promise<readonly string[]> {
   throw invalid(
     place,
     'it has no certificates',
-    'Put the certificate of the authority into it that signs the certificates of clients and nodes.',
+    'Add the certificate of the CA that signs the certificates of clients and nodes.',
   )
 }
 
@@ -93,12 +93,12 @@ async function readBinaryStore(store: TlsStore): Promise<{ key: string | null; c
   if (file.length > 4 && file.readUInt32BE(0) === JKS_MAGIC)
     throw invalid(
       location,
-      'it is a JKS file, a format of Java that Millrace does not read',
+      'it is a JKS file, a Java format that Millrace does not read',
       `Convert it: keytool -importkeystore -srckeystore ${commandText(path)} -destkeystore ${commandText(`${path.replace(/\.jks$/, '')}.p12`)} -deststoretype PKCS12`,
     )
   const typeKey = location.key.replace('.location', '.type')
   if (file.includes('-----BEGIN ')) throw invalid(location, 'it is a PEM file', `Write ${typeKey}=PEM.`)
-  if (derCertificate(file) !== null) throw invalid(location, 'it is a single certificate', `Write ${typeKey}=PEM.`)
+  if (derCertificate(file) !== null) throw invalid(location, 'it is a single certificate', `Set ${typeKey}=PEM.`)
   try {
     return readPkcs12(file, store.password?.value ?? '')
   } catch (error) {
@@ -119,7 +119,7 @@ async function readPem(location: NamedValue | null): Promise<string | null> {
   throw invalid(
     location,
     'it is not a PEM file',
-    `If it is a PKCS12 file, write ${location.key.replace('.location', '.type')}=PKCS12.`,
+    `If it is a PKCS12 file, set ${location.key.replace('.location', '.type')}=PKCS12.`,
   )
 }
 
@@ -140,7 +140,7 @@ function certificatesIn(text: string, place: NamedValue): readonly string[] {
   if (found.length < (text.match(CERTIFICATE_BEGIN) ?? []).length)
     throw invalid(place, 'one of its certificates is incomplete', 'Copy the file again.')
   if (found.length > 0) return found.map((one) => parsedCertificate(one, place).toString())
-  throw invalid(place, 'it has no certificate', 'It must have a part that begins with -----BEGIN CERTIFICATE-----.')
+  throw invalid(place, 'it has no certificate', 'It must contain a PEM block that begins with -----BEGIN CERTIFICATE-----.')
 }
 
 function parsedCertificate(pem: string, place: NamedValue): X509Certificate {
@@ -187,7 +187,7 @@ function invalid({ key, value }: NamedValue, problem: string, fix: string): Mill
 }
 
 /**
- * The name that OpenSSL has for a cipher suite of Kafka's settings, which has the name of IANA; null if there is none. The suites of TLS 1.3 have the
+ * The OpenSSL name of a cipher suite, given its IANA name as in Kafka's settings; null if there is none. TLS 1.3 suites have the
  * same name in both.
  */
 function openSslCipher(name: string): string | null {

@@ -5,9 +5,9 @@ import { type Logger, MillraceError, type NodeCertificates, type TlsSettings } f
 import { type KeyMaterial, readKeyMaterial, watchedFiles } from './key-files.ts'
 import { renewalProblem } from './renewal.ts'
 
-/** Files are checked by their time and size: notices of the operating system do not cover the links that Kubernetes uses for secrets. */
+/** Files are polled by mtime and size: file system notifications miss the symlinks that Kubernetes uses for secrets. */
 const INTERVAL_MS = 5000
-/** After so many checks files that could not be used are read again: it may have been too early for them, the clock wrong, or the disk busy. */
+/** Unusable files are retried after this many checks: they may not have been valid yet, the clock wrong, or the disk busy. */
 const CHECKS_UNTIL_RETRY = 12
 const DAY_MS = 86_400_000
 const SOON_DAYS = 14
@@ -16,20 +16,20 @@ const SOON_DAYS = 14
 export interface KeyWatchOptions {
   readonly settings: TlsSettings
   readonly log: Logger
-  /** Who is a node, for the listener of nodes; null for one of clients. */
+  /** Identifies nodes, for the peer listener; null for a client listener. */
   readonly nodes: NodeCertificates | null
 }
 
 /**
- * The present keys and certificates of a listener. They are read again when their files change. The old ones stay if the new ones cannot be used, or if
- * the other side would refuse them.
+ * The current keys and certificates of a listener. They are reloaded when their files change. The old ones stay if the new ones cannot be used, or if
+ * peers would reject them.
  */
 export class KeyWatch {
   context: SecureContext
   private current: KeyMaterial
   readonly settings: TlsSettings
   private readonly log: Logger
-  /** Null for a listener of clients. */
+  /** Null for a client listener. */
   private readonly nodes: NodeCertificates | null
   private seen: string
   /** Why the files cannot be used; null if they are in use. */
@@ -37,7 +37,7 @@ export class KeyWatch {
   private checksSinceReading = 0
   private timer: NodeJS.Timeout | null = null
   private warnedMs = 0
-  /** One for each port that shows the certificate. */
+  /** One for each port that presents the certificate. */
   private readonly users = new Set<() => void>()
 
   private constructor(
@@ -67,12 +67,12 @@ export class KeyWatch {
     return this.current.certificate
   }
 
-  /** When the first certificate that is sent ends, in milliseconds since 1970. */
+  /** When the first of the certificates that are sent expires, in milliseconds since 1970. */
   get endMs(): number {
     return Math.min(...this.current.chain.map(({ validTo }) => Date.parse(validTo)))
   }
 
-  /** Whether a port shows the certificate. Only then are the files checked. */
+  /** Whether a port presents the certificate. Only then are the files checked. */
   get isInUse(): boolean {
     return this.users.size > 0
   }
@@ -83,7 +83,7 @@ export class KeyWatch {
     this.timer ??= setInterval(() => void this.check(), intervalMs).unref()
   }
 
-  /** Ends the calls of `changed`, or all calls. */
+  /** Unregisters `changed`, or all callbacks. */
   stop(changed?: () => void): void {
     if (changed === undefined) this.users.clear()
     else this.users.delete(changed)
@@ -118,11 +118,14 @@ export class KeyWatch {
       return
     }
     const { validTo } = this.current.certificate
-    this.log.info({ listener, validTo }, `listener ${listener} uses the new certificate; existing connections go on`)
+    this.log.info(
+      { listener, validTo },
+      `listener ${listener} uses the new certificate; existing connections stay open`,
+    )
     this.warnBeforeEnd()
   }
 
-  /** The new keys. Rejects if the present ones are better. */
+  /** The new keys. Rejects if the current ones must be kept. */
   private async renewed(): Promise<KeyMaterial> {
     const material = await readKeyMaterial(this.settings)
     const problem = await renewalProblem(this.current, material, this.nodes)
@@ -139,7 +142,7 @@ export class KeyWatch {
     const days = Math.floor((Date.parse(validTo) - Date.now()) / DAY_MS)
     const { listener } = this.settings
     if (days < 0)
-      this.log.error({ listener, validTo }, `the certificate of listener ${listener} has expired: clients refuse it`)
+      this.log.error({ listener, validTo }, `the certificate of listener ${listener} has expired: clients reject it`)
     else if (days < SOON_DAYS)
       this.log.warn(
         { listener, validTo },

@@ -47,9 +47,9 @@ export class NodeTls implements Tls {
     if (!nodes.isNode(subject))
       throw new MillraceError(
         'CONFIG_INVALID',
-        `The certificate of this node is for ${subject}, which peer.principals does not have, so no other node would accept it.`,
+        `The certificate of this node is for ${subject}, which is not in peer.principals, so no other node would accept it.`,
         {
-          fix: `Add User:${subject} to peer.principals on all nodes, or the name that ssl.principal.mapping.rules gives it.`,
+          fix: `Add User:${subject} to peer.principals on all nodes, or the name that ssl.principal.mapping.rules maps it to.`,
         },
       )
     return new GrpcPeers(

@@ -26,7 +26,7 @@ export interface ChannelSecurity {
 
 /**
  * TLS between nodes. Both sides must have a valid certificate whose subject is that of a node: a client's certificate, which may come from the same
- * authority, is not enough. This is checked before gRPC receives the connection.
+ * CA, is not enough. This is checked before gRPC receives the connection.
  */
 export class PeerSecurity {
   private readonly parts: PeerSecurityParts
@@ -65,7 +65,7 @@ export class PeerSecurity {
       credentials: credentials.createFromSecureContext(this.parts.keys.context, {
         checkServerIdentity: (_name, certificate) => this.checkServer(host, certificate),
       }),
-      // TLS has no server names that are IP addresses. The certificate is checked for the address all the same.
+      // SNI does not allow IP addresses. The certificate is still verified against the address.
       options: isIP(host) === 0 ? {} : { 'grpc.ssl_target_name_override': 'node' },
     }
   }
@@ -73,7 +73,7 @@ export class PeerSecurity {
   private problemWith(socket: TLSSocket): string | null {
     const certificate = socket.getPeerX509Certificate()
     if (certificate === undefined || !socket.authorized) return 'it has no valid certificate'
-    if (socket.alpnProtocol !== HTTP2) return 'it does not speak HTTP/2'
+    if (socket.alpnProtocol !== HTTP2) return 'it did not negotiate HTTP/2'
     return this.subjectProblem(certificate)
   }
 
@@ -88,6 +88,6 @@ export class PeerSecurity {
     const subject = subjectOf(certificate)
     return this.parts.nodes.isNode(subject)
       ? null
-      : `its certificate is for ${subject}, which peer.principals does not have`
+      : `its certificate is for ${subject}, which is not in peer.principals`
   }
 }

@@ -6,8 +6,8 @@ import { subjectOf } from './distinguished-name.ts'
 import type { KeyMaterial } from './key-files.ts'
 
 /**
- * Looks whether the other side would accept new keys, because a node must not replace a good certificate by one that shuts everybody out. `nodes` is
- * null for a listener of clients. Returns why they must not replace the present ones, or null if they can.
+ * Checks whether peers would accept new keys, because a node must not replace a good certificate by one that locks everyone out. `nodes` is
+ * null for a client listener. Returns why they must not replace the current ones, or null if they can.
  */
 export async function renewalProblem(
   present: KeyMaterial,
@@ -16,7 +16,7 @@ export async function renewalProblem(
 ): Promise<string | null> {
   const isSame = present.certificate.fingerprint256 === next.certificate.fingerprint256
   const dates = datesProblem(next.chain)
-  // Other authorities can be trusted also while the node has to live with an expired certificate.
+  // The truststore can be updated even while the node keeps an expired certificate.
   if (dates !== null) return isSame ? null : dates
   return (
     issuerProblem(present.chain, next.chain) ??
@@ -25,7 +25,7 @@ export async function renewalProblem(
   )
 }
 
-/** Looks at the certificate and its issuer. Further ones may have expired, if the other side knows a way without them. */
+/** Checks the certificate and its issuer. Further ones may have expired, if the peer can build a chain without them. */
 function datesProblem([certificate, ...others]: readonly X509Certificate[]): string | null {
   const problem = dateProblem(certificate as X509Certificate)
   if (problem !== null) return problem
@@ -40,7 +40,7 @@ function dateProblem({ validFrom, validTo, subject }: X509Certificate): string |
   return null
 }
 
-/** The present certificate was sent together with that of its issuer, which the other side may not know. */
+/** The current certificate was sent together with that of its issuer, which the peer may not know. */
 function issuerProblem(present: readonly X509Certificate[], next: readonly X509Certificate[]): string | null {
   const last = next.at(-1) as X509Certificate
   if (last.checkIssued(last)) return null
@@ -50,24 +50,24 @@ function issuerProblem(present: readonly X509Certificate[], next: readonly X509C
     : `the certificate of its issuer, ${missing.subject.replaceAll('\n', ', ')}, is missing`
 }
 
-/** A host may leave the list of names, but a certificate with none of them is for another machine. */
+/** A host may be dropped from the SANs, but a certificate with none of them is for another machine. */
 function hostProblem(present: X509Certificate, next: X509Certificate, nodes: NodeCertificates | null): string | null {
   if (nodes?.checkHost === false) return null
   const hosts = [...(present.subjectAltName ?? '').matchAll(/(DNS|IP Address):([^,\s*]+)(?=,|$)/g)]
   const isKept = ([, kind, host = '']: RegExpMatchArray): boolean =>
     (kind === 'DNS' ? next.checkHost(host) : next.checkIP(host)) !== undefined
   if (hosts.length === 0 || hosts.some(isKept)) return null
-  return `it is for ${next.subjectAltName ?? 'no host'}, and the present one for ${present.subjectAltName}`
+  return `it is for ${next.subjectAltName ?? 'no host'}, and the current one for ${present.subjectAltName}`
 }
 
 async function nodeProblem({ certificate, options }: KeyMaterial, nodes: NodeCertificates): Promise<string | null> {
   const subject = subjectOf(certificate)
-  if (!nodes.isNode(subject)) return `it is for ${subject}, which peer.principals does not have`
+  if (!nodes.isNode(subject)) return `it is for ${subject}, which is not in peer.principals`
   const refusal = await refusalByItself(options)
-  return refusal === null ? null : `other nodes would refuse it: ${refusal}`
+  return refusal === null ? null : `other nodes would reject it: ${refusal}`
 }
 
-/** Connects the keys with themselves in memory, because all nodes trust the same authorities. Returns why one of both sides refuses the other. */
+/** Runs an in-memory handshake with these keys on both sides, because all nodes trust the same CAs. Returns why one side rejects the other. */
 function refusalByItself(options: KeyMaterial['options']): Promise<string | null> {
   const [near, far] = duplexPair()
   return new Promise((resolve) => {
@@ -83,7 +83,7 @@ function refusalByItself(options: KeyMaterial['options']): Promise<string | null
     })
     client.on('error', failed)
     server.on('tlsClientError', failed)
-    // The client is the first to be done with TLS 1.3, the server with TLS 1.2. Only then does a side know what it thinks of the other.
+    // The client finishes first with TLS 1.3, the server with TLS 1.2. Only then has a side verified the other.
     const verdicts: (string | null)[] = []
     const done = (socket: TLSSocket): void => {
       if (verdicts.push(verdict(socket)) === 2) resolve(verdicts.find((one) => one !== null) ?? null)

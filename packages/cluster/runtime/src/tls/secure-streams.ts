@@ -26,7 +26,7 @@ export interface SecureStreamsOptions {
   readonly limits: HandshakeLimits
 }
 
-/** Accepts byte streams over TLS. The node learns of a connection before its handshake, so that it can limit their number; `opened` follows the handshake. */
+/** Accepts byte streams over TLS. The node is notified of a connection before its handshake, to limit their number; `opened` follows the handshake. */
 export class SecureStreams implements Pick<ByteStreams, 'listen'> {
   private readonly options: SecureStreamsOptions
 
@@ -42,7 +42,7 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
     const server = createServer({ ...NO_DELAY, pauseOnConnect: true }, (socket) => {
       const stream = new SecureStream(socket)
       stream.start(accept(stream))
-      // In a later turn, because a connection that is refused in this one gets no handshake.
+      // In a later turn, because a connection that is rejected in this one gets no handshake.
       setImmediate(() => handshakes.begin(socket, (encrypted) => this.encrypted(stream, encrypted)))
     })
     server.maxConnections = maxConnections
@@ -63,7 +63,7 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
 
   private encrypted(stream: SecureStream, socket: TLSSocket): void {
     const { settings, log } = this.options
-    // Not before, so that a client which ends its half during the handshake is closed.
+    // Not before, so that a client that half-closes during the handshake is closed.
     socket.allowHalfOpen = true
     const certificate = settings.clientAuth === 'none' ? undefined : socket.getPeerX509Certificate()
     if (certificate !== undefined && !socket.authorized)
@@ -72,7 +72,7 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
   }
 }
 
-/** An accepted connection. Until it is encrypted, it can only be paused and closed. */
+/** An accepted connection. Until the handshake completes, it can only be paused and closed. */
 class SecureStream implements ByteStream {
   readonly remote: string
   certificateSubject?: string | undefined
@@ -87,7 +87,7 @@ class SecureStream implements ByteStream {
     this.remote = remoteOf(socket)
   }
 
-  /** Those of the connection below. The encrypted one counts a large write as unsent until its end. */
+  /** Those of the underlying socket. The TLS socket counts a large write as unsent until it completes. */
   get unsentBytes(): number | undefined {
     return unsentBytesOf(this.socket)
   }
@@ -95,7 +95,7 @@ class SecureStream implements ByteStream {
   start(handler: ByteHandler): void {
     this.handler = handler
     this.socket.on('error', () => {})
-    this.socket.once('close', () => this.end('the connection broke before it was encrypted'))
+    this.socket.once('close', () => this.end('the connection broke before the TLS handshake completed'))
   }
 
   encrypted(socket: TLSSocket, certificateSubject: string | undefined): void {
@@ -132,7 +132,7 @@ class SecureStream implements ByteStream {
     setImmediate(() => this.end('closed by this side'))
   }
 
-  /** The end of a connection that was never encrypted. */
+  /** Closes a connection whose handshake never completed. */
   private end(reason: string): void {
     if (this.isOver || this.stream !== null) return
     this.isOver = true

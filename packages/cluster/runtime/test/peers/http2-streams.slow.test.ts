@@ -184,7 +184,7 @@ const BEGINNING = hex('0000000002 6869 0000000001 aa 0000000009 bb')
 /** The texts are those of the node's own reader, so they also show that grpc-js is bypassed. */
 const INVALID = [
   ['too large', '0001000001', status.RESOURCE_EXHAUSTED, 'a message of 16777217 bytes is larger than 16777216'],
-  ['compressed', '0100000001 cc', status.INTERNAL, 'a message is compressed, but its stream names no compression'],
+  ['compressed', '0100000001 cc', status.INTERNAL, 'a message is compressed, but its stream declares no compression'],
 ] as const
 
 describe('a node that accepts a stream', () => {

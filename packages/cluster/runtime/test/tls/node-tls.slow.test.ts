@@ -183,10 +183,7 @@ describe('a listener with TLS', () => {
     await greet({ cert: unknown.certificate, key: unknown.key })
     expect(accepted).toEqual([])
     const reasons = log.lines.map(({ fields }) => fields['reason'])
-    expect(reasons).toEqual([
-      expect.stringContaining('sent no certificate'),
-      expect.stringContaining('is not accepted'),
-    ])
+    expect(reasons).toEqual([expect.stringContaining('sent no certificate'), expect.stringContaining('was rejected')])
     expect(log.lines.map(({ fields }) => fields['remote'])).toEqual(['127.0.0.1', '127.0.0.1'])
   })
 
@@ -210,7 +207,10 @@ describe('a listener with TLS', () => {
     await listen(settingsOf(node), { handshakeTimeoutMs: 50 })
     const silent = await connectSilently()
     await untilReal(() => silent.isClosed && seen[0]?.end !== null, 'the end')
-    expect([accepted, seen.map(({ end }) => end)]).toEqual([[], ['the connection broke before it was encrypted']])
+    expect([accepted, seen.map(({ end }) => end)]).toEqual([
+      [],
+      ['the connection broke before the TLS handshake completed'],
+    ])
   })
 
   test('forgets a program that only checks whether the port is open, and writes nothing into the log', async () => {
@@ -333,7 +333,7 @@ describe('the port for nodes', () => {
     await listen(node, nodes)
     expect(await open(await tls().peers(settingsOf(node), nodes))).toBe('opened')
     expect(await open(await tls().peers(settingsOf(alice), everybody))).toMatch(/^broken/)
-    expect(log.lines.at(-1)?.fields['reason']).toContain('CN=alice,O=Example, which peer.principals does not have')
+    expect(log.lines.at(-1)?.fields['reason']).toContain('CN=alice,O=Example, which is not in peer.principals')
   })
 
   test('is not opened by a node whose own certificate is that of a client', async () => {

@@ -77,8 +77,8 @@ describe.each([
 
 describe('the port for nodes keeps its certificate when the new one', () => {
   test.each([
-    ['is that of a client', () => pem(issue({ name: 'alice' })), /CN=alice, which peer.principals does not have/],
-    ['comes from an authority that nodes do not trust', () => pem(issue({}, stranger)), /other nodes would refuse it/],
+    ['is that of a client', () => pem(issue({ name: 'alice' })), /CN=alice, which is not in peer.principals/],
+    ['comes from an authority that nodes do not trust', () => pem(issue({}, stranger)), /other nodes would reject it/],
   ])('%s', async (_what, content, reason) => {
     using renewed = await replace(content(), nodes)
     expect(await renewed.event(/keeps its certificate/)).toMatch(reason)

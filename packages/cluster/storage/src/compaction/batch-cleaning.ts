@@ -23,7 +23,7 @@ import type { OffsetMap } from './offset-map.ts'
 import type { CompactedTransactions } from './transactions.ts'
 
 /**
- * Tombstones with a later delete horizon are kept for ever, and get none. It has to fit into the header, and so has its difference to any
+ * Tombstones with a later delete horizon are kept forever, without a horizon. It must fit into the header, and so must its difference to any
  * timestamp, for clients that calculate with doubles.
  */
 const LATEST_HORIZON = 2 ** 52
@@ -87,7 +87,7 @@ export class KeyIndexing implements BatchVisitor {
   }
 }
 
-/** The rules for keeping records, and the receivers of the batches. */
+/** The retention criteria of a compaction pass, and the callbacks that receive its batches. */
 export interface CleaningRules {
   readonly map: OffsetMap
   /** Milliseconds. */
@@ -96,11 +96,11 @@ export interface CleaningRules {
   readonly transactions: CompactedTransactions
   /** Whether the pass has kept an earlier batch without reading its records. */
   readonly hasUnread: boolean
-  /** Tombstones and transaction markers from this offset on stay. */
+  /** Tombstones and transaction markers from this offset on are retained. */
   purgeLimit(): number
-  /** Whether the batch that ends with `last` is the producer's last one. Its header must stay. */
+  /** Whether the batch that ends with `last` is the producer's last one. Its header must be retained. */
   keepsProducer(producer: number, last: number): boolean
-  /** Called with a batch that stays, as it was or with fewer records. */
+  /** Called with a retained batch, unchanged or with fewer records. */
   kept(batch: Uint8Array, changed: boolean): void
   /** Called with a batch that is removed as a whole. */
   removed(batch: Uint8Array): void
@@ -109,12 +109,12 @@ export interface CleaningRules {
 /** Keeps the latest record of each key, and tombstones until `delete.retention.ms` has passed. */
 export class Cleaning implements BatchVisitor {
   readonly full = false
-  /** A batch was kept without reading its records. Tombstones after it must stay, because they may delete one of those records. */
+  /** A batch was kept without reading its records. Tombstones after it must be retained, because they may delete one of those records. */
   hasUnread: boolean
   /** The offset after the last tombstone or transaction marker that was removed; 0 if none was. */
   purgedEnd = 0
   private readonly rules: CleaningRules
-  /** Whether the present batch was mended, so that it differs from the file even if all of it stays. */
+  /** Whether the current batch was repaired, so that it differs from the file even if all of it is retained. */
   private mended = false
 
   constructor(rules: CleaningRules) {
@@ -190,7 +190,7 @@ export class Cleaning implements BatchVisitor {
     else this.keep(rest, rest !== batch)
   }
 
-  /** Handles a batch without remaining records. Its header stays if it is the last batch of a producer. */
+  /** Handles a batch without remaining records. Its header is retained if it is the last batch of a producer. */
   private emptied(batch: Uint8Array, now: boolean): void {
     const { rules } = this
     const producer = producerId(batch, 0)
@@ -207,7 +207,7 @@ export class RecordCleaning {
   private readonly batch: Uint8Array
   private readonly filter: RecordFilter
   private readonly tombstonesGo: boolean
-  /** The delete horizon for a batch that has none yet; null if its tombstones must stay without one. */
+  /** The delete horizon for a batch that has none yet; null if its tombstones must be kept without one. */
   private readonly horizon: number | null
   private tombstones = 0
 
@@ -262,8 +262,8 @@ export class RecordCleaning {
 }
 
 /**
- * The header of a batch. Its base timestamp is that of the newest record that the batch had, from which a start after a crash takes the age
- * of the producer. There is no largest timestamp, because a search by time would look for that record.
+ * The header of a batch. Its base timestamp is that of the newest record that the batch had, from which crash recovery takes the age
+ * of the producer. There is no max timestamp, because a search by timestamp would look for that record.
  */
 function withoutRecords(batch: Uint8Array): Uint8Array {
   const nothing = new Uint8Array(0)

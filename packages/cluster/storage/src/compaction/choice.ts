@@ -8,7 +8,7 @@ import type { SegmentedLog } from '../log/partition-log.ts'
 /** The part of a log that can be compacted now. */
 export interface CompactionPlan {
   readonly log: SegmentedLog
-  /** Records from this offset on are not compacted yet. */
+  /** The first dirty offset: nothing from here on is compacted. */
   readonly dirtyFrom: number
   /** The segments that may be rewritten, from the first of the log on, and the end offset of the last one. */
   readonly segments: readonly Segment[]
@@ -28,7 +28,7 @@ export function* readAges(logs: Iterable<SegmentedLog>): Steps {
   }
 }
 
-/** The logs that need compaction, the one with the largest dirty part first. */
+/** The logs that need compaction, the dirtiest first. */
 export function compactionPlans(logs: Iterable<SegmentedLog>, nowMs: number): readonly CompactionPlan[] {
   return Array.from(logs)
     .flatMap((log) => planOf(log, nowMs) ?? [])
@@ -83,7 +83,7 @@ function isOverdue(log: SegmentedLog, firstDirty: Segment, nowMs: number): boole
   return nowMs - (written >= 0 ? written : firstDirty.createdMs) > maxCompactionLagMs
 }
 
-/** Groups adjacent segments that become one. Each group fits into `segment.bytes` by its present size. */
+/** Groups adjacent segments that become one. Each group fits into `segment.bytes` by its current size. */
 export function groupsOf(plan: CompactionPlan, below: number): Segment[][] {
   const { segmentBytes } = plan.log.config
   const groups: Segment[][] = []

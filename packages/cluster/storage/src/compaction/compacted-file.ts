@@ -29,7 +29,7 @@ export class CompactedFile {
     this.add(batch)
   }
 
-  /** Replaces a batch by a gap. Adjacent gaps are joined, unless their leader epochs differ: the start of an epoch must stay known. */
+  /** Replaces a batch by a gap. Adjacent gaps are merged, unless their leader epochs differ: the start of an epoch must stay known. */
   removed(batch: Uint8Array): void {
     const { gap } = this
     const epoch = leaderEpoch(batch, 0)

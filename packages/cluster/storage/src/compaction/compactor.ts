@@ -14,7 +14,7 @@ export class Compactor {
   private readonly services: LogServices
   private readonly logs: () => Iterable<SegmentedLog>
   private turns: PacedTurns | null = null
-  /** Logs whose compaction failed since the last call of `run`. The next call tries them again. */
+  /** Logs whose compaction failed since the last call of `run`. The next call retries them. */
   private failed = new Set<SegmentedLog>()
   private ended = false
   private resting: (() => void) | null = null
@@ -24,7 +24,7 @@ export class Compactor {
     this.logs = logs
   }
 
-  /** A compaction under way takes the new rate. */
+  /** The new rate also applies to a running compaction. */
   run(settings: CompactionSettings): void {
     this.turns?.setRate(settings.bytesPerSecond)
     if (this.turns !== null || this.ended) return
@@ -32,7 +32,7 @@ export class Compactor {
     this.begin(settings)
   }
 
-  /** Stops. Calls `done`, never within the call, after the pass under way. */
+  /** Stops. Calls `done` asynchronously, after the running pass. */
   end(done: () => void): void {
     this.ended = true
     if (this.turns === null) return void this.services.world.timers.after(0, done)
@@ -105,7 +105,7 @@ export class Compactor {
     else
       this.services.world.log.warn(
         { path: log.folder, error },
-        'cannot compact the log; the next compaction tries again',
+        'cannot compact the log; the next compaction will retry',
       )
   }
 }
@@ -116,7 +116,7 @@ class Counts implements CompactionCounts {
   failures = 0
   cleanedBytes = 0
   lastPassMs: number | null = null
-  /** Logs that need compaction, and the time since when. */
+  /** Logs that need compaction, and since when. */
   private waiting = new Map<SegmentedLog, number>()
 
   get waitingSinceMs(): number | null {
@@ -132,7 +132,7 @@ class Counts implements CompactionCounts {
     this.passes++
     this.cleanedBytes += bytesBefore - bytesAfter
     this.lastPassMs = nowMs
-    // If the log needs another pass, its waiting time begins again.
+    // If the log needs another pass, its waiting time is reset.
     this.waiting.delete(log)
   }
 }

@@ -7,7 +7,7 @@ const MIN_SLOTS = 16
 
 /**
  * The latest offset of every key in a part of a log, in memory of a fixed size. Keys are stored as 128 bits of SHA-256, because two keys
- * with the same digest would lose a record, and collisions of weaker hashes can be made on purpose.
+ * with the same digest would lose a record, and collisions of weaker hashes can be crafted.
  */
 export class OffsetMap {
   /** The map has the keys of all records up to this offset; -1 while it is empty. */

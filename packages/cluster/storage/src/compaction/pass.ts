@@ -24,14 +24,14 @@ export interface Compacted {
  * one group at a time. Each group is replaced before the next one begins, so that older records of a key are deleted from the disk before
  * its tombstone is. Stops at once if the log is truncated, closed or quarantined.
  *
- * Retention can remove the oldest segments at any time. Then the group under way begins again with those that are left. Without that the
- * pass would go on behind records that it has not cleaned, and remove the tombstones and the transaction markers that belong to them.
+ * Retention can remove the oldest segments at any time. The current group then restarts with the remaining ones. Otherwise the
+ * pass would continue past records that it has not cleaned, and remove the tombstones and the transaction markers that belong to them.
  */
 export class CompactionPass {
   private readonly plan: CompactionPlan
   private readonly turns: PacedTurns
   private readonly map: OffsetMap
-  /** What the groups that were replaced have left behind for the next ones. */
+  /** The state that replaced groups carry over to the next ones. */
   private transactions: CompactedTransactions
   private hasUnread = false
   private readonly generation: number
@@ -60,7 +60,7 @@ export class CompactionPass {
   run(done: Done<void>): void {
     const steps = [
       (ended: Done<void>) => this.checkEnd(ended),
-      // A compacted log without a mark counts as purged by an earlier release.
+      // A compacted log without a purge mark is assumed purged by an older release.
       (ended: Done<void>) => this.plan.log.purgeMark.raise(0, ended),
       (ended: Done<void>) => this.index(ended),
       (ended: Done<void>) => eachLimited(groupsOf(this.plan, this.map.latest + 1), 1, this.rewrite, ended),
@@ -86,7 +86,7 @@ export class CompactionPass {
   private index(done: Done<void>): void {
     const { segments, dirtyFrom, end } = this.plan
     const visitor = new KeyIndexing(this.map, dirtyFrom, end, this.transactions)
-    // Of the clean part only the markers count: one of them may be the last of its producer.
+    // In the clean part only markers matter: one of them may be the last of its producer.
     const needed = segments.filter(
       ({ hasMarkers }, at) => hasMarkers || (segments[at + 1]?.baseOffset ?? end) > dirtyFrom,
     )

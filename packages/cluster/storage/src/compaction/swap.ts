@@ -25,16 +25,16 @@ export interface Swap {
 }
 
 /**
- * Replaces old segments by a compacted one. A mark file is on disk from before the first rename until all changes are on disk, so that a
+ * Replaces old segments by a compacted one. A marker file is on disk from before the first rename until all changes are on disk, so that a
  * start after a crash can finish the work:
  *
- * 1. `<base>.log.cleaned` was synced by its writer. The mark is written, with the size of that file.
+ * 1. `<base>.log.cleaned` was synced by its writer. The marker is written, with the size of that file.
  * 2. In one turn the old files are renamed, `.cleaned` becomes `<base>.log`, and the log gets the new segment. Cached data of the old
  *    segments is dropped.
- * 3. The new indexes and the folder are synced.
- * 4. The mark is removed, and the folder is synced.
+ * 3. The new indexes and the directory are synced.
+ * 4. The marker is removed, and the directory is synced.
  *
- * A start that finds a mark (`completeSwaps`) uses the `.cleaned` file if it has that size, else `<base>.log`. Segments that begin inside
+ * With a marker, startup (`completeSwaps`) uses the `.cleaned` file if it has that size, else `<base>.log`. Segments that begin inside
  * the compacted one are old ones, and are removed; a log has no overlapping segments. Fails on disk errors. Returns `false` if the swap was
  * cancelled.
  */
@@ -49,12 +49,12 @@ export function swapIn(swap: Swap, done: Done<boolean>): void {
     name,
     new TextEncoder().encode(`${fresh.size}\n`),
   )((unmarked) => {
-    // The exchange cannot stop halfway, and a stalled disk would refuse its renames.
+    // The swap cannot stop halfway, and a stalled disk would reject its renames.
     const error = unmarked ?? (log.services.stalled ? new DiskStalled(folder) : null)
     const given = error !== null || !swap.alive()
     if (given) return giveUp(swap, (failed) => done(error ?? failed, false))
     const settled: Done<void> = (failed) => {
-      // A failed sync takes the directory offline, unless the log was closed meanwhile.
+      // A failed sync takes the log directory offline, unless the log was closed meanwhile.
       if (failed !== null && !log.closed) log.services.fail(failed)
       done(failed, true)
     }
@@ -78,7 +78,7 @@ export function giveUp({ log, fresh }: Pick<Swap, 'log' | 'fresh'>, done: Done<v
   const { disk } = log.services.world
   const mark = `${log.folder}/${swapMarkName(fresh.baseOffset)}`
   const steps = [removing(disk, fresh.logPath + CLEANED_FILE), removing(disk, mark), syncing(disk, log.folder)]
-  // Ignore errors of a closed log, whose folder may be removed.
+  // Ignore errors of a closed log, whose directory may be removed.
   inOrder(steps, (error) => done(log.closed ? null : error))
 }
 
@@ -99,12 +99,12 @@ function syncing(disk: Disk, folder: string): (done: Done<void>) => void {
   return (done) => disk.syncDir(folder, done)
 }
 
-/** Removes a file. It is no error if it does not exist. */
+/** Removes a file if it exists. */
 function removing(disk: Disk, path: string): (done: Done<void>) => void {
   return (done) => disk.remove(path, (error) => done(error?.code === 'ENOENT' ? null : error))
 }
 
-/** A folder with interrupted swaps. */
+/** A partition directory with interrupted swaps. */
 export interface SwapFolder {
   readonly disk: Disk
   readonly remover: FileRemover
@@ -112,7 +112,7 @@ export interface SwapFolder {
   readonly listing: FolderListing
 }
 
-/** Finishes the swaps that a crash interrupted, and syncs the result. The caller must list the folder again. */
+/** Finishes the swaps that a crash interrupted, and syncs the result. The caller must list the directory again. */
 export function completeSwaps(where: SwapFolder, done: Done<void>): void {
   eachLimited(where.listing.swaps, 1, (base, ended) => new SwapCompletion(where, base).run(ended), done)
 }

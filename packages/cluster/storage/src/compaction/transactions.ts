@@ -11,17 +11,17 @@ import {
 import type { BatchObserver } from '../types.ts'
 
 /**
- * The transactions in a log that is being compacted. All of them have ended, because compaction stops before the oldest open one.
+ * The transactions in a log that is being compacted. All of them are complete, because compaction stops before the oldest open one.
  *
- * Records of aborted transactions are removed. The marker of a commit stays as long as records of its transaction do, because a group coordinator that loads
- * `__consumer_offsets` needs both; and the last marker of a producer stays, because it has the producer's epoch. The marker of an abort always stays:
+ * Records of aborted transactions are removed. A commit marker is retained as long as records of its transaction are, because a group coordinator that loads
+ * `__consumer_offsets` needs both; and the last marker of a producer is retained, because it has the producer epoch. Abort markers are always retained:
  * consumers ignore a producer's records until they see it.
  */
 export class CompactedTransactions {
   private readonly observer: BatchObserver | null
-  /** Where the last marker of each producer is, in the part of the log that is compacted. */
+  /** The offset of each producer's last marker in the part being compacted. */
   private readonly lastMarkers: Map<number, number>
-  /** Where the last batch of each producer ends in the dirty part, markers apart. */
+  /** The last offset of each producer's last data batch in the dirty part. */
   private readonly lastBatches: Map<number, number>
   /** The producers with remaining records since their last marker. */
   private readonly withRecords: Set<number>
@@ -33,24 +33,24 @@ export class CompactedTransactions {
     this.withRecords = new Set(before?.withRecords)
   }
 
-  /** A copy for the next part of the log. If that part is given up, this one is still right. */
+  /** A copy for the next part of the log. If that part is aborted, this one stays valid. */
   next(): CompactedTransactions {
     return new CompactedTransactions(this.observer, this)
   }
 
-  /** Whether the records of a batch count: `unknown` if nobody follows the transactions of this log. */
+  /** The transaction outcome of a batch: `unknown` if this log's transactions are not tracked. */
   outcomeOf(batch: Uint8Array): 'committed' | 'aborted' | 'unknown' {
     if (!isTransactional(batch, 0)) return 'committed'
     if (this.observer?.isAborted === undefined) return 'unknown'
     return this.observer.isAborted(producerId(batch, 0), baseOffset(batch, 0)) ? 'aborted' : 'committed'
   }
 
-  /** The first reading has come to a marker. */
+  /** Records a marker found by the first scan. */
   foundMarker(batch: Uint8Array): void {
     this.lastMarkers.set(producerId(batch, 0), baseOffset(batch, 0))
   }
 
-  /** The first reading of the dirty part has come to another batch. */
+  /** Records a data batch found by the first scan of the dirty part. */
   foundBatch(batch: Uint8Array): void {
     if (producerId(batch, 0) >= 0) this.lastBatches.set(producerId(batch, 0), lastOffset(batch, 0))
   }
@@ -60,13 +60,13 @@ export class CompactedTransactions {
     return (this.lastBatches.get(producer) ?? -1) <= last
   }
 
-  /** A batch stays in the log. */
+  /** Records a retained batch. */
   kept(batch: Uint8Array): void {
     if (isTransactional(batch, 0) && !isControl(batch, 0) && recordCount(batch, 0) > 0)
       this.withRecords.add(producerId(batch, 0))
   }
 
-  /** Whether a marker stays. To be asked in the order of the log, after all batches before it. */
+  /** Whether a marker is retained. Call it in log order, after all batches before it. */
   keepsMarker(batch: Uint8Array): boolean {
     const producer = producerId(batch, 0)
     const hasRecords = this.withRecords.delete(producer)

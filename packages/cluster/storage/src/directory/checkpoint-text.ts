@@ -7,7 +7,7 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 const VERSION = '0'
 
-/** `version, count, then <topic> <partition> <offset>` a line. The key is the partition's folder name. */
+/** `version, count, then <topic> <partition> <offset>` a line. The key is the name of the partition directory. */
 export function encodeOffsets(offsets: ReadonlyMap<string, number>): Uint8Array {
   const lines: string[] = []
   for (const [folder, offset] of offsets) {
@@ -17,7 +17,7 @@ export function encodeOffsets(offsets: ReadonlyMap<string, number>): Uint8Array 
   return encodeLines(lines)
 }
 
-/** Offsets by folder name. */
+/** Offsets by directory name. */
 export function parseOffsets(bytes: Uint8Array): Map<string, number> | null {
   const lines = parseLines(bytes)
   if (lines === null) return null
@@ -61,7 +61,7 @@ export function parsePartitionMetadata(bytes: Uint8Array): Uuid | null {
   return match !== null && isUuid(match[1] as string) ? (match[1] as string) : null
 }
 
-/** The marker of a clean shutdown, as Kafka's brokers write it. The epoch is -1 if it is unknown. */
+/** The clean shutdown marker, as Kafka's brokers write it. The epoch is -1 if it is unknown. */
 export function encodeCleanShutdown(brokerEpoch: number): Uint8Array {
   return encoder.encode(`{"version":0,"brokerEpoch":${brokerEpoch}}`)
 }
@@ -73,7 +73,7 @@ function encodeLines(lines: readonly string[]): Uint8Array {
 function parseLines(bytes: Uint8Array): string[] | null {
   const [version, count, ...lines] = decoder.decode(bytes).split('\n')
   if (version !== VERSION || wholeNumber(count) === null) return null
-  // A file without its last line break was cut short, and its last number may be incomplete.
+  // A file without its last line break is truncated, and its last number may be incomplete.
   return lines.pop() === '' && lines.length === Number(count) ? lines : null
 }
 

@@ -14,13 +14,13 @@ import { encodeEpochs, encodeOffsets, parseOffsets } from './checkpoint-text.ts'
 
 const PARALLEL_FILES = 4
 
-/** The checkpoints of the last process, by folder name. A missing or damaged file gives an empty map, or null for the log starts. */
+/** The checkpoints of the last process, by directory name. A missing or damaged file gives an empty map, or null for the log starts. */
 export interface Checkpoints {
   readonly recoveryPoints: ReadonlyMap<string, number>
   readonly highWatermarks: ReadonlyMap<string, number>
   readonly logStarts: ReadonlyMap<string, number> | null
   readonly cleanedEnds: ReadonlyMap<string, number>
-  /** In bytes, at the last clean stop. Earlier releases did not write them. */
+  /** In bytes, at the last clean shutdown. Older releases did not write them. */
   readonly sizes: ReadonlyMap<string, number>
 }
 
@@ -29,7 +29,7 @@ interface EpochsToWrite {
   readonly epochs: readonly EpochStart[]
 }
 
-/** Reads and writes the offset checkpoints of a directory and the epoch histories of its logs. One write runs at a time. */
+/** Reads and writes the offset checkpoints of a log directory and the epoch histories of its logs. One write runs at a time. */
 export class DirectoryCheckpoints {
   private readonly world: World
   private readonly path: string
@@ -38,7 +38,7 @@ export class DirectoryCheckpoints {
   private clean = false
   /** What this process has written to each file. A file is written only when its offsets change. */
   private readonly written = new Map<string, ReadonlyMap<string, number>>()
-  /** The folders that the files on disk may mention. */
+  /** The partitions that the files on disk may mention. */
   private mentioned: ReadonlySet<string> = new Set()
 
   constructor(world: World, path: string, logs: () => Iterable<SegmentedLog>) {
@@ -47,7 +47,7 @@ export class DirectoryCheckpoints {
     this.logs = logs
   }
 
-  /** `clean`: the last stop was clean, so its sizes count. */
+  /** `clean`: the last shutdown was clean, so its sizes are valid. */
   read(clean: boolean, done: Done<Checkpoints>): void {
     const found = new Map<string, ReadonlyMap<string, number> | null>()
     const names = [RECOVERY_POINTS, HIGH_WATERMARKS, LOG_STARTS, CLEANED_ENDS, ...(clean ? [LOG_SIZES] : [])]
@@ -57,7 +57,7 @@ export class DirectoryCheckpoints {
         if (bytes !== null && offsets === null)
           this.world.log.warn(
             { path: `${this.path}/${name}` },
-            'checkpoint is damaged and ignored; the start reads more of the logs instead',
+            'checkpoint is damaged and ignored; startup reads more of the logs instead',
           )
         found.set(name, offsets)
         ended(error)
@@ -76,14 +76,13 @@ export class DirectoryCheckpoints {
     })
   }
 
-  /** Whether the files on disk may mention this folder, also if its log was removed meanwhile. */
+  /** Whether the files on disk may mention this partition, also if its log was removed meanwhile. */
   mentions(name: string): boolean {
     return this.mentioned.has(name)
   }
 
   /**
-   * Writes the checkpoints, with the state of the logs when the write begins. `clean`: the directory is being closed, and no more appends
-   * come.
+   * Writes the checkpoints, with the state of the logs when the write begins. `clean`: the log directory is closing and accepts no more appends.
    */
   write(done: Done<void>, clean = false): void {
     this.clean ||= clean
@@ -98,7 +97,7 @@ export class DirectoryCheckpoints {
     const sizes = new Map<string, number>()
     for (const log of logs) {
       const { name } = log
-      // A quarantined log gets no recovery point, so that the next start reads all of it.
+      // A quarantined log gets no recovery point, so that the next startup reads all of it.
       const recoveryPoint = clean ? log.endOffset : this.recoveryPointOf(log)
       log.willCheckpoint(recoveryPoint)
       if (log.quarantined === null) recoveryPoints.set(name, recoveryPoint)
@@ -120,7 +119,7 @@ export class DirectoryCheckpoints {
         this.file(LOG_STARTS, logStarts),
         // Recovery does not read batches below the recovery point, so write the epochs of that part first.
         (ended) => eachLimited(epochs, PARALLEL_FILES, (one, written) => this.writeEpochs(one, written), ended),
-        // Without its mark and its recovery point, a start would take the damage of a log for a torn tail.
+        // Without its marker and recovery point, startup would mistake a corrupt log for a torn tail.
         (ended) => writeDueMarks(logs, ended),
         this.file(RECOVERY_POINTS, recoveryPoints),
         this.file(HIGH_WATERMARKS, highWatermarks),
@@ -135,8 +134,8 @@ export class DirectoryCheckpoints {
   }
 
   /**
-   * While a truncation is delayed, a crash brings the old records back. So the epochs on disk stay as they are, and the recovery point must not rise above
-   * what they cover: a start takes the epochs of the records below it from there.
+   * While a truncation is delayed, a crash restores the old records. So the epochs on disk stay as they are, and the recovery point must not rise above
+   * what they cover: startup takes the epochs of the records below it from there.
    */
   private recoveryPointOf({ name, truncation, recoveryPoint }: SegmentedLog): number {
     if (!truncation.isDelayed) return recoveryPoint
@@ -169,7 +168,7 @@ export class DirectoryCheckpoints {
       encodeEpochs(epochs),
     )((error: IoError | null) => {
       if (error === null) log.epochs.wrote(epochs)
-      // The folder may have been renamed or removed meanwhile.
+      // The directory may have been renamed or removed meanwhile.
       done(log.closed ? null : error)
     })
   }
@@ -178,7 +177,7 @@ export class DirectoryCheckpoints {
 function writeDueMarks(logs: readonly SegmentedLog[], done: Done<void>): void {
   const due = logs.filter(({ quarantineMark }) => quarantineMark?.isDue === true)
   const write = (log: SegmentedLog, ended: Done<void>): void => {
-    // The folder of a closed log may belong to another one by now.
+    // The directory of a closed log may belong to another log by now.
     if (log.closed) ended(null)
     else log.quarantineMark?.write((error) => ended(log.closed ? null : error))
   }

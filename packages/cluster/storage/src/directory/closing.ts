@@ -8,26 +8,26 @@ import { encodeCleanShutdown } from './checkpoint-text.ts'
 import type { DirectoryCheckpoints } from './checkpoints.ts'
 import type { LogFolders } from './log-folders.ts'
 
-/** How many writes may fail for lack of a resource before `close` gives up. The next start can do without these files. */
+/** How many writes may fail for lack of a resource before `close` gives up. Startup does not require these files. */
 export const CLOSING_TRIES = 4
-/** How often to look whether the last truncations are on disk. */
+/** How often to poll whether the last truncations are on disk. */
 export const TRUNCATION_POLL_US = 10_000
 
-/** The parts of a log directory that its closing uses. */
+/** The parts of a log directory that shutdown uses. */
 export interface ClosingDirectory extends LogServices {
   readonly path: string
   readonly folders: LogFolders
   readonly compactor: Compactor
   readonly checkpoints: DirectoryCheckpoints
-  /** Whether a truncation waits for the journal, or to be done to the files. */
+  /** Whether a truncation waits for the journal, or to be applied to the files. */
   readonly isTruncating: boolean
 }
 
-/** Syncs all logs, writes the checkpoints and the marker of a clean stop, and removes the journal. */
+/** Syncs all logs, writes the checkpoints and the clean shutdown marker, and removes the journal. */
 export function closeCleanly(directory: ClosingDirectory, done: Done<void>): void {
   const { journal } = directory
   const { disk } = directory.world
-  // The reserved space is for files like those that a clean stop writes.
+  // The reserved space is for files like those that a clean shutdown writes.
   if (directory.space.full) directory.space.release()
   const steps = [
     (ended: Done<void>) => directory.compactor.end(() => ended(null)),
@@ -36,7 +36,7 @@ export function closeCleanly(directory: ClosingDirectory, done: Done<void>): voi
     (ended: Done<void>) => directory.checkpoints.write(ended, true),
     replaceSmallFile(disk, directory.path, CLEAN_SHUTDOWN, encodeCleanShutdown(-1)),
   ]
-  // After a clean stop the segments have everything, so the journal is not needed.
+  // After a clean shutdown the segments have everything, so the journal is not needed.
   if (journal !== null)
     steps.push(
       (ended) => journal.close(ended),
@@ -44,7 +44,7 @@ export function closeCleanly(directory: ClosingDirectory, done: Done<void>): voi
     )
   let tries = CLOSING_TRIES
   const goesOn = (error: IoError): boolean => isShortage(error) && --tries > 0
-  // After a failure the marker of a clean stop would be wrong.
+  // After a failure the clean shutdown marker would be wrong.
   const retried = steps.map((step) =>
     repeated<void>(directory.world.timers, goesOn, (ended) =>
       directory.failed === null ? step(ended) : ended(directory.failed),
@@ -53,7 +53,7 @@ export function closeCleanly(directory: ClosingDirectory, done: Done<void>): voi
   inOrder(retried, done)
 }
 
-/** Refuses further appends, and takes the last snapshots. */
+/** Rejects further appends, and takes the last snapshots. */
 function stopLogs(directory: ClosingDirectory, done: Done<void>): void {
   const logs = [...directory.folders.logs()]
   for (const log of logs) log.stop()
@@ -73,7 +73,7 @@ function drain(directory: ClosingDirectory, done: Done<void>): void {
       const refusal = unsynced ?? directory.failed
       if (refusal !== null) done(refusal)
       else if (journal?.idle === false) drain(directory, done)
-      // The files still have what was truncated. The attempt that is due ends that, or fails the directory.
+      // The files still have the truncated records. The pending retry removes them, or fails the directory.
       else if (directory.isTruncating) directory.world.timers.after(TRUNCATION_POLL_US, () => drain(directory, done))
       else done(null)
     })

@@ -4,7 +4,7 @@ import type { Checkpoints } from './checkpoints.ts'
 
 const UNCHANGED = new LogChanges()
 
-/** What the checkpoints and the journal say about a log, before its segments are read. */
+/** The state of a log according to the checkpoints and the journal, before its segments are read. */
 export class ExpectedLog {
   readonly recoveryPoint: number
   /** The segments were on disk up to here. Above the recovery point their indexes and epochs may not be. */
@@ -43,8 +43,8 @@ export class ExpectedLog {
   }
 
   /**
-   * Whether the files are as long as at the clean stop: an incomplete copy to another disk, or a repair of the file system, can shorten them. Files
-   * of segments below the log start may be left over.
+   * Whether the files are as long as at the clean shutdown: an incomplete copy to another disk, or a repair of the file system, can shorten them. Files
+   * of segments below the log start may remain.
    */
   hasSameSize(segments: readonly SegmentFiles[]): boolean {
     const size = this.checkpoints.sizes.get(this.name)
@@ -68,7 +68,7 @@ export class ExpectedLog {
   }
 
   /**
-   * If the journal has all records of the log, the offset at which they begin, and the files are not needed. This happens after a power cut
+   * If the journal has all records of the log, the offset at which they begin, and the files are not needed. This happens after a power loss
    * that removed the name of a new segment and kept that of a later one. Null if the files have records that the journal lacks.
    */
   get journaledFrom(): number | null {

@@ -4,15 +4,15 @@ import { eachLimited } from '../disk/flow.ts'
 import { holdsNothing } from '../segment/folder-listing.ts'
 
 /**
- * Gives each new log a folder that nothing else uses. That is Kafka's `<topic>-<partition>`, unless the name is one of ours, is too long, differs
- * only in case from that of another log, or is taken on the disk. Then the name gets a random mark.
+ * Gives each new log an unused partition directory. That is Kafka's `<topic>-<partition>`, unless the name is reserved, is too long, differs
+ * only in case from that of another log, or is taken on the disk. Then the name gets a random suffix (it is "marked").
  */
 export class FolderClaims {
   private readonly world: World
   private readonly path: string
-  /** The paths of the folders in use, by their lower case. Earlier releases created some that differ only in case. */
+  /** The paths in use, keyed by their lowercase form. Older releases created some that differ only in case. */
   private readonly held = new Map<string, Set<string>>()
-  /** The folders of failed creations that are not removed yet, by the names of their logs. They stay held. */
+  /** The directories of failed creations that are not removed yet, by log name. They stay reserved. */
   private readonly abandoned = new Map<string, string>()
 
   constructor(world: World, path: string) {
@@ -25,14 +25,14 @@ export class FolderClaims {
     this.held.set(key, (this.held.get(key) ?? new Set<string>()).add(folder))
   }
 
-  /** Call this when the folder was renamed or given up. */
+  /** Call this when the directory was renamed or abandoned. */
   release(folder: string): void {
     const key = folder.toLowerCase()
     const same = this.held.get(key)
     if (same?.delete(folder) === true && same.size === 0) this.held.delete(key)
   }
 
-  /** Removes the folder of a failed creation. If that fails, the next claim for this log does it: a start could prefer this folder to the new one. */
+  /** Removes the directory of a failed creation. If that fails, the next claim for this log does it: startup could prefer this directory to the new one. */
   abandon(name: string, folder: string, done: Done<void>): void {
     this.abandoned.set(name, folder)
     this.world.disk.remove(folder, (error) => {
@@ -43,7 +43,7 @@ export class FolderClaims {
     })
   }
 
-  /** Makes an empty folder, and holds it. The value is its path. */
+  /** Creates and reserves an empty directory. The result is its path. */
   claim(topic: string, partition: number, done: Done<string>): void {
     const name = folderName(topic, partition)
     const left = this.abandoned.get(name)
@@ -62,7 +62,7 @@ export class FolderClaims {
     this.take(plain, (error) => (error?.code === 'EEXIST' ? marked() : done(error, plain)))
   }
 
-  /** Fails with EEXIST if something else has the name. Removes what an unfinished creation has left in the folder. */
+  /** Fails with EEXIST if something else has the name. Removes what an unfinished creation has left in the directory. */
   private take(folder: string, done: Done<void>): void {
     const { disk } = this.world
     const ended: Done<void> = (error) => {
@@ -74,7 +74,7 @@ export class FolderClaims {
       if (error !== null) return ended(error)
       disk.list(folder, (unlisted, entries) => {
         if (unlisted !== null) return ended(unlisted)
-        if (!holdsNothing(entries)) return ended(new IoError('EEXIST', folder, 'the folder has other files'))
+        if (!holdsNothing(entries)) return ended(new IoError('EEXIST', folder, 'the directory contains other files'))
         eachLimited(entries, 1, ({ name }, removed) => disk.remove(`${folder}/${name}`, removed), ended)
       })
     })

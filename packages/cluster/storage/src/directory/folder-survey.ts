@@ -11,14 +11,14 @@ import {
 } from '../disk/file-names.ts'
 import type { Checkpoints } from './checkpoints.ts'
 
-/** The entries of a log directory, by what their names say. */
+/** The entries of a log directory, classified by name. */
 export interface Survey {
   /**
-   * The folders that may hold logs, in the order in which they are opened. A folder loses against one of an earlier round that has the same partition or
-   * topic id. Those that the checkpoints know come before the others. In both groups marked folders come first, because something else had their plain name.
+   * The directories that may hold logs, in the order in which they are opened. One is skipped if an earlier round had the same partition or
+   * topic id. Those in the checkpoints come first. In both groups marked directories come first, because something else had their plain name.
    */
   readonly rounds: readonly (readonly string[])[]
-  /** The folders of deleted logs. */
+  /** The directories of deleted logs. */
   readonly deleted: readonly string[]
   readonly foreign: readonly string[]
 }
@@ -42,7 +42,7 @@ export function survey(entries: readonly DirEntry[], checkpoints: Checkpoints): 
   return { rounds: [known, unknown].flatMap(roundsOf), deleted, foreign }
 }
 
-/** Marked folders before plain ones. Those that may have the same partition are in different rounds. */
+/** Marked directories before plain ones. Those that may have the same partition are in different rounds. */
 function roundsOf(folders: Names): Names[] {
   const marked = folders.filter((name) => name.includes('+'))
   const alike = [...Map.groupBy(marked, (name) => name.slice(0, name.indexOf('+'))).values()]
@@ -57,7 +57,7 @@ export function isMentioned({ highWatermarks, recoveryPoints, sizes }: Checkpoin
   return highWatermarks.has(name) || recoveryPoints.has(name) || sizes.has(name)
 }
 
-/** The partition whose log a folder holds according to its name; null if the name is not that of a log. */
+/** The partition whose log a directory holds according to its name; null if the name is not that of a log. */
 export function readPartitionOf(disk: Disk, folder: string, done: Done<NamedPartition | null>): void {
   const name = baseName(folder)
   const marked = partitionOfMarkedFolder(name)
@@ -66,7 +66,7 @@ export function readPartitionOf(disk: Disk, folder: string, done: Done<NamedPart
   readSmallFile(disk, `${folder}/${TOPIC_NAME}`, (error, bytes) => {
     const topic = new TextDecoder().decode(bytes ?? new Uint8Array(0))
     const isValid = topic.startsWith(marked.topic) && topicNameProblem(topic) === null
-    // Without the whole name no replica claims the log, and it is moved aside.
+    // Without the full name no replica claims the log, and it is moved aside.
     done(error, isValid ? { topic, partition: marked.partition } : marked)
   })
 }

@@ -13,11 +13,11 @@ export interface Replayed {
 
 /**
  * Replays the journal's changes of a log. Batches that the segments already have are compared and kept: if only the process died, the
- * segments have all of them. Some truncations are done to the segments before they are in the journal. If the process died in between, the
- * log ends before the journal's batches or has a later epoch there, and the replay ends. The caller then checks that the log has everything
+ * segments have all of them. Some truncations are applied to the segments before they are in the journal. If the process died in between, the
+ * log ends before the journal's batches or has a later epoch there, and the replay stops. The caller then checks that the log has everything
  * that was synced. A log that contradicts the journal below `settled` is quarantined. Fails only on disk errors.
  */
-// oxlint-disable-next-line max-params -- what is done to whom, and how it ended.
+// oxlint-disable-next-line max-params -- a log, its changes and a callback.
 export function replayChanges(log: SegmentedLog, changes: LogChanges, settled: number, done: Done<Replayed>): void {
   new LogReplay(log, changes, settled, done).start()
 }
@@ -63,7 +63,7 @@ class LogReplay {
         (batch) =>
           nextOffset(batch, 0) <= piece.end && nextOffset(batch, 0) > Math.max(this.log.logStart, this.settled),
       )
-      // The log is read like that, too, and must not seem to have other records.
+      // Reads see the log the same way, and it must not appear to have other records.
       for (const batch of batches) mendCompacted(batch, 0)
       this.compare(piece, batches, () => this.replay(index + 1))
     })
@@ -109,7 +109,7 @@ class LogReplay {
     })
   }
 
-  /** Ends the replay: the log was truncated, and the process died before the journal had that. */
+  /** Stops the replay: the log was truncated, and the process died before the journal had that. */
   private stop(piece: JournalPiece): void {
     const { pieces } = this.changes
     for (const lost of pieces.slice(pieces.indexOf(piece))) this.replayed.dropped += lost.bytes
@@ -138,7 +138,7 @@ class LogReplay {
     })
   }
 
-  /** Damage ends the replay, too, but is no error of the disk. */
+  /** Corruption also stops the replay, but is not a disk error. */
   private end(error: IoError | null): void {
     this.done(this.log.quarantined === null ? error : null, this.replayed)
   }

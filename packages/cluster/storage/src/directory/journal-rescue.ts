@@ -6,10 +6,10 @@ import type { JournalPiece, LogChanges } from '../journal/changes.ts'
 import { readPiece } from './journal-replay.ts'
 
 /**
- * Copies the journal's changes of a quarantined log to a file in its folder, where a repair finds them. They cannot be replayed, and the
- * journal may have the only copy of acknowledged records. The file has plain batches, and its name tells what a truncation has removed.
+ * Copies the journal's changes of a quarantined log to a file in its directory, where a repair finds them. They cannot be replayed, and the
+ * journal may have the only copy of acknowledged records. The file has plain batches, and its name indicates what a truncation has removed.
  */
-// oxlint-disable-next-line max-params -- a folder, its changes and a callback.
+// oxlint-disable-next-line max-params -- a directory, its changes and a callback.
 export function rescueChanges(disk: Disk, folder: string, changes: LogChanges, done: Done<void>): void {
   const baseOffset = changes.pieces[0]?.from ?? changes.end
   if (baseOffset === null) return done(null)

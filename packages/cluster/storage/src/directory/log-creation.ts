@@ -17,24 +17,24 @@ import type { LogServices } from '../log/services.ts'
 import { encodePartitionMetadata } from './checkpoint-text.ts'
 import type { FolderClaims } from './folder-claims.ts'
 
-/** The value that goes with an error; callers check the error first. */
+/** The value passed with an error; callers check the error first. */
 export const NO_LOG = null as unknown as SegmentedLog
 
-/** The directory in which a log is created. */
+/** The log directory in which a log is created. */
 export interface CreationServices extends LogServices {
   readonly path: string
-  /** Makes the observer of a log's batches; null if there is none. */
+  /** Creates the observer of a log's batches; null if there is none. */
   readonly observe: (() => BatchObserver) | null
 }
 
-/** What the creation of a log needs from the other folders of its directory. */
+/** What creating a log needs from the other partitions of its log directory. */
 export interface Siblings {
   readonly claims: FolderClaims
-  /** Syncs the directory. */
+  /** Syncs the log directory. */
   readonly syncNames: Step
 }
 
-/** Creates a log's folder, first segment and metadata. All of it is on disk when `done` is called. */
+/** Creates a log's directory, first segment and metadata. All of it is on disk when `done` is called. */
 // oxlint-disable-next-line max-params -- the directory, the request and the callback.
 export function createLog(
   services: CreationServices,
@@ -81,16 +81,16 @@ function fillFolder(
   inOrder(steps, (error) => {
     if (error === null) return done(null, newLog(services, request, segment))
     files.close(segment)
-    // Nobody may try again. A folder without its metadata would stay until the next start. If it can't be removed, that start moves it aside.
+    // The caller may never retry. A directory without metadata would stay until the next startup, which moves it aside if it can't be removed now.
     claims.abandon(folderName(topic, partition), folder, () => done(error, NO_LOG))
   })
 }
 
 /**
- * Like `replaceSmallFile`, but waits only for the sync. A directory has few calls in flight, and each takes a turn of the event loop: a busy
+ * Like `replaceSmallFile`, but waits only for the sync. A log directory has few calls in flight, and each takes a turn of the event loop: a busy
  * node would need minutes for a hundred logs.
  */
-// oxlint-disable-next-line max-params -- a folder, its topic and a callback.
+// oxlint-disable-next-line max-params -- a directory, its topic and a callback.
 function writeMetadata(disk: Disk, folder: string, topicId: Uuid, done: Done<void>): void {
   const path = `${folder}/${PARTITION_METADATA}`
   let file: File

@@ -35,7 +35,7 @@ import { type FolderServices, LogFolders } from './log-folders.ts'
 import { DirectoryOpening, type OpeningDirectory } from './opening.ts'
 import { SettledLogs } from './settled-logs.ts'
 
-/** How long an opening waits for file handles or memory. Then it fails, so that a node with too low limits does not hang. */
+/** How long startup waits for file descriptors or memory. Then it fails, so that a node with too low limits does not hang. */
 const OPENING_PATIENCE_US = 30_000_000
 
 /**
@@ -160,7 +160,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
       if (error !== null) return done(error)
       reportForeign(world.log, path, slots.doubtful.map(journalFileName), 'the content is not that of a journal')
       inOrder([replaceJournalId(world.disk, path, journal.id), (ended) => journal.begin(slots, ended)], (failed) => {
-        // Another attempt opens its files again.
+        // A retry reopens its files.
         if (failed !== null) return journal.close(() => done(failed))
         this.journal = journal
         this.settled = new SettledLogs(world.disk, path, journal.id, () => this.folders.logs())
@@ -198,9 +198,9 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   }
 
   /**
-   * Syncs all segments before the journal drops its copy of their changes. It must not drop a truncation that is not done to the files yet, because a later one of
-   * the same log is not in the journal, or a disk is full. Such a truncation also takes segments out of a sync that is under way, and a crash brings them back. So
-   * everything is synced again then.
+   * Syncs all segments before the journal drops its copy of their changes. It must not drop a truncation that is not applied to the files yet, because
+   * a later one of the same log is not in the journal, or a disk is full. Such a truncation also takes segments out of a running sync, and a crash
+   * restores them. So everything is synced again then.
    */
   private syncRemaining(done: Done<void>): void {
     const again = (): void => {
@@ -303,7 +303,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   }
 
   lowerCheckpoint(done: (error: IoError | null) => void): void {
-    // While the directory is being opened not all logs are known; the opening itself writes the checkpoints at its end.
+    // While the directory is being opened not all logs are known; startup writes the checkpoints when it completes.
     if (this.opened) this.checkpoint(done)
     else done(null)
   }
@@ -314,7 +314,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     this.endWork(error)
     if (this.isInUse) this.watch?.end()
     for (const log of this.folders.logs()) log.events.failed(error)
-    // What waits for the disk has to learn that it waits in vain.
+    // Fail the operations that are waiting for the disk.
     this.caughtUp()
   }
 
@@ -327,7 +327,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     return this.opened && !this.closing
   }
 
-  /** A start or a stop does not wait for ever for a stalled disk. A directory in use does, because the disk may answer again. */
+  /** Startup and shutdown time out on a stalled disk. A directory in use keeps waiting, because the disk may recover. */
   private giveUp(error: IoError): void {
     if (this.isInUse) return
     this.watch?.abandon(error)

@@ -6,27 +6,27 @@ import type { SegmentedLog } from '../log/partition-log.ts'
 import { FolderClaims, randomHex } from './folder-claims.ts'
 import { createLog, type CreationServices, NO_LOG } from './log-creation.ts'
 
-/** The directory that has the folders. */
+/** The parent log directory. */
 export interface FolderServices extends CreationServices {
   readonly closing: boolean
-  /** Returns the step that removes what the directory's files say of an earlier log with this name; null if they say nothing of one. */
+  /** Returns the step that removes an earlier log with this name from the log directory's files; null if they mention none. */
   forgetting(name: string): Step | null
 }
 
 /**
- * The logs of a directory, and the folders with their names. A deleted log gives its name up at once, unless a shortage prevents that, and a
- * new log can have it then.
+ * The logs of a log directory, and their partition directories. A deleted log releases its name at once, unless a shortage prevents that, and a
+ * new log can then reuse it.
  */
 export class LogFolders {
   private readonly directory: FolderServices
-  /** Syncs all names that changed before. */
+  /** Syncs all earlier name changes. */
   private readonly syncNames: Step
   private readonly claims: FolderClaims
   private readonly open = new Map<string, SegmentedLog>()
-  /** The logs that are being created, each with what waits for its end. */
+  /** The logs being created, each with the callbacks that wait for it. */
   private readonly creating = new Set<(() => void)[]>()
   private readonly creations: (() => void)[] = []
-  /** The names of deleted logs whose folders could not be renamed yet, each with the shortage. */
+  /** The names of deleted logs whose directories could not be renamed yet, each with the shortage. */
   private readonly leaving = new Map<string, IoError>()
 
   constructor(directory: FolderServices) {
@@ -66,7 +66,7 @@ export class LogFolders {
   }
 
   /**
-   * Calls `done` when all logs that are being created now exist or have failed. The journal may have their beginnings, which a checkpoint would not
+   * Calls `done` when all logs that are being created now exist or have failed. The journal may have their start offsets, which a checkpoint would not
    * have: after a crash a log that begins above offset 0 would seem to have lost records.
    */
   untilCreated(done: Done<void>): void {
@@ -84,7 +84,7 @@ export class LogFolders {
 
   private createNow(request: CreateLog, done: Done<PartitionLog>): void {
     const name = folderName(request.topic, request.partition)
-    // What is on disk about a deleted log with the same name must go first.
+    // The on-disk state of a deleted log with the same name must be removed first.
     const forget = this.directory.forgetting(name)
     if (forget !== null)
       return forget((error) => {
@@ -124,7 +124,7 @@ export class LogFolders {
       directory.untilRoom(this.syncNames),
     ]
     inOrder(steps, (error) => {
-      // If the directory is closed during a shortage, the next start finds a log that belongs to no topic.
+      // If the log directory is closed during a shortage, the next startup finds a log that belongs to no topic.
       if (error !== null && !(directory.closing && isShortage(error))) directory.fail(error)
     })
   }
@@ -132,14 +132,14 @@ export class LogFolders {
   moveAside(log: PartitionLog, done: Done<void>): void {
     const { world, path } = this.directory
     const own = this.retire(log)
-    // Nothing is moved yet if this fails. The caller can try again, unless it no longer wants to.
+    // Nothing is moved yet if this fails, so the caller can retry.
     world.disk.mkdir(`${path}/${STRAY}`, (error) => {
       if (error !== null) return done(error)
       this.putAside(own, done)
     })
   }
 
-  /** Moves the folder of a log into `stray/`, and syncs the names. */
+  /** Moves the directory of a log into `stray/`, and syncs the names. */
   putAside({ folder, topic, partition }: Pick<SegmentedLog, 'folder' | 'topic' | 'partition'>, done: Done<void>): void {
     const { world, path } = this.directory
     const { disk, log } = world
@@ -152,13 +152,13 @@ export class LogFolders {
       this.syncNames,
     ]
     inOrder(
-      // Repeat each step by itself: once the folder is moved, another attempt would not find it.
+      // Retry each step separately: once the directory is moved, a retry would not find it.
       steps.map((step) => this.directory.untilRoom(step)),
       (error) => {
         const fields = { path: folder, to: target }
         if (error === null) this.claims.release(folder)
         if (error !== null) log.error({ ...fields, error }, `cannot move ${folder} to ${stray}`)
-        else log.warn(fields, 'folder moved to stray/; delete it when you do not need its records')
+        else log.warn(fields, 'partition directory moved to stray/; delete it when you no longer need its records')
         done(error)
       },
     )

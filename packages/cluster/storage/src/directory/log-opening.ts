@@ -31,23 +31,23 @@ export interface OpeningRequest {
   /** The last process had everything below the high watermark on disk. */
   readonly wasSynced: boolean
   readonly folder: string
-  /** `<topic>-<partition>`, as the checkpoints call the log. */
+  /** `<topic>-<partition>`, the log's name in the checkpoints. */
   readonly name: string
   readonly topic: string
   readonly partition: number
   readonly checkpoints: Checkpoints
-  /** The last shutdown was clean: segments are read only if the folder contradicts the checkpoints. */
+  /** The last shutdown was clean: segments are read only if the directory contradicts the checkpoints. */
   readonly clean: boolean
   readonly known: (topicId: Uuid, partition: number) => boolean
   /** The topic of the logs with this id that are open already, and in the checkpoints. */
   readonly topicOf: (topicId: Uuid) => string | undefined
-  /** What the log was when it was last on disk completely; null if that is unknown, or after a clean stop. */
+  /** The log's state when it was last fully synced; null if that is unknown, or after a clean shutdown. */
   readonly settled: SettledLog | null
   /** The journal's changes of a log; null if it has none. */
   readonly changes: (topicId: Uuid, partition: number) => LogChanges | null
 }
 
-/** The result of opening one folder. */
+/** The result of opening one partition directory. */
 export type OpenedFolder =
   | {
       readonly kind: 'log'
@@ -64,10 +64,10 @@ export type OpenedFolder =
   | { readonly kind: 'unfinished' }
   /** It has a log that cannot be used. */
   | { readonly kind: 'stray'; readonly reason: string }
-  /** Nothing proves that this node has made the folder. */
+  /** Nothing proves that this node created the directory. */
   | { readonly kind: 'foreign'; readonly reason: string; readonly isUnreadable?: true }
 
-/** Opens the log in one folder. Fails only on disk errors. */
+/** Opens the log in one directory. Fails only on disk errors. */
 export function openFolder(request: OpeningRequest, done: Done<OpenedFolder>): void {
   new Opening(request, done).start()
 }
@@ -92,7 +92,7 @@ class Opening {
   start(): void {
     const { disk } = this.request.world
     disk.list(this.folder, (error, entries) => {
-      // After a clean stop the checkpoints know all logs.
+      // After a clean shutdown the checkpoints know all logs.
       if (error?.code === 'EACCES' && this.request.clean && !this.isMentioned)
         return this.done(null, { kind: 'foreign', reason: 'it cannot be read', isUnreadable: true })
       if (error !== null) return this.failed(error)
@@ -114,7 +114,7 @@ class Opening {
     this.done(null, { kind: 'foreign', reason })
   }
 
-  /** Whether nothing has changed since the log was last on disk completely. */
+  /** Whether nothing has changed since the log was last fully synced. */
   private isSettled(): boolean {
     const { settled, checkpoints, partition, known, changes } = this.request
     if (settled === null || !isUnchanged(settled, this.listing)) return false
@@ -131,7 +131,7 @@ class Opening {
     this.open(new EpochHistory(this.settled.epochs))
   }
 
-  /** Finishes interrupted swaps and lists the folder again. */
+  /** Finishes interrupted swaps and lists the directory again. */
   private completeSwaps(): void {
     const { world, remover } = this.request
     completeSwaps({ disk: world.disk, remover, folder: this.folder, listing: this.listing }, (error) =>
@@ -158,7 +158,7 @@ class Opening {
   }
 
   private withoutTopicId(entries: readonly DirEntry[]): void {
-    // Anybody may have made an empty folder with a plain name. A new log with this name uses it.
+    // Anyone may have created an empty directory with a plain name. A new log with this name uses it.
     const isOwn = entries.length > 0 || !this.folder.endsWith(`/${this.request.name}`)
     if (isOwn && holdsNothing(entries)) this.done(null, { kind: 'unfinished' })
     else if (this.isMentioned || this.listing.hasMetadata)
@@ -202,7 +202,7 @@ class Opening {
     const isChanged = clean && !expected.hasSameSize(listing.segments)
     if ((isCleanlyClosed && !isChanged) || this.settled !== null)
       return this.finish(segments, { epochs: epochs ?? new EpochHistory(), endOffset: expected.recoveryPoint }, null)
-    // Any part of a log can be missing that was changed while no node used it, so all of it is read.
+    // A log that was modified while no node used it can lack any part, so all of it is read.
     this.recover(segments, isChanged ? null : epochs)
   }
 
@@ -218,8 +218,8 @@ class Opening {
   }
 
   /**
-   * Removes the segments below the log start, and calls `next` with the others. The last process was deleting them, and some may already be missing. It may have ended before
-   * the names of the others were on disk, and a power cut would bring the old names back.
+   * Removes the segments below the log start, and calls `next` with the others. The last process was deleting them, and some may already be missing.
+   * It may have exited before the names of the others were on disk, and a power loss would restore the old names.
    */
   private dropBelow(logStart: number, next: (segments: Segment[]) => void): void {
     const { world, remover, background } = this.request
@@ -255,7 +255,7 @@ class Opening {
     })
   }
 
-  /** The folder has no segments: either records are lost, or the log never had any and gets its first file again. */
+  /** The directory has no segments: either records are lost, or the log never had any and gets its first file again. */
   private openWithout(): void {
     const { syncedEnd, highWatermark, logStart, changes, journaledFrom } = this.expected
     // Records in the journal are not lost; the replay restores them.
@@ -320,7 +320,7 @@ class Opening {
     })
   }
 
-  /** `accepts` may refuse the recovered segments, and then opens the log in another way. */
+  /** `accepts` may reject the recovered segments, and then opens the log in another way. */
   private recover(
     segments: Segment[],
     epochs: EpochHistory | null,
@@ -333,7 +333,7 @@ class Opening {
     const log = { folder: this.folder, segments, epochs, ...offsets, ...journal }
     recoverLog({ disk: world.disk, files, remover, flushMode, wasSynced, ...log }, (error, recovered) => {
       if (error !== null) {
-        // Another attempt has segments of its own.
+        // A retry has its own segments.
         for (const segment of segments) files.close(segment)
         return this.failed(error)
       }
@@ -369,7 +369,7 @@ class Opening {
       folder,
       segments,
       epochs,
-      // The checkpoints of a quarantined log tell a repair which offsets were in use.
+      // The checkpoints of a quarantined log show a repair which offsets were in use.
       logStart: quarantined !== null && expected.isStartKnown ? expected.logStart : logStart,
       endOffset,
       durableEnd: endOffset,

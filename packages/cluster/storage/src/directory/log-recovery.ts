@@ -31,11 +31,11 @@ export interface RecoveryRequest {
   /** The records below were on disk. At least the recovery point. */
   readonly syncedEnd: number
   readonly highWatermark: number
-  /** The journal has the records after `syncedEnd`, and is replayed next. So it is no damage if they are missing here. */
+  /** The journal has the records after `syncedEnd`, and is replayed next. So it is not corruption if they are missing here. */
   readonly journaled: boolean
-  /** The log was truncated since its indexes were synced: the two index files may not fit each other, and are rebuilt. */
+  /** The log was truncated since its indexes were synced: the two index files may not match, and are rebuilt. */
   readonly truncated: boolean
-  /** Records from this offset on can perhaps be read, but may not be on disk. */
+  /** Records from this offset on may be readable, but may not be on disk. */
   readonly unsyncedFrom: number
   /** A read has failed before. */
   readonly again?: boolean
@@ -47,7 +47,7 @@ export interface Recovered {
   /** The reason if the log is damaged, and then its files were not changed; else null. */
   readonly quarantined: string | null
   readonly lostBytes: number
-  /** Why the log was cut where it ends now; empty if it was intact. */
+  /** Why the log was truncated to its current end; empty if it was intact. */
   readonly detail: string
 }
 
@@ -127,7 +127,7 @@ class Recovery {
     readBeginning(this.request.disk, segment.logPath, (error, header) => {
       if (error !== null) return this.failed(error)
       const strange = firstBatchProblem(header, segment.baseOffset)
-      // A segment that was never synced may contain anything after a power cut, and the journal has its records.
+      // A segment that was never synced may contain anything after a power loss, and the journal has its records.
       const { journaled, unsyncedFrom } = this.request
       const isPromised = !journaled || segment.baseOffset < unsyncedFrom
       if (strange !== null && isPromised) return this.finish(`${segment.logPath}: ${strange}`, 0)
@@ -174,7 +174,7 @@ class Recovery {
   /** Decides what to do after the check. It ended in segment number `at`, at `position`, or at the end of the log if that is null. */
   private finishCheck(at: number, position: number | null): void {
     const { syncedEnd, highWatermark, wasSynced, journaled } = this.request
-    // In page-cache mode records below the high watermark may not be synced yet, so a missing tail is no damage.
+    // In page-cache mode records below the high watermark may not be synced yet, so a missing tail is not corruption.
     const promised = wasSynced && !journaled ? Math.max(syncedEnd, highWatermark) : syncedEnd
     if (this.next < promised) {
       const found = position === null ? 'there are no more segments' : this.detail
@@ -188,8 +188,8 @@ class Recovery {
   }
 
   /**
-   * After a failed read the indexes below the recovery point are written anew, too, and a power cut can leave them incomplete. Without the
-   * epoch checkpoint the next start rebuilds them. That file is written again once they are synced.
+   * After a failed read the indexes below the recovery point are rewritten, too, and a power loss can leave them incomplete. Without the
+   * epoch checkpoint the next startup rebuilds them. That file is written again once they are synced.
    */
   private removeEpochs(done: Done<void>): void {
     const { disk, folder } = this.request
@@ -200,8 +200,8 @@ class Recovery {
 
   private accept(at: number, position: number | null): void {
     if (position === null) return this.conclude(at, null)
-    // First bring what was removed from the indexes to the disk. If this recovery is interrupted after the cut, the log can look as it did at its last checkpoint,
-    // and then the next start trusts them.
+    // Sync the truncated indexes first. If this recovery is interrupted after the truncation, the log can look as it did at its last checkpoint,
+    // and then the next startup trusts them.
     const { segments, disk } = this.request
     syncIndexes(disk, segments[this.firstWalked] as Segment, (error) => {
       if (error === null) this.conclude(at, position)
@@ -215,7 +215,7 @@ class Recovery {
       if (position !== null) lostBytes = this.cut(at, position)
       this.settle()
     } catch (error) {
-      // The disk refuses writes. That is no damage of the log.
+      // The disk rejects writes. That does not mean that the log is corrupt.
       if (!(error instanceof IoError)) throw error
       return this.done(error, this.outcome(null, lostBytes))
     }
@@ -291,7 +291,7 @@ class Recovery {
   }
 
   /**
-   * Writes all data again that may not be on disk. If a sync of the earlier process failed, the kernel marked the pages as clean: they can
+   * Rewrites all data that may not be on disk. If a sync of the earlier process failed, the kernel marked the pages as clean: they can
    * be read, but another sync does not write them. Page-cache mode gives no guarantee that needs this.
    */
   private writeOver(done: Done<void>): void {
@@ -316,8 +316,8 @@ class Recovery {
   }
 
   /**
-   * Handles a read error. An EIO that happens twice counts as damage. Other errors (file handles, memory, permissions) say nothing about
-   * the log: the opening fails, and the next start tries again.
+   * Handles a read error. An EIO that happens twice is treated as corruption. Other errors (file descriptors, memory, permissions) are unrelated to
+   * the log: opening fails, and the next startup retries.
    */
   private failed(error: unknown): void {
     if (!(error instanceof IoError)) throw error

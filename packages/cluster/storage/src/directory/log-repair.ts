@@ -23,16 +23,16 @@ import { findRuns, MAX_OFFSETS, type Run, type SalvageRequest } from './segment-
 
 export interface RepairRequest {
   readonly disk: Disk
-  /** The folder of the partition, without a slash at its end. */
+  /** The partition directory, without a trailing slash. */
   readonly folder: string
-  /** Finds out what is lost, and changes nothing. */
+  /** Reports what is lost, and changes nothing. */
   readonly dryRun: boolean
   /** Called before each segment is read, with the bytes of those before it and of all. */
   readonly reads?: (bytes: number, total: number) => void
 }
 
 /**
- * `open`: the directory was not closed cleanly, so its journal may have records that the log lacks. `whole`: every record can be read, and
+ * `open`: the log directory was not closed cleanly, so its journal may have records that the log lacks. `whole`: every record can be read, and
  * nothing was changed.
  */
 export type RepairOutcome =
@@ -48,9 +48,9 @@ export type RepairOutcome =
     }
 
 /**
- * Repairs a damaged log, while no process has its directory open. Everything that can be read is kept, also what a start has rescued from the journal, and a gap replaces what is lost, so
- * that all other records keep their offsets. The log is marked as repaired then (`PartitionLog.repaired`). After a crash in the middle it
- * is quarantined, and can be repaired again. Fails if the disk cannot read or write a file.
+ * Repairs a corrupt log while no process has its log directory open. Keeps all readable records, including those rescued from the journal. Gaps
+ * replace the rest, so that all other records keep their offsets. The log is then marked as repaired (`PartitionLog.repaired`). After a crash in the
+ * middle it is quarantined, and can be repaired again. Fails if the disk cannot read or write a file.
  */
 export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): void {
   const { disk, folder } = request
@@ -68,7 +68,7 @@ export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): vo
   })
 }
 
-/** `name` is what the checkpoints call the log, and `entries` is what its folder had before the repair. */
+/** `name` is the log's name in the checkpoints, and `entries` is its directory listing before the repair. */
 type NamedRequest = RepairRequest & { readonly name: string; readonly entries: readonly DirEntry[] }
 
 interface SegmentFile {
@@ -92,7 +92,7 @@ class Repair {
   /** The end of what was read until now, and the leader epoch there. */
   private next = 0
   private epoch = -1
-  /** The last leader epoch of the log, as far as the checkpoint knows; Infinity without one. */
+  /** The last leader epoch of the log, according to the checkpoint; Infinity without one. */
   private knownEpoch = Number.POSITIVE_INFINITY
 
   constructor(request: NamedRequest, listing: FolderListing) {
@@ -139,7 +139,7 @@ class Repair {
     const steps: readonly Step[] = [
       mark(this.notes.text),
       (ended) => eachLimited(this.files, 1, (file, next) => writer.write(file, next), ended),
-      // The checkpoint lacks the epochs of the rescued batches, and another repair would trust it. The next start writes it again.
+      // The checkpoint lacks the epochs of the rescued batches, and another repair would trust it. The next startup writes it again.
       ...(rescued === null ? [] : [remove(LEADER_EPOCHS), remove(rescuedFileName(rescued))]),
       mark(REPAIRED),
     ]
@@ -211,7 +211,7 @@ class Repair {
 
   /**
    * The latest leader epoch that a segment can have. Large appends before the rescued records may be newer than the checkpoint, so the first batch
-   * of the next file counts, too.
+   * of the next file is included.
    */
   private findLastEpoch(at: number, done: Done<number>): void {
     const { disk, folder } = this.request
@@ -245,7 +245,7 @@ class Repair {
   }
 
   /**
-   * Makes the last segment from the rescued records, which take the place of what the segments have at their offsets, as in a replay. Behind them
+   * Builds the last segment from the rescued records, which replace what the segments have at their offsets, as in a replay. After them
    * the segments may have batches that were not in the journal yet.
    */
   private readRescued(rescued: RescuedFile, done: Done<void>): void {
@@ -304,10 +304,10 @@ class Repair {
     return [encodeGap({ baseOffset: from, lastOffset: to - 1, leaderEpoch: Math.max(this.epoch, 0) })]
   }
 
-  /** A segment can only have so many offsets. */
+  /** The number of offsets in a segment is limited. */
   private checkLength(baseOffset: number): IoError | null {
     if (this.next - baseOffset <= MAX_OFFSETS) return null
-    const detail = `${this.next - baseOffset} offsets in a row are missing, which are too many to repair the log`
+    const detail = `${this.next - baseOffset} consecutive offsets are missing, too many to repair the log`
     return new IoError('EIO', this.request.folder, detail)
   }
 }

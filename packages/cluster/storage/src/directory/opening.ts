@@ -26,19 +26,19 @@ import { type OpenedFolder, openFolder } from './log-opening.ts'
 import type { Recovered } from './log-recovery.ts'
 import { OpeningProgress } from './opening-progress.ts'
 
-/** The parts of a log directory that its opening uses. */
+/** The parts of a log directory that startup uses. */
 export interface OpeningDirectory extends LogServices {
   readonly path: string
   readonly folders: LogFolders
-  /** Ends the journal of the last process, and begins a new one in `fsync` mode. */
+  /** Retires the journal of the last process, and begins a new one in `fsync` mode. */
   beginJournal(done: Done<void>): void
-  /** Lists the logs that the next start need not check if this process is killed. */
+  /** Lists the logs that the next startup need not check if this process is killed. */
   writeSettled(done: Done<void>): void
 }
 
 type OpenedLog = OpenedFolder & { readonly kind: 'log' }
 
-/** Opens all logs of a directory, recovers them after a crash, and removes the marker of a clean shutdown before anything is appended. */
+/** Opens all logs of a directory, recovers them after a crash, and removes the clean shutdown marker before anything is appended. */
 export class DirectoryOpening {
   private readonly directory: OpeningDirectory
   private readonly options: LogDirectoryOptions
@@ -53,7 +53,7 @@ export class DirectoryOpening {
   }
   private journal: FoundJournal | null = null
   private readonly logs: SegmentedLog[] = []
-  /** The names of the topics of the logs in earlier rounds, by their ids. Only logs in the checkpoints count: others may be copies. */
+  /** The names of the topics of the logs in earlier rounds, by their ids. Only checkpointed logs are included: others may be copies. */
   private readonly topics = new Map<Uuid, string>()
   private readonly damaged: DamagedLog[] = []
   private readonly torn: TornLog[] = []
@@ -70,7 +70,7 @@ export class DirectoryOpening {
     inOrder(
       [
         directory.untilRoom((ended) => directory.world.disk.mkdir(this.options.path, ended)),
-        // Syncs the directory's own name. Ignore errors: this process may have no access to the parent, and then it did not create the
+        // Syncs the log directory's own entry. Ignore errors: this process may have no access to the parent, and then it did not create the
         // directory.
         (ended) => directory.world.disk.syncDir(parentOf(this.options.path), () => ended(null)),
         directory.untilRoom((ended) => this.readCheckpoints(ended)),
@@ -91,7 +91,7 @@ export class DirectoryOpening {
     )
   }
 
-  /** The last steps of the opening. Their order depends on whether the last shutdown was clean. */
+  /** The last steps of startup. Their order depends on whether the last shutdown was clean. */
   private endings(): ((done: Done<void>) => void)[] {
     const { directory } = this
     const checkpoint = directory.untilRoom((ended) => this.store.write(ended))
@@ -112,7 +112,7 @@ export class DirectoryOpening {
       if (error !== null) return done(error)
       if (found !== null && found.groups > 0) {
         const { files, groups, bytes, mixedLogs } = found
-        world.log.info({ path, files, groups, bytes, mixedLogs }, 'journal is replayed')
+        world.log.info({ path, files, groups, bytes, mixedLogs }, 'journal replayed')
       }
       done(null)
     })
@@ -194,10 +194,10 @@ export class DirectoryOpening {
     this.directory.untilRoom(read)((error) => {
       if (error !== null) return done(error)
       if (!folders.has(folderName(named.topic, named.partition))) return this.openAs(entry, named, done)
-      // A power cut can bring back the folder of a deleted log. If it stayed, a later start could prefer it to a new one.
+      // A power loss can bring back the directory of a deleted log. If it stayed, a later startup could prefer it to a new one.
       if (partitionOfMarkedFolder(entry) !== null)
         return folders.putAside({ ...named, folder: `${path}/${entry}` }, done)
-      reportForeign(world.log, path, [entry], 'another folder has the log of this partition')
+      reportForeign(world.log, path, [entry], 'another directory has the log of this partition')
       done(null)
     })
   }
@@ -231,7 +231,7 @@ export class DirectoryOpening {
       }
       world.log.warn(
         { path: folder, reason: opened.reason },
-        'folder does not belong to a partition of this cluster; moving it to stray/',
+        'directory does not belong to a partition of this cluster; moving it to stray/',
       )
       directory.folders.putAside({ folder, topic, partition }, done)
     })
@@ -260,7 +260,7 @@ export class DirectoryOpening {
     })
   }
 
-  /** The journal is replaced at the end of the opening, so a quarantined log gets a copy of its changes. */
+  /** The journal is replaced at the end of startup, so a quarantined log gets a copy of its changes. */
   private rescue({ quarantined, folder }: SegmentedLog, { changes }: ExpectedLog, done: Done<void>): void {
     if (quarantined === null || changes === null) return done(null)
     const { directory } = this
@@ -280,7 +280,7 @@ export class DirectoryOpening {
     this.directory.untilRoom((ended) => restored.open(snapshots, trusted, ended))(done)
   }
 
-  /** Checks, after the replay, that the log has everything that the checkpoints say it had. */
+  /** Checks, after the replay, that the log has everything that the checkpoints record. */
   private checkCompleteness(log: SegmentedLog, expected: ExpectedLog): void {
     const { endOffset, logStart: first } = log
     const due = this.wasSynced ? expected.highWatermark : expected.recoveryPoint
@@ -288,7 +288,7 @@ export class DirectoryOpening {
     log.logStart = logStart
     if (endOffset < Math.max(due, expected.recoveryPoint))
       log.quarantine(`the log and the journal end at offset ${endOffset}, but had been synced up to offset ${due}`)
-    // The checkpoint of a quarantined log tells a repair which offsets were in use.
+    // The checkpoint of a quarantined log shows a repair which offsets were in use.
     log.highWatermark = log.quarantined === null ? highWatermark : expected.highWatermark
   }
 
@@ -311,7 +311,7 @@ export class DirectoryOpening {
     if (quarantined !== null || lostBytes === 0) return
     this.directory.world.log.warn(
       fields,
-      `torn tail cut: removed ${lostBytes} bytes at the end of the log that were not completely written before the crash`,
+      `torn tail truncated: removed ${lostBytes} bytes at the end of the log that were not completely written before the crash`,
     )
     this.torn.push({ topicId, partition, endOffset, lostBytes })
   }
@@ -324,7 +324,7 @@ export class DirectoryOpening {
       (ended) =>
         // An earlier attempt may have removed it.
         disk.remove(`${this.options.path}/${name}`, (error) => ended(error?.code === 'ENOENT' ? null : error))
-    // An earlier release that runs next would not replace the sizes, and they would be taken for those of its own stop.
+    // An older release that runs next would not replace the sizes, and they would be mistaken for those of its own shutdown.
     inOrder([remove(CLEAN_SHUTDOWN), remove(LOG_SIZES), (ended) => disk.syncDir(this.options.path, ended)], done)
   }
 }

@@ -16,7 +16,7 @@ export class RepairNotes {
   private readonly found: LostOffsets[] = []
   private readonly earlier: LostOffsets[] = []
 
-  /** Sorted, and joined where they touch. */
+  /** Sorted; adjacent ranges are merged. */
   get lost(): readonly LostOffsets[] {
     const joined: LostOffsets[] = []
     for (const { from, to } of this.found.toSorted((a, b) => a.from - b.from)) {
@@ -31,7 +31,7 @@ export class RepairNotes {
     return [INTERRUPTED, ...lost, ...this.copies.map((name) => `copy ${name}`)].join('\n')
   }
 
-  /** Takes the notes of an interrupted repair, if the text has any. It may not have made all of its copies and gaps. */
+  /** Loads the notes of an interrupted repair, if the text has any. It may not have made all of its copies and gaps. */
   resume(text: string, exists: (name: string) => boolean): void {
     for (const [, from, to] of text.matchAll(/^lost (\d+) (\d+)$/gm))
       this.earlier.push({ from: Number(from), to: Number(to) })
@@ -42,7 +42,7 @@ export class RepairNotes {
     this.found.push({ from, to })
   }
 
-  /** The log has a gap. Its offsets are lost if the interrupted repair has made it. */
+  /** The log has a gap. Its offsets are lost if the interrupted repair created it. */
   sawGap(from: number, to: number): void {
     if (this.earlier.some((range) => range.from <= from && to <= range.to)) this.addLost(from, to)
   }

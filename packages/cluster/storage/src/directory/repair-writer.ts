@@ -24,7 +24,7 @@ export class RepairWriter {
   private readonly folder: string
   private readonly taken: ReadonlySet<string>
 
-  /** `entries` is what the folder has before the repair. */
+  /** `entries` is the directory listing before the repair. */
   constructor(disk: Disk, folder: string, entries: readonly DirEntry[]) {
     this.disk = disk
     this.folder = folder
@@ -44,7 +44,7 @@ export class RepairWriter {
     const { disk, folder } = this
     const path = `${folder}/${segmentFileName(baseOffset, 'log')}`
     const copy = `${folder}/${this.copyName(baseOffset)}`
-    // The next start creates the indexes again.
+    // The next startup creates the indexes again.
     const remove = (kind: 'index' | 'timeindex'): Step => {
       const index = `${folder}/${segmentFileName(baseOffset, kind)}`
       return (ended) => disk.remove(index, (error) => ended(error?.code === 'ENOENT' ? null : error))

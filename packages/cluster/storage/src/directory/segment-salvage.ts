@@ -2,10 +2,10 @@ import { type Disk, type Done, LIMITS } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, isGap, leaderEpoch, magic, nextOffset } from '@millrace/records'
 import { headerProblem, walkBatches } from '../segment/batch-walk.ts'
 
-/** The most offsets that a segment can have. */
+/** The max number of offsets in a segment. */
 export const MAX_OFFSETS = 2 ** 31
 
-/** Valid batches that follow each other without a hole: the bytes `from` to `to` of a file. */
+/** Contiguous valid batches: the bytes `from` to `to` of a file. */
 export interface Run {
   readonly path: string
   readonly from: number
@@ -28,13 +28,13 @@ export interface SalvageRequest {
   readonly epoch: number
   /** No batch of the log has a later leader epoch, as far as is known. */
   readonly knownEpoch: number
-  /** Gets the offsets of each gap in the file. */
+  /** Receives the offsets of each gap in the file. */
   readonly sawGap: (from: number, to: number) => void
 }
 
 /**
- * Finds the valid batches of a segment, also those behind damage. The checksum of a batch does not cover its offset and its leader epoch,
- * so a batch is left out if these do not fit the batches around it. Fails if the file cannot be read.
+ * Finds the valid batches of a segment, including those after corrupt data. The checksum of a batch does not cover its offset and its leader epoch,
+ * so a batch is skipped if these do not fit the batches around it. Fails if the file cannot be read.
  */
 export function findRuns(disk: Disk, request: SalvageRequest, done: Done<readonly Run[]>): void {
   new RunSearch(disk, request, done).walk(0)
@@ -56,7 +56,7 @@ class RunSearch {
   private readonly runs: Run[] = []
   private next: number
   private epoch: number
-  /** The last batch that was found. The one behind it decides whether it counts. */
+  /** The last batch found. The next one decides whether it is kept. */
   private last: Batch | null = null
 
   constructor(disk: Disk, request: SalvageRequest, done: Done<readonly Run[]>) {
@@ -88,7 +88,7 @@ class RunSearch {
     })
   }
 
-  /** Looks for the first batch behind damage. */
+  /** Finds the first batch after corrupt data. */
   private search(from: number): void {
     const { path, size } = this.request
     this.disk.open(path, 'read', (error, file) => {
@@ -109,12 +109,12 @@ class RunSearch {
     })
   }
 
-  /** The place of the first batch header that may belong to this segment; -1 if there is none. `room` is what the file has from here on. */
+  /** The position of the first batch header that may belong to this segment; -1 if there is none. `room` is the remaining file size. */
   private headerIn(bytes: Uint8Array, room: number): number {
     const { baseOffset: first, below } = this.request
     const limit = Math.min(below, first + MAX_OFFSETS)
     for (let at = 0; at <= bytes.length - BATCH_HEADER_BYTES; at++) {
-      // Most places fail this test, which is cheap.
+      // Most positions fail this test, which is cheap.
       if (magic(bytes, at) !== 2) continue
       const base = baseOffset(bytes, at)
       if (base >= first && base < limit && headerProblem(bytes, at, room - at) === null) return at
@@ -129,7 +129,7 @@ class RunSearch {
 
   private decide(batch: Batch, following: Batch | null): void {
     const { path, below, expectedEnd, knownEpoch } = this.request
-    // Behind a hole the offset is right only if the next batch agrees.
+    // After a hole the offset is trusted only if the next batch agrees.
     const isInPlace =
       batch.baseOffset === this.next ||
       (batch.baseOffset > this.next && batch.endOffset <= (following?.baseOffset ?? expectedEnd))

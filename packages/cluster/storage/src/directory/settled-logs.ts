@@ -7,10 +7,10 @@ import { encodeSettledLogs, type SegmentSizes, type SettledLog } from '../journa
 import type { SegmentedLog } from '../log/partition-log.ts'
 
 /**
- * Writes a file that lists the logs of a directory that are on disk completely. A start after a crash need not check a log in it that has no
+ * Writes a file that lists the fully synced logs of a log directory. Crash recovery need not check a log in it that has no
  * changes in the journal and whose files have the same sizes: a change that the journal lacks always makes a file longer or adds one,
  * because a truncation down to a recovery point waits for the journal. The file belongs to one journal, and each checkpoint of the journal
- * replaces it before the journal forgets anything.
+ * replaces it before the journal discards anything.
  */
 export class SettledLogs {
   private readonly disk: Disk
@@ -19,7 +19,7 @@ export class SettledLogs {
   private readonly logs: () => Iterable<SegmentedLog>
   private readonly lines = new WeakMap<SegmentedLog, Line>()
   private firstNeeded = 1
-  /** The folders that the file on disk may mention. */
+  /** The partitions that the file on disk may mention. */
   private mentioned = new Set<string>()
   private readonly writeNext = shared((done) => this.writeNow(done))
 
@@ -31,7 +31,7 @@ export class SettledLogs {
     this.logs = logs
   }
 
-  /** Whether the file on disk may mention this folder, also if its log was removed meanwhile. */
+  /** Whether the file on disk may mention this partition, also if its log was removed meanwhile. */
   mentions(name: string): boolean {
     return this.mentioned.has(name)
   }
@@ -62,7 +62,7 @@ export class SettledLogs {
     })
   }
 
-  /** The log's entry; null if something of it may not be on disk. */
+  /** The log's entry; null if part of it may not be on disk. */
   private textOf(log: SegmentedLog): string | null {
     const segment = completeSegment(log)
     if (segment === null) return null

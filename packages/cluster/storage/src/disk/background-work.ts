@@ -7,7 +7,7 @@ const LONGEST_TURN_US = 20_000
 
 /**
  * Runs all work of a log directory that grows with its logs, in short turns: compaction, retention, searches, the removal of segments and
- * the opening of folders. The jobs share one turn in each round of the event loop, so their number does not delay clients. The turn grows
+ * the opening of logs. The jobs share one turn in each round of the event loop, so their number does not delay clients. The turn grows
  * with the time that others have taken, so clients do not starve the jobs.
  */
 export class BackgroundWork {
@@ -17,14 +17,14 @@ export class BackgroundWork {
   private isBusy = false
   private endUs = 0
   private stepsLeft = 0
-  /** Each job may take one step, however late it is. */
+  /** Each job may take one step, even if the turn is used up. */
   private isFirstStep = false
 
   constructor(world: World) {
     this.world = world
   }
 
-  /** Ask before each step of long work. If the answer is no, go on with `later`. Begins a turn if there is none. */
+  /** Call before each step of long work. If it returns false, continue with `later`. Begins a turn if there is none. */
   mayContinue(): boolean {
     if (!this.isBusy) {
       this.begin(0)
@@ -36,13 +36,13 @@ export class BackgroundWork {
     return may
   }
 
-  /** Runs the job in a later turn, after those that wait already. */
+  /** Runs the job in a later turn, after those already queued. */
   later(job: () => void): void {
     this.waiting.push(job)
     if (!this.isBusy) this.schedule()
   }
 
-  /** Runs the work to its end. Short work ends within the call, unless the present turn is used up. */
+  /** Runs the work to completion. Short work completes synchronously, unless the current turn is used up. */
   run<T>(work: Steps<T>, done: (result: T) => void = () => undefined): void {
     while (this.mayContinue()) {
       const step = work.next()

@@ -2,7 +2,7 @@ import { IoError, ReservedSpace, type Timer, type World } from '@millrace/base'
 
 const POLL_US = 5_000_000
 const POLL_WHEN_FULL_US = 1_000_000
-/** Appends resume when this multiple of the minimum is free, so that the state does not change back at once. */
+/** Appends resume when this multiple of the minimum is free, so that the state does not flap. */
 const HYSTERESIS = 1.25
 /** The part of the minimum that is reserved in a file. */
 const RESERVED_SHARE = 1 / 4
@@ -11,7 +11,7 @@ const MIB = 2 ** 20
 export interface DiskSpaceOptions {
   readonly world: World
   readonly path: string
-  /** Records are refused while less than this is free. With 0 only writes that fail are refused. */
+  /** Records are rejected while less than this is free. With 0 only writes that fail are rejected. */
   readonly reserveBytes: number
   /** Called in a later turn when `full` has changed. */
   readonly changed: () => void
@@ -32,7 +32,7 @@ export class DiskSpace {
   private timer: Timer | null = null
   private ended = false
   private asking = false
-  /** Space is reserved from the second check on, so that it does not slow down the start. */
+  /** Space is reserved from the second check on, so that it does not slow down startup. */
   private started = false
 
   constructor(options: DiskSpaceOptions) {
@@ -71,7 +71,7 @@ export class DiskSpace {
   }
 
   /**
-   * Runs a change that needs very little space, such as a rename. If the disk is full, releases the reserved space and tries again. Throws
+   * Runs a change that needs very little space, such as a rename. If the disk is full, releases the reserved space and retries. Throws
    * `IoError`.
    */
   withReserve<T>(change: () => T): T {
@@ -89,7 +89,7 @@ export class DiskSpace {
     return this.freeBytes - bytes >= this.options.reserveBytes / 2
   }
 
-  /** How much must be free so that a full disk takes records again: a little more than the minimum, and what is reserved. */
+  /** The free space at which a full disk accepts records again: a little more than the minimum, plus the reserved space. */
   get neededBytes(): number {
     const { reserved, options } = this
     return options.reserveBytes * HYSTERESIS + (reserved.held ? 0 : reserved.bytes)
@@ -144,7 +144,7 @@ export class DiskSpace {
         ? `less than ${Math.round(reserveBytes / MIB)} MiB (log.dir.min.free.bytes) is free in ${path}`
         : `the disk is full in ${path}`
     const needed = Math.ceil(this.neededBytes / MIB)
-    const event = `${why}: new records are refused until ${needed} MiB are free; free disk space or reduce retention`
+    const event = `${why}: new records are rejected until ${needed} MiB are free; free disk space or reduce retention`
     if (full) world.log.error(refused === null ? fields : { ...fields, reason: refused.message }, event)
     else world.log.info(fields, `enough space is free again in ${path}: new records are accepted`)
     world.timers.after(0, changed)

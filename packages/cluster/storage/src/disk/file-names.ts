@@ -6,31 +6,31 @@ export type SegmentFileKind = 'log' | 'index' | 'timeindex'
 
 export const PARTITION_METADATA = 'partition.metadata'
 export const LEADER_EPOCHS = 'leader-epoch-checkpoint'
-/** In a partition's folder: how far tombstones and transaction markers were removed. Kafka has no such file. */
+/** In a partition directory: how far tombstones and transaction markers were removed. Kafka has no such file. */
 export const PURGE_MARK = 'purge-checkpoint'
 export const RECOVERY_POINTS = 'recovery-point-offset-checkpoint'
 export const HIGH_WATERMARKS = 'replication-offset-checkpoint'
 export const LOG_STARTS = 'log-start-offset-checkpoint'
 export const CLEANED_ENDS = 'cleaner-offset-checkpoint'
-/** The size of each log at a clean stop, by which the next start sees that one was changed since. Kafka has no such file. */
+/** The size of each log at a clean shutdown, so that startup can detect later modifications. Kafka has no such file. */
 export const LOG_SIZES = 'log-size-checkpoint'
 export const CLEAN_SHUTDOWN = '.kafka_cleanshutdown'
-/** What a start after a crash need not check. Kafka has no such file. */
+/** The logs that crash recovery can skip. Kafka has no such file. */
 export const SETTLED_LOGS = 'settled-logs'
-/** In a partition's folder: the reason why its log is quarantined. Kafka has no such file. */
+/** In a partition directory: the reason why its log is quarantined. Kafka has no such file. */
 export const QUARANTINED = 'quarantined'
 /** In the log directory: the id of the valid journal. Kafka has no journal, and ignores these files. */
 export const JOURNAL_ID = 'journal-life'
 const JOURNAL_FILE = /^journal-(0|[1-9]\d{0,8})$/
-/** In a marked folder whose name has only the beginning of the topic's: all of it. Kafka has no such file. */
+/** In a marked directory with a shortened topic name: the full name. Kafka has no such file. */
 export const TOPIC_NAME = 'topic-name'
-/** Holds the folders of unknown topics and of quarantined or diverged logs. They are never opened. */
+/** Holds the directories of unknown topics and of quarantined or diverged logs. They are never opened. */
 export const STRAY = 'stray'
 export const DELETED_FILE = '.deleted'
 /** Suffix of a segment file that is not part of the log yet. Kafka has no such file. */
 export const PROVISIONAL_FILE = '.new'
 
-/** `00000000000000000042.7.log.new`. The number makes the name unique, because a log can begin anew at the same offset several times. */
+/** `00000000000000000042.7.log.new`. The number makes the name unique, because a log can restart at the same offset several times. */
 export function provisionalFileName(baseOffset: number, number: number): string {
   return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${number}.log${PROVISIONAL_FILE}`
 }
@@ -45,7 +45,7 @@ const MARK_DIGITS = 16
 const MARKED_TOPIC_LENGTH = 200
 const LOG_FILE =
   /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping|journal)|partition\.metadata|leader-epoch-checkpoint|purge-checkpoint|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
-/** Used only to decide what is worth a line in the node's log. Nothing is deleted because it is missing here. */
+/** Used only to decide what to log. Nothing is deleted because it is missing here. */
 const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
   RECOVERY_POINTS,
   HIGH_WATERMARKS,
@@ -74,17 +74,17 @@ export function segmentFileName(baseOffset: number, kind: SegmentFileKind): stri
   return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${kind}`
 }
 
-/** What the name of a producer snapshot says. */
+/** The parsed name of a producer snapshot. */
 export interface SnapshotName {
   /** Where the log ended when it was taken. */
   readonly endOffset: number
-  /** It is an increment: it has only the changes since the snapshot at this offset. Null if it has the whole state. */
+  /** For an incremental snapshot: the offset of the snapshot that it builds on. Null for a full snapshot. */
   readonly since: number | null
 }
 
 /**
- * `00000000000000000042.snapshot`, or `00000000000000000042.17.snapshot.new` for an increment. Kafka has no increments. Earlier releases would not remove
- * them at a truncation, but they remove every file with that suffix at their start.
+ * `00000000000000000042.snapshot`, or `00000000000000000042.17.snapshot.new` for an increment. Kafka has no increments. Older releases would not remove
+ * them at a truncation, but they remove every file with that suffix at startup.
  */
 export function snapshotFileName({ endOffset, since }: SnapshotName): string {
   const stem = String(endOffset).padStart(OFFSET_DIGITS, '0')
@@ -113,24 +113,24 @@ export function swapMarkName(baseOffset: number): string {
   return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.swapping`
 }
 
-/** The base offset in the name of a swap's mark, or null for any other name. */
+/** The base offset in the name of a swap marker, or null for any other name. */
 export function baseOffsetOfMark(name: string): number | null {
   const digits = SWAP_MARK.exec(name)?.[1]
   return digits === undefined ? null : Number(digits)
 }
 
-/** What the journal had of a quarantined log: its batches from `baseOffset` on. Later batches in the segments count from the leader epoch `tailEpoch` on. */
+/** The batches of a quarantined log that the journal had, from `baseOffset` on. Later batches in the segments are valid from leader epoch `tailEpoch` on. */
 export interface RescuedName {
   readonly baseOffset: number
   readonly tailEpoch: number
 }
 
-/** `00000000000000000042.0.journal`, in a partition's folder. Kafka has no such file. */
+/** `00000000000000000042.0.journal`, in a partition directory. Kafka has no such file. */
 export function rescuedFileName({ baseOffset, tailEpoch }: RescuedName): string {
   return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${tailEpoch}.journal`
 }
 
-/** What the name of a rescued file says, or null for any other name. */
+/** Parses the name of a rescued file; null for any other name. */
 export function rescuedOfName(name: string): RescuedName | null {
   const match = /^(\d{20})\.(0|[1-9]\d{0,9})\.journal$/.exec(name)
   const baseOffset = offsetOf(match?.[1])
@@ -153,7 +153,7 @@ export function folderName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
 
-/** Whether a new log may have a folder with this name, also on a file system that ignores case. No other name of ours ends in a dash and a number. */
+/** Whether a new log may use this directory name, even on a case-insensitive file system. No other reserved name ends in a dash and a number. */
 export function isUsableFolderName(name: string): boolean {
   return name.length <= MAX_NAME_BYTES && !isDated(name) && slotOfName(name.toLowerCase()) === null
 }
@@ -168,7 +168,7 @@ export interface NamedPartition {
   readonly partition: number
 }
 
-/** The topic and partition in a folder's name; null for any other name. */
+/** The topic and partition in a directory's name; null for any other name. */
 export function partitionOfFolder(name: string): NamedPartition | null {
   const match = /^([a-zA-Z0-9._-]{1,249})-(0|[1-9]\d{0,9})$/.exec(name)
   const partition = Number(match?.[2])
@@ -181,7 +181,7 @@ export function markedFolderName(topic: string, partition: number, id: string): 
   return `${folderName(topic.slice(0, MARKED_TOPIC_LENGTH), partition)}+${id.slice(0, MARK_DIGITS)}`
 }
 
-/** What the name of a marked folder says; null for any other name. If the topic may be shortened, the file {@link TOPIC_NAME} has all of it. */
+/** Parses the name of a marked directory; null for any other name. If the topic may be shortened, the file {@link TOPIC_NAME} has the full name. */
 export function partitionOfMarkedFolder(name: string): (NamedPartition & { readonly isShortened: boolean }) | null {
   const named = partitionOfFolder(MARKED_FOLDER.exec(name)?.[1] ?? '')
   return named === null ? null : { ...named, isShortened: named.topic.length === MARKED_TOPIC_LENGTH }
@@ -198,17 +198,17 @@ export function isDeletedFolder(name: string): boolean {
   return stem !== undefined && (partitionOfFolder(stem) !== null || name.length === MAX_NAME_BYTES)
 }
 
-/** Whether a file in the folder of a partition has a name that a log gives its files, also while they are written or deleted. */
+/** Whether a file in a partition directory has a name that a log gives its files, also while they are written or deleted. */
 export function isLogFile(name: string): boolean {
   return LOG_FILE.test(name)
 }
 
-/** Whether a node or a file system keeps an entry with this name in a log directory, other than the folder of a log. */
+/** Whether a node or a file system keeps an entry with this name in a log directory, other than a partition directory. */
 export function isDirectoryEntry(name: string): boolean {
   return DIRECTORY_ENTRIES.has(name.replace(/\.tmp$/, '')) || slotOfName(name) !== null
 }
 
-/** The name of a partition's folder inside `stray/`. */
+/** The name of a partition directory inside `stray/`. */
 export function strayFolderName(topic: string, partition: number, id: string): string {
   const suffix = `.${id}-stray`
   return folderName(topic, partition).slice(0, MAX_NAME_BYTES - suffix.length) + suffix

@@ -7,12 +7,12 @@ import { reportForeign } from './foreign-files.ts'
 
 /** Syncs need the disk and the thread pool, too, and must not wait behind thousands of removals. */
 const PARALLEL_REMOVALS = 3
-/** So many deleted files of one name may be open at once. */
+/** The max number of deleted files of one name that may be open at once. */
 const MAX_SUFFIXES = 8
 
 /**
- * Removes renamed files and folders after a delay, so that reads under way can finish. While the disk is full they are removed at once.
- * A folder with foreign files stays, and loses only those of its log.
+ * Removes renamed files and directories after a delay, so that reads in progress can finish. While the disk is full they are removed at once.
+ * A directory with foreign files is kept; only the files of its log are removed.
  */
 export class FileRemover {
   private readonly world: World
@@ -34,7 +34,7 @@ export class FileRemover {
     this.waiting.set(timer, paths)
   }
 
-  /** Removes files whose names may be used again before their turn comes, so it renames them first, if it can. */
+  /** Removes files whose names may be reused before the removal, so it renames them first if possible. */
   *removeInSteps(paths: Iterable<string>): Steps {
     const renamed: string[] = []
     for (const path of paths) {
@@ -53,7 +53,7 @@ export class FileRemover {
     }
   }
 
-  /** Stops. The next start removes what is left. */
+  /** Stops. The next startup removes what is left. */
   end(): void {
     this.ended = true
     for (const timer of this.waiting.keys()) timer.cancel()
@@ -79,7 +79,7 @@ export class FileRemover {
     if (this.ended) return done(null)
     this.world.disk.list(path, (error, entries) => {
       if (error !== null) return this.removed(path, error, done)
-      // The removal of a folder begins that of all its files at once.
+      // Removing a directory starts the removal of all its files at once.
       if (entries.length <= LIMITS.removedFolderFiles && entries.every(isOwn)) return this.remove(path, done)
       const foreign: string[] = []
       const one = (entry: DirEntry, ended: Done<void>): void => {
@@ -89,7 +89,7 @@ export class FileRemover {
       }
       eachLimited(entries, PARALLEL_REMOVALS, one, () => {
         if (foreign.length === 0) return this.remove(path, done)
-        reportForeign(this.world.log, path, foreign, 'the log in this folder was deleted')
+        reportForeign(this.world.log, path, foreign, 'the log in this directory was deleted')
         done(null)
       })
     })
@@ -102,7 +102,7 @@ export class FileRemover {
 
   private removed(path: string, error: IoError | null, done: Done<void>): void {
     if (error !== null && error.code !== 'ENOENT')
-      this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next start tries again')
+      this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next startup will retry')
     done(null)
   }
 
@@ -120,7 +120,7 @@ export class FileRemover {
     } catch (error) {
       if (!(error instanceof IoError)) throw error
       if (error.code === 'ENOENT') return null
-      // An earlier file with this name may still be read, and Windows replaces no file that is open.
+      // An earlier file with this name may still be read, and Windows cannot replace an open file.
       if (error.code === 'EBUSY' && suffix.length < MAX_SUFFIXES * DELETED_FILE.length)
         return this.renameAway(path, suffix + DELETED_FILE)
       throw error

@@ -1,11 +1,11 @@
 import { type Done, IoError } from '@millrace/base'
 
-/** One step of a task. Calls `done` once, within the call or later. */
+/** One step of a task. Calls `done` once, synchronously or later. */
 export type Step = (done: Done<void>) => void
 
 /**
  * Runs `step` for every item, at most `limit` at the same time. After a failure no further step begins, and `done` gets the first error
- * once all running steps have ended. Without items `done` is called at once.
+ * once all running steps complete. Without items `done` is called at once.
  */
 export function eachLimited<T>(
   items: readonly T[],
@@ -19,7 +19,7 @@ export function eachLimited<T>(
     state.running--
     if (!state.filling) fill()
   }
-  // A loop instead of recursion, because many steps may end within their own call.
+  // A loop instead of recursion, because many steps may complete synchronously.
   const fill = (): void => {
     state.filling = true
     while (state.next < items.length && state.running < limit && state.failed === null) {
@@ -64,7 +64,7 @@ export function shared(step: Step): Step {
   }
 }
 
-/** Runs a change of files. Returns its `IoError`, or null if it succeeded. */
+/** Runs a file operation. Returns its `IoError`, or null if it succeeded. */
 export function attempted(run: () => void): IoError | null {
   try {
     run()

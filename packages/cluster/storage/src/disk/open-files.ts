@@ -7,7 +7,7 @@ export interface FileOwner {
   readonly writable: boolean
   /** Written but not synced. The handle must stay open, because a sync with another handle may not report a write error. */
   readonly unsynced: boolean
-  /** The file was removed. It is opened only for the reads under way. */
+  /** The file was removed. It is opened only for the reads in progress. */
   readonly removed?: boolean
 }
 
@@ -22,7 +22,7 @@ export class OpenFiles {
   private readonly disk: Disk
   private readonly limit: number
   private readonly overLimit: () => void
-  /** Least recently used first. */
+  /** In LRU order. */
   private readonly handles = new Map<FileOwner, Handle>()
   private readonly opening = new Map<FileOwner, Done<File>[]>()
 
@@ -50,7 +50,7 @@ export class OpenFiles {
     return this.hold(owner, { file, writable: owner.writable })
   }
 
-  /** Gets the file for reading, and opens it in the background if necessary. `done` may be called within the call. */
+  /** Gets the file for reading, and opens it in the background if necessary. `done` may be called synchronously. */
   later(owner: FileOwner, done: Done<File>): void {
     const handle = this.handles.get(owner)
     if (handle !== undefined) return done(null, this.used(owner, handle))
@@ -85,7 +85,7 @@ export class OpenFiles {
     return handle.file
   }
 
-  /** Closes the file, if it is open, after its present reads. */
+  /** Closes the file, if it is open, after its pending reads. */
   close(owner: FileOwner): void {
     this.opening.delete(owner)
     const handle = this.handles.get(owner)

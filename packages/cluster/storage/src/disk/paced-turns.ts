@@ -1,7 +1,7 @@
 import type { Timer, World } from '@millrace/base'
 import type { BackgroundWork } from './background-work.ts'
 
-/** The turns of one background job, with a limit on the bytes that it reads and writes per second. */
+/** The turns of one background job, throttled by the bytes that it reads and writes per second. */
 export class PacedTurns {
   bytesPerSecond: number
   private readonly world: World
@@ -21,7 +21,7 @@ export class PacedTurns {
     return this.over
   }
 
-  /** Ask before each step. If the answer is no, go on with `next`. */
+  /** Call before each step. If it returns false, continue with `next`. */
   mayContinue(): boolean {
     return this.background.mayContinue()
   }
@@ -38,7 +38,7 @@ export class PacedTurns {
     else this.waiting = { timer: this.world.timers.after(Math.ceil(wait), () => this.wake()), go }
   }
 
-  /** Applies at once: bytes that were spent at the earlier rate do not count. */
+  /** Applies at once: bytes that were spent at the earlier rate are ignored. */
   setRate(bytesPerSecond: number): void {
     if (bytesPerSecond === this.bytesPerSecond) return
     this.bytesPerSecond = bytesPerSecond
@@ -46,7 +46,7 @@ export class PacedTurns {
     this.wake()
   }
 
-  /** Ends all waiting. The work that continues finds `ended` set. */
+  /** Wakes all waiting work, which then finds `ended` set. */
   end(): void {
     this.over = true
     this.wake()

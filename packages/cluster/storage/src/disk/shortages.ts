@@ -4,14 +4,14 @@ import type { IoError, Timer, World } from '@millrace/base'
 const QUIET_US = 5_000_000
 
 const REASONS: Readonly<Partial<Record<IoError['code'], string>>> = {
-  EBUSY: 'files are in use by another program: exclude the folder from virus scans and backups',
+  EBUSY: 'files are in use by another process: exclude the directory from virus scans and backups',
   EMFILE:
-    'the system lacks file handles: raise LimitNOFILE or "ulimit -n", and fs.file-max if the whole machine has none left',
+    'the system is out of file descriptors: raise LimitNOFILE or "ulimit -n", and fs.file-max if the whole machine has none left',
 }
-const MEMORY = 'the system lacks memory: free some, or give the node more'
+const MEMORY = 'the system is out of memory: free memory, or give the node more'
 
 /**
- * Tells the operator when a directory's files cannot be opened or written for lack of file handles or memory, or because they are in use, and when that is over. The
+ * Logs when a directory's files cannot be opened or written for lack of file descriptors or memory, or because they are in use, and when that is over. The
  * work waits meanwhile. `DiskSpace` does the same for disk space.
  */
 export class Shortages {
@@ -26,7 +26,7 @@ export class Shortages {
     this.path = path
   }
 
-  /** How long the present shortage has lasted; 0 if there is none. */
+  /** How long the current shortage has lasted; 0 if there is none. */
   get lastsUs(): number {
     return this.timer === null ? 0 : this.world.clock.monotonicUs() - this.beganUs
   }
@@ -35,10 +35,10 @@ export class Shortages {
   met(error: IoError): void {
     const { world, path } = this
     if (this.timer === null) this.beganUs = world.clock.monotonicUs()
-    // On Windows the folder of every deleted log is busy for a moment, until its files are closed.
+    // On Windows the directory of every deleted log is busy for a moment, until its files are closed.
     if (!this.isReported && (error.code !== 'EBUSY' || this.lastsUs > 2 * QUIET_US)) {
       this.isReported = true
-      const event = `writes to ${path} wait and are tried again every second, because ${REASONS[error.code] ?? MEMORY}`
+      const event = `writes to ${path} are blocked and retried every second, because ${REASONS[error.code] ?? MEMORY}`
       world.log.error({ path, reason: error.message }, event)
     }
     this.timer?.cancel()

@@ -1,13 +1,13 @@
 import { type Done, IoError, type Timer, type World } from '@millrace/base'
 
 const TICKS_PER_TIMEOUT = 18
-/** The most calls of one directory in flight, by kind. A disk that hangs keeps a thread of the process for each of them. */
+/** The max calls in flight per directory, by kind. On a hung disk each of them blocks a thread. */
 const MAX_AT_ONCE = { urgent: Number.POSITIVE_INFINITY, awaited: 6, closing: 6, background: 3 }
-/** Background calls may take this many timeouts while the disk answers other calls. */
+/** Background calls may take this many timeouts while the disk completes other calls. */
 const BACKGROUND_TIMEOUTS = 10
 /** A sync may take one more timeout for each this many bytes that it has to write. */
 const BYTES_PER_TIMEOUT = 32 * 1024 * 1024
-/** A start or a stop gives a directory up when it has stalled for one more timeout, and at least for this long. */
+/** Startup and shutdown abandon a directory that has stalled for one more timeout, and at least for this long. */
 const MIN_PATIENCE_US = 8_000_000
 
 /** A call to the disk. */
@@ -18,7 +18,7 @@ export interface DiskCall<T> {
    */
   readonly kind: keyof typeof MAX_AT_ONCE
   readonly path: string
-  /** What a sync has to write. */
+  /** The bytes that a sync has to write. */
   readonly bytes?: number
   /** A call that consists of many small ones reports each of them with `progressed`, and is overdue only if they stop. */
   run(done: Done<T>, progressed: () => void): void
@@ -30,7 +30,7 @@ export interface StallWatchOptions {
   readonly timeoutMs: number
   /** Called in a later turn when `stalled` has changed. */
   readonly changed: () => void
-  /** Called at each tick of a stall that has lasted too long for a start or a stop to wait for its end. */
+  /** Called at each tick of a stall that has lasted longer than startup or shutdown will wait. */
   readonly hopeless: (error: IoError) => void
 }
 
@@ -42,9 +42,9 @@ interface Pending {
 
 /**
  * Runs the calls to the disk of one directory, limits how many are in flight, and notices when they hang. The disk is stalled while a call is
- * overdue. If only background calls are in flight and none ends, a probe shows whether the disk still answers.
+ * overdue. If only background calls are in flight and none completes, a probe shows whether the disk still responds.
  *
- * Time is counted in ticks. A late tick, after a pause of this process, counts once.
+ * Time is counted in ticks. A late tick, after a process pause, counts once.
  */
 export class StallWatch {
   stalled = false
@@ -72,8 +72,8 @@ export class StallWatch {
   }
 
   /**
-   * Runs background work at once, unless a call that clients wait for has taken a whole tick: then it runs when the disk has answered. A stall may be
-   * beginning, and a synchronous call would freeze the node.
+   * Runs background work at once, unless a call that clients wait for has taken a whole tick: then it runs when the disk responds. A stall may be
+   * beginning, and a synchronous call would block the event loop.
    */
   whenAnswering(work: () => void): void {
     const isSlow = ({ call, beganTick }: Pending): boolean => call.kind !== 'background' && this.ticks - beganTick > 1
@@ -93,7 +93,7 @@ export class StallWatch {
     else this.queues[call.kind].add(pending)
   }
 
-  /** Fails all calls, also those in flight. What waits for the disk ends that way, and does not go on if the disk answers after all. */
+  /** Fails all calls, including those in flight. Their callers abort, and do not resume if the disk responds later. */
   abandon(error: IoError): void {
     this.abandoned = error
     this.end()
@@ -147,7 +147,7 @@ export class StallWatch {
     if (overdue === null) return
     if (!this.stalled) this.stall(overdue)
     else if ((this.ticks - this.stalledTick) * this.tickUs >= Math.max(timeoutMs * 1000, MIN_PATIENCE_US))
-      hopeless(new IoError('EOTHER', overdue.path, 'the disk does not answer'))
+      hopeless(new IoError('EOTHER', overdue.path, 'the disk does not respond'))
   }
 
   private overdue(): DiskCall<unknown> | null {
@@ -164,7 +164,7 @@ export class StallWatch {
     this.stalledTick = this.ticks
     world.log.error(
       { path, file: call.path },
-      `log directory ${path} is stalled: its disk has not answered a call for more than ${timeoutMs} ms (broker.session.timeout.ms); check the disk and its mount`,
+      `log directory ${path} is stalled: its disk has not responded for more than ${timeoutMs} ms (broker.session.timeout.ms); check the disk and its mount`,
     )
     world.timers.after(0, changed)
   }
@@ -173,7 +173,7 @@ export class StallWatch {
     const { world, path, changed } = this.options
     this.stalled = false
     if (this.ended) return
-    world.log.info({ path }, `log directory ${path} is no longer stalled: its disk answers again`)
+    world.log.info({ path }, `log directory ${path} is no longer stalled: its disk responds again`)
     world.timers.after(0, changed)
   }
 }

@@ -20,7 +20,7 @@ export interface SyncSchedulerOptions {
   readonly failed: (error: IoError) => void
   /** Called after the reports of a round, in the same turn. */
   readonly roundEnded: () => void
-  /** The longest time before written data is synced; null for no limit. */
+  /** The max time before written data is synced; null for no limit. */
   readonly intervalUs: number | null
 }
 
@@ -82,7 +82,7 @@ export class SyncScheduler {
     this.sync((error) => (error === null ? this.drain(done) : done(error)))
   }
 
-  /** Stops. No further round begins, and all who wait for one get the error, in a later turn. */
+  /** Stops. No further round begins, and all waiters get the error, in a later turn. */
   end(why: IoError): void {
     this.ended = true
     this.failure ??= why

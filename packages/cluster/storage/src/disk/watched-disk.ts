@@ -1,7 +1,7 @@
 import { type DirEntry, type Disk, type Done, type File, IoError, type OpenHow, type Volume } from '@millrace/base'
 import type { DiskCall, StallWatch } from './stall-watch.ts'
 
-/** A synchronous call was not made, because it would freeze the node. Like any shortage it has changed nothing, and can be repeated. */
+/** A synchronous call was not made, because it would block the event loop. Like any shortage it has changed nothing, and can be retried. */
 export class DiskStalled extends IoError {
   constructor(path: string) {
     super('EAGAIN', path, 'the disk is stalled')
@@ -14,7 +14,7 @@ export class WatchedDisk implements Disk {
   private readonly watch: StallWatch
   private readonly isSyncAwaited: (path: string) => boolean
 
-  /** `isSyncAwaited` says whether clients wait for the syncs of a file. */
+  /** `isSyncAwaited` returns whether clients wait for the syncs of a file. */
   constructor(disk: Disk, watch: StallWatch, isSyncAwaited: (path: string) => boolean) {
     this.disk = disk
     this.watch = watch

@@ -3,12 +3,12 @@ import type { Pending } from './group.ts'
 
 /** An entry without its batches. */
 const ENTRY_BYTES = 256
-/** A backlog that lasts so long is logged, because the disk may hang. */
+/** A backlog that lasts this long is logged, because the disk may hang. */
 const LOGGED_AFTER_US = 5_000_000
 
 /**
- * What the journal still has to write. All of it is in memory, so whoever can hold appends back should do so while there is too much. They go
- * on when half of it is written, so that the state does not change with every write.
+ * The journal's unwritten entries. They are all in memory, so callers should apply backpressure while there are too many. Appends
+ * resume when half of the backlog is written, so that the state does not flap.
  */
 export class JournalBacklog {
   isTooLarge = false
@@ -44,7 +44,7 @@ export class JournalBacklog {
     this.isTooLarge = false
     this.end()
     if (this.logged)
-      this.world.log.info({ path: this.path }, `the disk of ${this.path} keeps up again: producers go on`)
+      this.world.log.info({ path: this.path }, `the disk of ${this.path} has caught up: producers resume`)
     this.logged = false
     this.shrunk()
   }
@@ -56,14 +56,14 @@ export class JournalBacklog {
   private log(): void {
     this.logged = true
     const { path, bytes } = this
-    const event = `the disk of ${path} does not keep up: producers wait until it has written their records; check the disk and its load`
+    const event = `the disk of ${path} cannot keep up: producers are blocked until it has written their records; check the disk and its load`
     this.world.log.warn({ path, bytes }, event)
   }
 }
 
 /**
- * The memory of entries that wait. Only producers are held back: each leader may fill its window, and the first slabs are shared with the
- * tail cache. The spare buffers are for those who were admitted before the backlog was too large, and for coordinators.
+ * The memory of queued entries. Only producers get backpressure: each leader may fill its window, and the first slabs are shared with the
+ * tail cache. The spare buffers are for requests admitted before the backlog was too large, and for coordinators.
  */
 export function retainedBy(pending: readonly Pending[]): Retained {
   const views = pending.flatMap(({ slab, batches }) => (slab === null ? batches : [slab.bytes]))

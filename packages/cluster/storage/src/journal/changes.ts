@@ -1,6 +1,6 @@
 import type { FoundEntry } from './format.ts'
 
-/** Batches of one log in a journal file. Only those that end at or below `end` count. */
+/** Batches of one log in a journal file. Only those that end at or below `end` are valid. */
 export interface JournalPiece {
   /** The log's end before these batches. */
   readonly from: number
@@ -17,9 +17,9 @@ export interface JournalPiece {
 export class LogChanges {
   /** The log was created or restarted at this offset, and the checkpoints may describe the log before; else null. */
   beginning: number | null = null
-  /** The log was restarted, and its old files do not count. */
+  /** The log was restarted, and its old files are obsolete. */
   emptied = false
-  /** Records that were in the log at the checkpoint, or at its last large append, count only below this offset. */
+  /** Records that were in the log at the checkpoint, or at its last large append, are valid only below this offset. */
   cut = Number.POSITIVE_INFINITY
   /** The lowest truncation below the high watermark. The high watermark in the checkpoint may be too large. */
   lowered = Number.POSITIVE_INFINITY

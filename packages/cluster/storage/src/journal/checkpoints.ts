@@ -1,11 +1,11 @@
 import { type Done, type IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
 
-/** Delay before a failed checkpoint is tried again. */
+/** Delay before a failed checkpoint is retried. */
 const RETRY_US = 1_000_000
 
 export interface JournalCheckpointsOptions {
   readonly timers: Timers
-  /** Gets the first group that the checkpoint does not cover. */
+  /** Receives the first group that the checkpoint does not cover. */
   readonly run: (done: Done<void>, covered: number) => void
   /** Returns the first group that is not on disk. */
   readonly firstPending: () => number
@@ -50,7 +50,7 @@ export class JournalCheckpoints {
     if (this.skippedBytes >= LIMITS.largeAppendCheckpointBytes) this.due()
   }
 
-  /** Begins a checkpoint, now or after the present one. */
+  /** Begins a checkpoint, now or after the running one. */
   due(): void {
     if (this.running) this.asked = true
     else this.begin()
@@ -63,7 +63,7 @@ export class JournalCheckpoints {
     this.due()
   }
 
-  /** Stops. All callers that wait get the error. */
+  /** Stops. All waiters get the error. */
   end(why: IoError): void {
     this.ended = why
     this.timer?.cancel()

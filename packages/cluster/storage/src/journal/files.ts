@@ -18,7 +18,7 @@ interface JournalFile {
   last: number
 }
 
-/** The place of a group in a file. */
+/** The position of a group in a file. */
 export interface GroupPlace {
   readonly file: File
   readonly at: number
@@ -71,7 +71,7 @@ export class JournalFiles {
     eachLimited(own, 1, openOne, done)
   }
 
-  /** The place of the next group in the active file; null if a new file must begin. */
+  /** The position of the next group in the active file; null if a new file must begin. */
   place(bytes: number): GroupPlace | null {
     const { active } = this
     if (active === null || (active.position > 0 && active.position + bytes > this.options.fileBytes)) return null
@@ -127,7 +127,7 @@ export class JournalFiles {
     dropped.file.close(() => this.options.disk.remove(dropped.path, done))
   }
 
-  /** Closes all files, once the writes under way have ended. */
+  /** Closes all files, once the writes in progress complete. */
   close(done: Done<void>): void {
     const files = [...this.full, ...this.free]
     if (this.active !== null) files.push(this.active)
@@ -138,7 +138,7 @@ export class JournalFiles {
   }
 }
 
-/** Writes a new journal id. After `done` no start replays groups of an earlier journal. */
+/** Writes a new journal id. After `done` startup never replays groups of an earlier journal. */
 export function replaceJournalId(disk: Disk, path: string, journalId: Uint8Array): (done: Done<void>) => void {
   return replaceSmallFile(disk, path, JOURNAL_ID, new TextEncoder().encode(journalIdText(journalId)))
 }
@@ -160,7 +160,7 @@ function journalIdText(journalId: Uint8Array): string {
 }
 
 /**
- * Ends the journal of a directory that is not to have one. First writes a new journal id, so that the old groups do not count while files
+ * Retires the journal of a directory that no longer uses one. First writes a new journal id, so that the old groups are invalid while files
  * are removed.
  */
 export function retireJournal(world: World, path: string, done: Done<void>): void {
@@ -174,7 +174,7 @@ export function retireJournal(world: World, path: string, done: Done<void>): voi
 }
 
 /**
- * Removes a journal that is not needed any more. Removes the file with its id last, because journal files without an id count as damage.
+ * Removes a journal that is not needed any more. Removes the file with its id last, because journal files without an id are treated as corruption.
  */
 export function removeJournal(disk: Disk, path: string, done: Done<void>): void {
   const remove = (name: string, ended: Done<void>): void =>

@@ -55,7 +55,7 @@ export function journalKey(topicId: Uuid, partition: number): Uint8Array {
 /** How many bytes of a file {@link beginsJournal} needs. */
 export const JOURNAL_BEGINNING_BYTES = HEADER_BYTES
 
-/** Whether a file begins with a group, or with zeros: its first write may not have ended. */
+/** Whether a file begins with a group, or with zeros: its first write may not have completed. */
 export function beginsJournal(bytes: Uint8Array): boolean {
   return readUint32(bytes, 0) === MAGIC || bytes.every((byte) => byte === 0)
 }
@@ -75,7 +75,7 @@ export interface JournalEntry {
 }
 
 /**
- * The end after a truncation or restart is `from`. So the field for the end has the removed epoch there, as a negative number. Earlier versions
+ * The end after a truncation or restart is `from`. So the field for the end has the removed epoch there, as a negative number. Older releases
  * write the end in these entries too, but do not read it.
  */
 function encodedEnd({ end, removedEpoch }: JournalEntry): number {

@@ -15,7 +15,7 @@ export interface JournaledLog {
   becameDurable(end: number): void
 }
 
-/** An entry that waits to be written. */
+/** A queued entry. */
 export interface Pending extends JournalEntry {
   readonly log: JournaledLog | null
   readonly generation: Generation
@@ -37,7 +37,7 @@ export interface Group {
   readonly parts: readonly Uint8Array[]
 }
 
-/** The number of waiting entries that go into the next group: at least one, and at most `most`. */
+/** The number of waiting entries that go into the next group: at least one, and at most `max`. */
 export function groupCount(pending: readonly Pending[], most: number): number {
   const limit = Math.min(most, LIMITS.journalGroupEntries)
   let count = 0

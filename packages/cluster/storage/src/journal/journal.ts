@@ -42,7 +42,7 @@ export type LogChange =
 const ZEROS = new Uint8Array(1024 * 1024)
 const NO_BATCHES: readonly Uint8Array[] = []
 const NO_PAYLOAD = { bytes: 0, slab: null, at: 0, batches: NO_BATCHES }
-/** Delay before a write is tried again that failed for lack of a resource. */
+/** The backoff before retrying a write that failed for lack of a resource. */
 const RETRY_US = 1_000_000
 
 /**
@@ -62,13 +62,13 @@ export class Journal {
   private pending: Pending[] = []
   private nextNumber = 1
   private asked = false
-  /** Runs until the next attempt after a shortage. */
+  /** The backoff timer after a shortage. */
   private timer: Timer | null = null
   /** The next group waits for the syncs of its large appends. */
   private syncing = false
   private writing = false
   private ended = false
-  /** The error of the present group during a shortage. */
+  /** The error of the current group during a shortage. */
   private refused: IoError | null = null
   /** The numbers of entries that were added, and that are on disk. */
   private added = 0
@@ -97,7 +97,7 @@ export class Journal {
     this.files.adopt(slots, (error) => (error === null ? this.files.begin(done) : done(error)))
   }
 
-  /** Adds batches that were appended to a log that ended at `from`. `copy` is their place in the tail cache, if they have one. */
+  /** Adds batches that were appended to a log that ended at `from`. `copy` is their position in the tail cache, if they have one. */
   // oxlint-disable-next-line max-params -- the append path.
   appended(log: JournaledLog, from: number, batches: readonly Uint8Array[], copy: Chunk | null): void {
     const { journalKey: key, generation } = log
@@ -138,7 +138,7 @@ export class Journal {
     return this.writing ? this.nextNumber - 1 : this.nextNumber
   }
 
-  /** Whether a start may replay this group although it finds the next one that is written. */
+  /** Whether startup may replay this group although it finds the next one that is written. */
   needs(group: number): boolean {
     return group >= this.checkpoints.firstNeeded
   }
@@ -157,7 +157,7 @@ export class Journal {
   }
 
   /**
-   * Calls `done` once no start will replay anything that was added before this call, because the segments have all of it. This needs a
+   * Calls `done` once startup will not replay anything that was added before this call, because the segments have all of it. This needs a
    * checkpoint and then one more group, which makes the earlier ones unnecessary. That group repeats the log start of `log`.
    */
   releaseRecords(log: JournaledLog & { readonly logStart: number }, done: Done<void>): void {
@@ -170,7 +170,7 @@ export class Journal {
     inOrder(steps, done)
   }
 
-  /** Stops writing. Entries that wait fail, and so do calls of `flush`, in a later turn. */
+  /** Stops writing. Queued entries fail, and so do calls of `flush`, in a later turn. */
   end(): void {
     this.ended = true
     this.timer?.cancel()
@@ -186,7 +186,7 @@ export class Journal {
     return new IoError('ECLOSED', this.options.path, 'the journal is closed')
   }
 
-  /** Stops the journal, and closes its files after the write under way. */
+  /** Stops the journal, and closes its files after the write in progress. */
   close(done: Done<void>): void {
     this.end()
     this.files.close(done)
@@ -283,7 +283,7 @@ export class Journal {
     this.released(error)
   }
 
-  /** Writes the whole group again later, because of a shortage. */
+  /** Retries the whole group later, because of a shortage. */
   private tryLater(group: Group, error: IoError): void {
     if (this.ended) return
     this.refused = error
@@ -321,7 +321,7 @@ export class Journal {
     if (latest.size > 0) this.options.groupEnded()
   }
 
-  /** Answers the calls of `flush` whose entries are on disk, or all of them after an error. */
+  /** Completes the calls of `flush` whose entries are on disk, or all of them after an error. */
   private released(error: IoError | null): void {
     if (this.waiting.length === 0) return
     const due = error === null ? this.waiting.filter(({ until }) => until <= this.written) : this.waiting

@@ -13,7 +13,7 @@ export function largeAppendsOf(entries: readonly Pending[]): ReadonlyMap<Journal
   return logs.size > 0 ? logs : null
 }
 
-/** Syncs the appends of these logs in their segments. `done` gets the logs that have done it, and may be called within the call. */
+/** Syncs the appends of these logs in their segments. `done` gets the logs that were synced, and may be called synchronously. */
 export function syncLargeAppends(
   logs: ReadonlyMap<JournaledLog, number>,
   done: (synced: ReadonlySet<JournaledLog | null>) => void,

@@ -11,7 +11,7 @@ import { listSlots, MAX_FILE_BYTES } from './slots.ts'
 export interface FoundJournal {
   /** The changes of each log, by {@link logKey}. */
   readonly changes: ReadonlyMap<string, LogChanges>
-  /** The logs that were on disk completely at the last checkpoint, by folder name. */
+  /** The logs that were fully synced at the last checkpoint, by directory name. */
   readonly settled: ReadonlyMap<string, SettledLog>
   readonly files: number
   readonly groups: number

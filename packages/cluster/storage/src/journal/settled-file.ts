@@ -1,4 +1,4 @@
-// The file that says which logs were on disk completely at the last checkpoint of the journal.
+// The file that lists the logs that were fully synced at the last checkpoint of the journal.
 import { type Disk, type Done, readSmallFile, type Uuid } from '@millrace/base'
 import { crc32c } from '@millrace/records'
 import type { EpochStart } from '../types.ts'
@@ -7,9 +7,9 @@ import { SETTLED_LOGS } from '../disk/file-names.ts'
 /** The last segment of a log: its base offset, and the sizes of its three files. */
 export type SegmentSizes = readonly [baseOffset: number, log: number, index: number, timeIndex: number]
 
-/** A log that was on disk completely. */
+/** A fully synced log. */
 export interface SettledLog {
-  /** The name of its folder. */
+  /** The name of its directory. */
   readonly name: string
   readonly topicId: Uuid
   readonly endOffset: number

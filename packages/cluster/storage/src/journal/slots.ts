@@ -9,7 +9,7 @@ export interface Slots {
   readonly own: readonly number[]
   /** Other files. They may be foreign, or have a damaged beginning. */
   readonly doubtful: readonly number[]
-  /** Everything that is not `own`, in any case, such as the folders that earlier releases made for a topic named "journal". */
+  /** Everything that is not `own`, in any case, such as the directories that older releases created for a topic named "journal". */
   readonly taken: ReadonlySet<number>
 }
 

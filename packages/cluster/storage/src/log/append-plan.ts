@@ -2,7 +2,7 @@ import { lastOffset, maxTimestamp } from '@millrace/records'
 import type { LogConfig } from '../types.ts'
 import type { Segment } from '../segment/segment.ts'
 
-/** The facts about an append that decide whether a new segment begins. */
+/** The facts about an append that decide whether the log rolls. */
 export interface Incoming {
   readonly bytes: number
   readonly lastOffset: number
@@ -11,7 +11,7 @@ export interface Incoming {
 }
 
 /**
- * Whether a new segment must begin before `incoming`: the present one would become too large, is too old, has a full index, or cannot hold
+ * Whether the log must roll before `incoming`: the active segment would become too large, is too old, has a full index, or cannot hold
  * the offset. Its age is measured by record timestamps, or by wall time if there are none.
  */
 export function shouldRoll(segment: Segment, config: LogConfig, incoming: Incoming, nowMs: number): boolean {
@@ -24,7 +24,7 @@ export function shouldRoll(segment: Segment, config: LogConfig, incoming: Incomi
   return age > longestAge(segment, config) || segment.index.isFull(config.segmentIndexBytes)
 }
 
-/** As in Apache Kafka, the jitter is below `segment.ms`. Otherwise every append would begin a segment. */
+/** As in Apache Kafka, the jitter is below `segment.ms`. Otherwise every append would roll the log. */
 function longestAge({ jitter }: Segment, { segmentMs, segmentJitterMs }: LogConfig): number {
   return segmentMs - Math.floor(jitter * Math.min(segmentJitterMs, segmentMs))
 }
@@ -33,7 +33,7 @@ function longestAge({ jitter }: Segment, { segmentMs, segmentJitterMs }: LogConf
 export interface AppendRun {
   readonly batches: readonly Uint8Array[]
   readonly bytes: number
-  /** The base offset of the run's segment: the log's end before the run, so that segments follow each other without a hole. */
+  /** The base offset of the run's segment: the log's end before the run, so that segments are contiguous. */
   readonly baseOffset: number
 }
 

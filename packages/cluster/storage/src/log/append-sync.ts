@@ -6,7 +6,7 @@ import type { SegmentedLog } from './partition-log.ts'
 
 /**
  * Syncs the large appends of one log in its last segment, so that the journal needs no copy of them. The journal then records that the files
- * have the whole log up to there, and a start takes anything less for damage. So this is done only while one sync of one file makes that
+ * have the whole log up to there, and startup treats anything less as corruption. So this is done only while one sync of one file makes that
  * true. Otherwise the appends go to the journal, which is always possible.
  */
 export class AppendSync {
@@ -18,7 +18,7 @@ export class AppendSync {
   private size: number
   /** The bytes of large appends since then. */
   private largeBytes = 0
-  /** What waits for the sync under way; null if there is none. */
+  /** The callbacks that wait for the running sync; null if there is none. */
   private waiting: Done<void>[] | null = null
 
   constructor(log: SegmentedLog) {
@@ -29,7 +29,7 @@ export class AppendSync {
 
   /**
    * Syncs all appends so far; the journal would have to write `bytes` of them. `done` gets whether they are on disk, and may be called within
-   * the call. A failed sync takes the directory offline.
+   * the call. A failed sync takes the log directory offline.
    */
   run(bytes: number, done: (isSynced: boolean) => void): void {
     const { log } = this
@@ -65,7 +65,7 @@ export class AppendSync {
     this.largeBytes = 0
   }
 
-  /** Waits for the sync under way. Of two syncs of a file at the same time, only one may learn that a write has failed. */
+  /** Waits for the sync in progress. Of two concurrent syncs of a file, only one may report a write error. */
   whenIdle(done: Done<void>): void {
     if (this.waiting === null) done(null)
     else this.waiting.push(done)

@@ -19,12 +19,12 @@ import type { Segment } from '../segment/segment.ts'
 import { readSegment } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
-/** The limit for decompressed batches. A larger batch is answered with its first offset. */
+/** The limit for decompressed batches. For a larger batch its first offset is returned. */
 const INFLATE_LIMIT_BYTES = 64 * 1024 * 1024
 /** Decides whether a record is the one that is searched for. */
 export type Wanted = (timestamp: number, offset: number) => boolean
 
-/** The place of a batch that a search found by its header. */
+/** The position of a batch that a search found by its header. */
 export interface BatchPlace {
   readonly segment: Segment
   readonly position: number
@@ -34,7 +34,7 @@ export interface BatchPlace {
 }
 
 /** Finds the first wanted record of a batch. */
-// oxlint-disable-next-line max-params -- a place, a question and a callback.
+// oxlint-disable-next-line max-params -- a position, a predicate and a callback.
 export function searchBatch(
   log: SegmentedLog,
   place: BatchPlace,
@@ -53,7 +53,7 @@ export function searchBatch(
   })
 }
 
-// oxlint-disable-next-line max-params -- a batch, a question and a callback.
+// oxlint-disable-next-line max-params -- a batch, a predicate and a callback.
 function inflate(
   log: SegmentedLog,
   batch: Uint8Array,
@@ -61,7 +61,7 @@ function inflate(
   done: Done<TimestampHit | null>,
 ): void {
   const packing = codec(batch, 0)
-  // If a batch cannot be read, answer with its first offset, so that the consumer does not skip it.
+  // If a batch cannot be read, return its first offset, so that the consumer does not skip it.
   const whole = {
     offset: Math.max(baseOffset(batch, 0), log.logStart),
     timestamp: maxTimestamp(batch, 0),
@@ -78,7 +78,7 @@ function inflate(
 }
 
 /**
- * Whether the records have timestamps but the header has no maximum. Earlier versions stored compressed batches as the producer sent them.
+ * Whether the records have timestamps but the header has no maximum. Older releases stored compressed batches as the producer sent them.
  * Then only the first record's timestamp is known, and later ones may be larger.
  */
 export function hasUnknownMaximum(bytes: Uint8Array, at: number): boolean {
@@ -86,7 +86,7 @@ export function hasUnknownMaximum(bytes: Uint8Array, at: number): boolean {
   return isCompressed && maxTimestamp(bytes, at) < 0 && baseTimestamp(bytes, at) >= 0 && !hasDeleteHorizon(bytes, at)
 }
 
-/** The largest timestamp of a batch that its header gives. */
+/** The max timestamp of a batch according to its header. */
 export function newestOf(bytes: Uint8Array, at: number): number {
   return hasUnknownMaximum(bytes, at) ? baseTimestamp(bytes, at) : maxTimestamp(bytes, at)
 }

@@ -9,11 +9,11 @@ export interface DelayedLog {
 }
 
 /**
- * Delays the writes of appends to their segment files, and so combines them: many batches in one write cost a third of the processor time
+ * Delays the writes of appends to their segment files, and so combines them: many batches in one write cost a third of the CPU time
  * that they cost in single writes. After a crash the journal has these appends.
  */
 export class DelayedLogs {
-  /** The most bytes that one log may delay. */
+  /** The max bytes that one log may delay. */
   readonly bytesPerLog: number
   private readonly tails: TailCache
   private readonly world: World
@@ -38,7 +38,7 @@ export class DelayedLogs {
   delayed(log: DelayedLog, bytes: number): void {
     this.bytes += bytes
     this.logs.add(log)
-    // Appends of a quiet log pin memory of the tail cache that busy logs need.
+    // Appends of an idle log pin memory of the tail cache that busy logs need.
     if (this.bytes > LIMITS.delayedBytes || this.tails.isOverLimit) this.writeOut()
     else this.wait()
   }
@@ -97,7 +97,7 @@ interface Region {
   to: number
 }
 
-/** The delayed appends of one log: their places in the tail cache, in order. */
+/** The delayed appends of one log: their positions in the tail cache, in order. */
 export class DelayedAppends {
   /** The offset of the first of them. */
   from = -1

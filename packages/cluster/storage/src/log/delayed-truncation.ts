@@ -4,9 +4,9 @@ import type { Segment } from '../segment/segment.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /**
- * A truncation below a recovery point that may be on disk. If the files were cut first, a log after a crash would end below its recovery
- * point, which looks like damage. So the log is truncated in memory at once, and continues in provisional segments (`.new`), which a start
- * removes. The files are cut once the truncation is in the journal. After a crash either all files are as the recovery point says, or the
+ * A truncation below a recovery point that may be on disk. If the files were truncated first, a log after a crash would end below its recovery
+ * point, which looks like damage. So the log is truncated in memory at once, and continues in provisional segments (`.new`), which startup
+ * removes. The files are truncated once the truncation is in the journal. After a crash either all files match the recovery point, or the
  * journal has the truncation and everything that was appended since.
  */
 export class DelayedTruncation {
@@ -15,11 +15,11 @@ export class DelayedTruncation {
   private gone: Segment[] = []
   /** The lowest offset of the truncations that wait for the journal; null while none waits. */
   private lowest: number | null = null
-  /** All segments were replaced, and the journal says that the log began anew. */
+  /** All segments were replaced, and the journal records a restart of the log. */
   private emptied = false
   /** The log start before all segments were replaced; else null. */
   formerStart: number | null = null
-  /** Number of entries sent to the journal. The files are cut when the last of them is on disk. */
+  /** Number of entries sent to the journal. The files are truncated when the last of them is on disk. */
   private entries = 0
 
   constructor(log: SegmentedLog) {
@@ -57,7 +57,7 @@ export class DelayedTruncation {
     log.segments.push(log.writer.makeReplacement(base))
   }
 
-  /** Returns the callback for the journal entry that is written next. The callback of the last entry cuts the files. */
+  /** Returns the callback for the journal entry that is written next. The callback of the last entry truncates the files. */
   afterJournal(): Done<void> {
     const mark = ++this.entries
     return (error) => {
@@ -76,17 +76,17 @@ export class DelayedTruncation {
     return mark === this.entries && this.log.isUsable
   }
 
-  /** Cuts, removes and renames the files. May run again after a failure, and goes on in later turns if many segments are gone. */
+  /** Truncates, removes and renames the files. May be retried after a failure, and continues in later turns if many segments are gone. */
   private carryOut(mark: number): void {
     const { log } = this
-    // New segments may get the names of removed ones. So forget each of those at once: in another attempt its name may be that of a new one.
+    // New segments may get the names of removed ones. So forget each of those at once: in a retry its name may be that of a new one.
     if (this.emptied) log.truncation.freeNames(this.lowest as number)
     for (const segment of this.gone.slice(0, LIMITS.removedSegments)) {
       log.truncation.discard(segment)
       this.gone.shift()
     }
     if (this.gone.length > 0) return log.services.background.later(() => this.attempt(mark))
-    // The files of dropped segments keep their names for a while, and a clean stop may leave them.
+    // The files of dropped segments keep their names for a while, and a clean shutdown may leave them.
     for (const segment of [...log.truncation.dropped, ...log.segments])
       if (segment.hasDelayedTruncation) this.cutFiles(segment)
     for (const segment of log.segments) if (segment.provisional) this.publish(segment)
@@ -96,7 +96,7 @@ export class DelayedTruncation {
     this.lowest = null
     this.emptied = false
     this.formerStart = null
-    // A checkpoint under way may still write the old recovery point. The journal lowers it, and keeps the truncation until a later
+    // A checkpoint in progress may still write the old recovery point. The journal lowers it, and keeps the truncation until a later
     // checkpoint.
     log.highestRecoveryPoint = Math.min(log.highestRecoveryPoint, end)
     log.sync.appends.highestEnd = Math.min(log.sync.appends.highestEnd, end)

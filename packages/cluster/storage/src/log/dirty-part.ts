@@ -1,7 +1,7 @@
 import type { Segment } from '../segment/segment.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
-/** Records from this offset on are not compacted yet. */
+/** The first dirty offset: nothing from here on is compacted. */
 export function dirtyStart({ cleanedEnd, logStart, endOffset }: SegmentedLog): number {
   return cleanedEnd < logStart || cleanedEnd > endOffset ? logStart : cleanedEnd
 }

@@ -6,7 +6,7 @@ import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /**
- * Checks the end of a log that a start after a crash took for unchanged, because its files have the right sizes. This happens before the
+ * Checks the end of a log that crash recovery assumed to be unchanged, because its files have the right sizes. This happens before the
  * first read from the files, and before a compaction replaces them: the last index entry and all batches from there on are compared with what the log should have. Damage
  * quarantines the log.
  */
@@ -56,7 +56,7 @@ export class LogEndCheck {
     })
   }
 
-  /** A read error is left to the read that follows. A truncation has looked at the end itself, and a removed segment is not read. */
+  /** A read error is left to the read that follows. A truncation has checked the end itself, and a removed segment is not read. */
   private end(error: IoError | null): void {
     const { log, segment } = this
     const shortage = error !== null && isShortage(error) ? error : null

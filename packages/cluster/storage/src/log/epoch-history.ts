@@ -12,7 +12,7 @@ export class EpochHistory {
   /** The epochs in the log's checkpoint file, which is missing if there are none. */
   private written: readonly EpochStart[]
 
-  /** Takes the content of the log's checkpoint file. */
+  /** Loads the content of the log's checkpoint file. */
   constructor(starts: readonly EpochStart[] = []) {
     this.starts = [...starts]
     this.written = starts

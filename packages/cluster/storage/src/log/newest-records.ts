@@ -8,8 +8,8 @@ import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /**
- * Reads the records of segments to find the newest timestamp, one segment of a directory at a time. Batch headers have it, too, but earlier
- * versions did not check it for compressed batches, and some producers sent wrong values.
+ * Reads the records of segments to find the newest timestamp, one segment of a directory at a time. Batch headers have it, too, but older
+ * releases did not check it for compressed batches, and some producers sent wrong values.
  */
 export class NewestRecords {
   private readonly waiting: (() => void)[] = []
@@ -26,7 +26,7 @@ export class NewestRecords {
   }
 }
 
-/** There is no limit on the rate: retention must keep up with any rate at which the records once came. */
+/** Not throttled: retention must keep up with whatever rate the records were produced at. */
 function readNewest(log: SegmentedLog, segment: Segment, done: Done<void>): void {
   const { world, background } = log.services
   const size = segment.size - segment.delayedBytes
@@ -41,7 +41,7 @@ function readNewest(log: SegmentedLog, segment: Segment, done: Done<void>): void
   })
 }
 
-/** Finds the largest timestamp of all records; -1 if none has one. */
+/** Finds the max timestamp of all records; -1 if none has one. */
 class NewestRecord implements BatchVisitor {
   readonly full = false
   timestamp = -1

@@ -63,9 +63,9 @@ export class SegmentedLog implements PartitionLog {
   readonly topic: string
   readonly topicId: Uuid
   readonly partition: number
-  /** `<topic>-<partition>`, as the checkpoints call the log. */
+  /** `<topic>-<partition>`, the log's name in the checkpoints. */
   readonly name: string
-  /** The path of its folder, while the log is open. */
+  /** The path of its directory, while the log is open. */
   readonly folder: string
   readonly services: LogServices
   readonly epochs: EpochHistory
@@ -85,7 +85,7 @@ export class SegmentedLog implements PartitionLog {
   syncedEnd: number
   /** Below this offset the log is compacted. */
   cleanedEnd: number
-  /** Below this offset a start replays nothing from the journal. */
+  /** Below this offset startup replays nothing from the journal. */
   settledEnd = 0
   /** The highest recovery point that may be on disk and that the journal does not lower. */
   highestRecoveryPoint = 0
@@ -97,12 +97,12 @@ export class SegmentedLog implements PartitionLog {
   /** Null unless this process has found the damage. */
   quarantineMark: QuarantineMark | null
   repaired: boolean
-  /** `retention.bytes` was lowered while the disk was full, to make room. */
+  /** `retention.bytes` was lowered while the disk was full, to free space. */
   mustShrink = false
   closed = false
   /** Updates the owner's observer; null if there is none. */
   snapshots: ProducerSnapshots | null = null
-  /** The check that the first read from the files waits for; null if none is due. */
+  /** The check that the first read from the files waits for; null if none is pending. */
   endCheck: LogEndCheck | null = null
   private stopped = false
   private warnOfLastCopy: ((reason: string) => void) | null = null
@@ -201,7 +201,7 @@ export class SegmentedLog implements PartitionLog {
 
   configure(config: LogConfig): void {
     const { retentionBytes: before } = this.config
-    // A log that was just opened gets its settings for the first time: nobody has lowered them.
+    // A log that was just opened gets its settings for the first time: they were not lowered.
     const isKnown = this.config !== DEFAULT_LOG_CONFIG
     const isLowered = isKnown && config.retentionBytes >= 0 && (before < 0 || config.retentionBytes < before)
     if (isLowered && this.services.space.full) this.mustShrink = true
@@ -217,7 +217,7 @@ export class SegmentedLog implements PartitionLog {
     this.checkServed()
     if (this.services.space.full)
       throw new IoError('ENOSPC', this.folder, 'the disk has less free space than log.dir.min.free.bytes')
-    // A leader of an earlier version may send such batches to its followers.
+    // A leader of an older release may send such batches to its followers.
     for (const batch of batches) mendCompacted(batch, 0)
     this.writer.append(batches, nowMs, atOnce)
   }
@@ -312,7 +312,7 @@ export class SegmentedLog implements PartitionLog {
     if (this.services.journal === null) this.becameDurable(end)
   }
 
-  /** Stops all reads and writes of this log, because damage was found. The folder of a closed log may belong to another one by now. */
+  /** Stops all reads and writes of this log, because damage was found. The directory of a closed log may belong to another log by now. */
   quarantine(reason: string): void {
     if (this.quarantined !== null || this.closed) return
     this.quarantined = reason
@@ -328,7 +328,7 @@ export class SegmentedLog implements PartitionLog {
     if (!this.closed) this.warnOfLastCopy(error.message)
   }
 
-  /** Quarantines the log if `run` finds damage, and throws the error again. */
+  /** Quarantines the log if `run` finds damage, and rethrows the error. */
   guardDamage<T>(run: () => T): T {
     try {
       return run()
@@ -354,20 +354,20 @@ export class SegmentedLog implements PartitionLog {
     else this.services.world.timers.after(0, () => finish(null))
   }
 
-  /** Writes the index entries that are only in memory, so that a clean start need not read the log. */
+  /** Writes the index entries that are only in memory, so that a clean startup need not read the log. */
   settle(): void {
     if (this.quarantined !== null || this.closed) return
     const { active } = this
     if (active.awake) active.index.finish()
     for (const segment of this.segments) {
-      // The next start rebuilds missing index files whose entries are not in memory either.
+      // The next startup rebuilds missing index files whose entries are not in memory either.
       if (!segment.index.isOutdated || (!segment.awake && segment !== active && segment.index.isLost)) continue
       this.writer.spill(segment)
       this.sync.wrote(segment)
     }
   }
 
-  /** Refuses further appends. */
+  /** Rejects further appends. */
   stop(): void {
     this.stopped = true
   }
@@ -382,7 +382,7 @@ export class SegmentedLog implements PartitionLog {
     this.tail.clear()
     this.services.scheduler.forget(this.sync)
     for (const segment of this.segments) {
-      // Another log may get the names of these files, so what is under way must not use them any more.
+      // Another log may get the names of these files, so running operations must not use them any more.
       segment.removed = true
       this.services.files.close(segment)
       this.services.indexes.forget(segment)

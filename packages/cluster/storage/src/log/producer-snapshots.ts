@@ -10,24 +10,24 @@ import { SnapshotWrite } from './snapshot-write.ts'
 import { StateRestore } from './state-restore.ts'
 
 /**
- * Updates the observer of a log, and takes snapshots of it: at each roll, every few megabytes, and at a clean stop. Each has the observer's state at the
- * offset in its name. Of a large state most are increments, which have only the changes since the one before, so that the cost follows the log.
+ * Updates the observer of a log, and takes snapshots of it: at each roll, every few megabytes, and at a clean shutdown. Each has the observer's state at the
+ * offset in its name. For a large state most are increments, with only the changes since the previous one, so that the cost is proportional to the appends.
  *
  * The files are a cache and are never synced: a damaged or missing one is replaced by the one before and the batches after it. But a snapshot of
  * truncated records must not be used for the records that replaced them. So a truncation removes the snapshots above it, and syncs the
- * folder before the recovery point passes them; no snapshot is written while a truncation waits for the journal; and a start uses only
+ * directory before the recovery point passes them; no snapshot is written while a truncation waits for the journal; and startup uses only
  * snapshots at or below the recovery point.
  */
 export class ProducerSnapshots {
   readonly observer: BatchObserver
-  /** The observer has records of before a truncation, because the log could not be read for lack of a resource. */
+  /** The observer's state predates a truncation, because the log could not be read for lack of a resource. */
   outdated = false
   private readonly log: SegmentedLog
   private readonly files = new SnapshotFiles()
   /** The names of files that must be removed, and could not be yet: a resource was missing, or they are too many for one turn. */
   private readonly refused = new Set<string>()
   private write: SnapshotWrite | null = null
-  /** A snapshot was left out, and the next append makes up for it. */
+  /** A snapshot was skipped, and the next append takes it. */
   private isDue = false
   /** The last recovery point that was seen, and the one before. A checkpoint may still be writing the last one. */
   private recoveryPoints = { last: 0, written: 0 }
@@ -39,12 +39,12 @@ export class ProducerSnapshots {
     observer.load(null, log.segments[0]?.baseOffset ?? log.endOffset)
   }
 
-  /** Whether a file of removed records is still there. Until it is gone no start may trust the records that replaced them. */
+  /** Whether a file of removed records is still there. Until it is gone startup must not trust the records that replaced them. */
   get isStale(): boolean {
     return this.refused.size > 0
   }
 
-  /** Begins a snapshot for `endOffset`, unless there is one. A small one is written at once. If it fails, the log goes on without it. */
+  /** Begins a snapshot for `endOffset`, unless there is one. A small one is written at once. If it fails, the log continues without it. */
   take(endOffset: number): void {
     const { log, files } = this
     this.isDue = this.outdated || log.truncation.isUnfinished || this.write?.isOver === false
@@ -97,7 +97,7 @@ export class ProducerSnapshots {
     })
   }
 
-  /** Reads the log if the observer does not know it after a truncation. Call this before an append. Throws `IoError`. */
+  /** Replays the log if the observer is stale after a truncation. Call this before an append. Throws `IoError`. */
   update(): void {
     if (!this.outdated) return
     const { log, observer, files } = this
@@ -136,7 +136,7 @@ export class ProducerSnapshots {
     if (gone.length === 0) return load()
     const refused = attempted(() => this.remove(gone))
     if (refused !== null) return done(refused)
-    // The next checkpoint may have a recovery point above them, and a power cut must not bring them back then.
+    // The next checkpoint may have a recovery point above them, and a power loss must not restore them then.
     log.services.world.disk.syncDir(log.folder, (unsynced) => (unsynced === null ? load() : done(unsynced)))
   }
 
@@ -159,7 +159,7 @@ export class ProducerSnapshots {
     else this.log.services.world.timers.after(0, done)
   }
 
-  /** The snapshot to which the next one can be an increment. Null if it must be whole, or if loading the increments would cost more than the state. */
+  /** The snapshot to which the next one can be an increment. Null if it must be a full one, or if loading the increments would cost more than the state. */
   private incrementSince(): number | null {
     const { large } = this.observer
     const { newest } = this.files
@@ -203,16 +203,16 @@ export class ProducerSnapshots {
     })
   }
 
-  /** Returns whether all are gone. Those that stay are valid, and the next snapshot tries again. */
+  /** Returns whether all are gone. Those that stay are valid, and the next snapshot retries. */
   private removeNeedless(gone: readonly SnapshotFile[]): boolean {
     const { folder, services } = this.log
     const error = attempted(() => this.remove(gone))
     if (error !== null && !services.lacks(error))
-      services.world.log.warn({ path: folder, error }, 'cannot remove an old producer snapshot; trying again later')
+      services.world.log.warn({ path: folder, error }, 'cannot remove an old producer snapshot; will retry later')
     return error === null
   }
 
-  /** Removes the snapshots above the offset, and gives up the one that is being written. Throws `IoError`. */
+  /** Removes the snapshots above the offset, and aborts the one that is being written. Throws `IoError`. */
   private cutAt(offset: number): void {
     this.isDue ||= this.write?.isOver === false
     this.write?.cancel()
@@ -243,7 +243,7 @@ export class ProducerSnapshots {
     })
   }
 
-  /** Takes the directory offline, because the next start would use the invalid snapshot. A quarantined log is not used. */
+  /** Takes the log directory offline, because the next startup would use the invalid snapshot. A quarantined log is not used. */
   private removalFailed(error: IoError): void {
     if (this.log.quarantined === null) this.log.services.fail(error)
   }
@@ -258,7 +258,7 @@ export class ProducerSnapshots {
     this.log.sync.folderChanged()
   }
 
-  /** Throws `IoError`, and then the list has those that are left. */
+  /** Throws `IoError`, and then the list has the remaining ones. */
   private remove(gone: readonly SnapshotFile[]): void {
     let count = 0
     try {

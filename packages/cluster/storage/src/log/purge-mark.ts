@@ -8,7 +8,7 @@ import type { EpochEnd } from '../types.ts'
 
 /**
  * How far a log is *purged*: below this offset it may lack tombstones and transaction markers, because compaction removed them here or in the
- * log that this one was copied from. A replica that has only some of the records below it cannot learn from this log what became of them.
+ * log that this one was copied from. A replica that has only some of the records below it cannot use this log to bring them up to date.
  *
  * The mark is on disk before the log lacks anything that it covers. It has a leader epoch, and covers no records of later ones. So it needs
  * no change when a log is truncated, or is elected before its copy is complete.
@@ -19,7 +19,7 @@ export class PurgeMark {
   private written: EpochEnd | null
   private readonly write = shared((done) => this.writeNow(done))
 
-  /** Earlier releases write no mark. They may have purged all that they compacted. */
+  /** Older releases write no mark. They may have purged all that they compacted. */
   constructor(log: SegmentedLog, found: EpochEnd | null) {
     this.log = log
     this.mark = found ?? { epoch: Math.max(log.lastEpoch, 0), endOffset: Math.min(log.cleanedEnd, log.endOffset) }
@@ -31,7 +31,7 @@ export class PurgeMark {
     return Math.min(endOffset, this.log.epochEnd(epoch)?.endOffset ?? 0)
   }
 
-  /** Compaction is about to purge the log below `end`. Calls `done` when the mark is on disk, which may be within the call. */
+  /** Compaction is about to purge the log below `end`. Calls `done` when the mark is on disk, possibly synchronously. */
   raise(end: number, done: Done<void>): void {
     if (end > this.end) this.mark = { epoch: this.log.lastEpoch, endOffset: end }
     this.write(done)
@@ -46,7 +46,7 @@ export class PurgeMark {
   private writeNow(done: Done<void>): void {
     const { log, mark } = this
     if (mark === this.written) return done(null)
-    // The folder of a closed log may belong to another one.
+    // The directory of a closed log may belong to another log.
     if (log.closed) return done(abandoned(log.folder))
     const content = encodeEpochs([{ epoch: mark.epoch, startOffset: mark.endOffset }])
     const replace = replaceSmallFile(log.services.world.disk, log.folder, PURGE_MARK, content)
@@ -57,14 +57,14 @@ export class PurgeMark {
   }
 }
 
-/** Reads the mark in a log's folder; null if it is damaged. Then all committed records must count as purged. */
+/** Reads the mark in a log's directory; null if it is damaged. Then all committed records must be treated as purged. */
 export function readPurgeMark(world: World, folder: string, done: Done<EpochEnd | null>): void {
   const path = `${folder}/${PURGE_MARK}`
   readSmallFile(world.disk, path, (error, bytes) => {
     if (error !== null) return done(error, null)
     const found = bytes === null ? undefined : parseEpochs(bytes)?.[0]
     if (found !== undefined) return done(null, { epoch: found.epoch, endOffset: found.startOffset })
-    world.log.warn({ path }, 'checkpoint is damaged and ignored; replicas that are behind are copied anew')
+    world.log.warn({ path }, 'checkpoint is damaged and ignored; lagging replicas will be copied again in full')
     done(null, null)
   })
 }

@@ -1,10 +1,10 @@
 import { type Done, isShortage, replaceSmallFile, type World } from '@millrace/base'
 import { QUARANTINED } from '../disk/file-names.ts'
 
-/** What the file of a repaired log says in place of the damage. Earlier versions take it for a reason, and do not use the log. */
+/** The file content of a repaired log, in place of the reason. Older releases treat it as a reason, and do not use the log. */
 export const REPAIRED = 'the log was repaired, and lacks what could not be read'
 
-/** What the file says during a repair. The repair's notes follow. */
+/** The file content during a repair. The repair's notes follow. */
 export const INTERRUPTED = 'its repair was interrupted'
 
 /** The reason for a quarantine, from the content of its file. */
@@ -13,14 +13,14 @@ export function reasonOf(bytes: Uint8Array | null): string {
   return text.startsWith(INTERRUPTED) ? INTERRUPTED : text || 'quarantined by an earlier process'
 }
 
-/** The file that tells the next start about the damage of a log. */
+/** The marker file that reports a corrupt log to the next startup. */
 export interface QuarantineMark {
-  /** A resource was missing for the last write. The next checkpoint repeats it. */
+  /** A resource was missing for the last write. The next checkpoint retries it. */
   isDue: boolean
   write(done: Done<void>): void
 }
 
-/** Marks the log's folder as quarantined, so that the next start knows about the damage without reading the log. */
+/** Marks the log's directory as quarantined, so that the next startup knows about the damage without reading the log. */
 export function markQuarantined(world: World, folder: string, reason: string): QuarantineMark {
   const replace = replaceSmallFile(world.disk, folder, QUARANTINED, new TextEncoder().encode(reason))
   const mark: QuarantineMark = {
@@ -35,16 +35,16 @@ export function markQuarantined(world: World, folder: string, reason: string): Q
     if (error !== null)
       world.log.warn(
         { path: folder, error },
-        'cannot mark the damaged log as quarantined; the next start has to find the damage again',
+        'cannot mark the damaged log as quarantined; the next startup has to detect the damage again',
       )
   })
   return mark
 }
 
-/** How often the log of the node repeats that the last copy of some records cannot be read. */
+/** The interval between messages that the last copy of some records is unreadable. */
 const REPEAT_US = 60_000_000
 
-/** Returns a function that tells the operator that a log stays in service although a part of it cannot be read. */
+/** Returns a function that warns that a log stays in service although a part of it cannot be read. */
 export function lastCopyWarning({ clock, log }: World, folder: string): (reason: string) => void {
   let toldUs = Number.NEGATIVE_INFINITY
   return (reason) => {

@@ -20,9 +20,9 @@ import { OWN_MEMORY } from '../segment/tail-cache.ts'
 import type { EpochHistory } from './epoch-history.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
-/** Number of positions that are remembered for readers that continue where they stopped. */
+/** The number of cached positions for sequential readers. */
 const PLACES = 8
-/** How often a read begins again because the log changed meanwhile. */
+/** The max restarts of a read because the log changed meanwhile. */
 const MAX_ATTEMPTS = 8
 
 interface Place {
@@ -43,10 +43,10 @@ export interface LogRead {
 }
 
 interface ReadRequest extends LogRead {
-  /** The buffer from `memory`; a read that begins again reuses it. */
+  /** The buffer from `memory`; a restarted read reuses it. */
   into: Uint8Array
   attempts: number
-  /** A part of the file cannot be read, so only the bytes of the first batch are asked for. */
+  /** A part of the file cannot be read, so only the bytes of the first batch are requested. */
   isNarrow: boolean
   /** The file that could not be opened; null if there is none. */
   failedPath: string | null
@@ -73,7 +73,7 @@ interface Sought {
 /** The result of a search in the bytes of a window. */
 type Found =
   | { readonly kind: 'slice'; readonly from: number; readonly to: number; readonly nextOffset: number }
-  /** The buffer ends inside the batch at this position; read so many bytes from there. */
+  /** The buffer ends inside the batch at this position; read this many bytes from there. */
   | { readonly kind: 'more'; readonly position: number; readonly bytes: number }
   /** The offset is after this segment. */
   | { readonly kind: 'past' }
@@ -135,7 +135,7 @@ export class LogReads {
     return null
   }
 
-  /** Begins a read of the files, or begins it again because the log changed. */
+  /** Begins a read of the files, or restarts it because the log changed. */
   private start(request: ReadRequest): void {
     const { log } = this
     const refused = this.refusal(request.from)
@@ -238,7 +238,7 @@ export class LogReads {
     switch (found.kind) {
       case 'slice':
         this.remember(found.nextOffset, window.segment, window.position + found.to)
-        // The index tells later reads where large batches end. They need not wait for it.
+        // The index shows later reads where large batches end. They need not wait for it.
         if (bytes.length - found.to >= LIMITS.wastedReadBytes && !isIndexInMemory(window.segment, found.nextOffset))
           this.loadIndex(window.segment)
         for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) mendCompacted(bytes, at)
@@ -264,7 +264,7 @@ export class LogReads {
     })
   }
 
-  /** Checks the CRCs of the batches that were found, if the reader asked for it. */
+  /** Checks the CRCs of the batches that were found, if the reader requested it. */
   private proven(found: Found, bytes: Uint8Array, of: { request: ReadRequest; window: Window }): Found {
     if (found.kind !== 'slice' || !of.request.proven) return found
     for (let at = found.from; at < found.to; at += batchBytes(bytes, at))

@@ -11,7 +11,7 @@ const TOLERANCE_MS = 10_000
 /** The warning about timestamps in the future is repeated once a day. */
 const WARN_AGAIN_MS = 24 * 60 * 60 * 1000
 
-const LOWERED = 'retention.bytes, which was lowered to make room on the full disk'
+const LOWERED = 'retention.bytes, which was lowered to free space on the full disk'
 
 /** The setting by which a segment is deleted; null if all of its records are below the log start. */
 type Reason = 'retention.ms' | 'retention.bytes' | typeof LOWERED | null
@@ -24,7 +24,7 @@ type Age = 'young' | 'expired' | 'unread'
  * newest record is older than `retention.ms`. Deletes only whole segments below the high watermark, and stops at the first one that must
  * stay.
  *
- * The rest has at least `retention.bytes`, with one exception. On a full disk nothing can be appended that would take the place of a large segment, so
+ * The rest has at least `retention.bytes`, with one exception. On a full disk nothing can be appended that would replace a large segment, so
  * lowering the setting would free nothing. Then a leader also deletes segments while the log is more than twice as large as it should be.
  *
  * The age of a segment is in its files. If reading them takes more than a turn, a *survey* does it in the background, and the next check
@@ -90,7 +90,7 @@ export class LogRetention {
       const successor = segments[reasons.length + 1]
       const end = successor?.baseOffset ?? log.endOffset
       if (end > below || (successor === undefined && segment.size === 0)) break
-      // The last segment has no records either if all were deleted. On a full disk its room is needed.
+      // The last segment has no records either if all were deleted. On a full disk its space is needed.
       if ((successor !== undefined || services.space.full) && end <= log.logStart) reasons.push(null)
       else if (excess >= 0 && excess >= segment.size) reasons.push('retention.bytes')
       else if (this.makesRoom && excess > config.retentionBytes) reasons.push(LOWERED)
@@ -102,7 +102,7 @@ export class LogRetention {
     return reasons
   }
 
-  /** The size for `retention.bytes`. With `compactsFirst` no live key is deleted to make room for records that compaction is about to remove. */
+  /** The size for `retention.bytes`. With `compactsFirst` no live key is deleted to free space for records that compaction is about to remove. */
   private countedBytes(nowMs: number): number {
     const { log } = this
     const waits = log.config.compactsFirst === true && !this.makesRoom
@@ -119,7 +119,7 @@ export class LogRetention {
     const { config, services } = this.log
     const { disk } = services.world
     const isOld = (timeMs: number): boolean => nowMs - this.rightMs(timeMs) > config.retentionMs
-    // The last batches of a segment that is too small for an index entry are all of them, so one file tells its age.
+    // In a segment too small for an index entry the last batches are all batches, so the log file alone gives its age.
     const isTiny = segment.index.offsets.count === 0 && segment.size <= config.indexIntervalBytes
     const last = isTiny && isOld(segment.modifiedMs) ? this.lastTimestamp(segment) : -1
     if (last === Number.POSITIVE_INFINITY) return 'young'
@@ -139,7 +139,7 @@ export class LogRetention {
     return modifiedMs - largest <= TOLERANCE_MS || nowMs - modifiedMs <= TOLERANCE_MS ? 'young' : 'unread'
   }
 
-  /** Infinity if the segment cannot be read. That is damage: otherwise the log would grow for ever without a word. */
+  /** Infinity if the segment cannot be read. That is treated as corruption: otherwise the log would silently grow forever. */
   private lastTimestamp(segment: Segment): number {
     try {
       return segment.lastTimestampNow(this.log.services.world.disk)
@@ -150,7 +150,7 @@ export class LogRetention {
     }
   }
 
-  /** Finds the ages of the segments from `first` up to a young one, and then asks for another check. */
+  /** Finds the ages of the segments from `first` up to an unexpired one, and then requests another check. */
   private survey(first: Segment, nowMs: number): void {
     if (this.isSurveying) return
     this.isSurveying = true
@@ -198,7 +198,7 @@ export class LogRetention {
     const newestRecord = Number.isNaN(date.getTime()) ? `${timestamp} ms` : date.toISOString()
     services.world.log.warn(
       { topic, partition, newestRecord },
-      `a record dated in the future (${newestRecord}) keeps old segments from being deleted by retention.ms; delete them with kafka-delete-records or by retention.bytes, and lower message.timestamp.after.max.ms to refuse such records`,
+      `a record dated in the future (${newestRecord}) keeps old segments from being deleted by retention.ms; delete them with kafka-delete-records or by retention.bytes, and lower message.timestamp.after.max.ms to reject such records`,
     )
   }
 }

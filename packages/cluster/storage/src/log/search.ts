@@ -26,7 +26,7 @@ interface Query {
   rebuildsLeft: number
 }
 
-/** Whether a search can do without reading a segment that has this largest timestamp. */
+/** Whether a search can skip a segment with this max timestamp. */
 type Skips = (segment: Segment, max: number) => boolean
 
 /** The search of one segment for a query. */
@@ -38,8 +38,8 @@ interface Part {
 
 /**
  * Finds records by timestamp. The time index gives the start, then batch headers are read until one is late enough, and the records of that
- * batch are searched. Skipped batches are checked (CRC, offset and epoch), because the answer says that no earlier record is late enough.
- * Damage quarantines the log. If the log is truncated or a segment removed meanwhile, the search begins again.
+ * batch are searched. Skipped batches are checked (CRC, offset and epoch), because the result asserts that no earlier record is late enough.
+ * Damage quarantines the log. If the log is truncated or a segment removed meanwhile, the search restarts.
  */
 export class LogSearch {
   private readonly log: SegmentedLog
@@ -52,7 +52,7 @@ export class LogSearch {
     this.inTurn(() => this.search(timestamp, this.unlessClosed(done)))
   }
 
-  /** Finds the first record with the largest timestamp. */
+  /** Finds the first record with the max timestamp. */
   maxTimestamp(done: Done<TimestampHit | null>): void {
     this.inTurn(() => this.searchLargest(this.unlessClosed(done)))
   }
@@ -67,7 +67,7 @@ export class LogSearch {
     }
   }
 
-  /** Begins in a later turn, so that the answer never comes within the call. */
+  /** Begins in a later turn, so that the callback is never synchronous. */
   private inTurn(run: () => void): void {
     this.log.services.world.timers.after(0, run)
   }
@@ -87,7 +87,7 @@ export class LogSearch {
     find(false)
   }
 
-  /** The largest timestamp of the log. With `exact`, records below the log start do not count, which takes a walk through the first segment. */
+  /** The max timestamp of the log. With `exact`, records below the log start are excluded, which requires a scan of the first segment. */
   private largest(exact: boolean, done: Done<number>): void {
     const { log } = this
     const isDivided = (segment: Segment): boolean => exact && segment.baseOffset < log.logStart
@@ -111,7 +111,7 @@ export class LogSearch {
   }
 
   /**
-   * Passes over the segments after `last` whose index is enough to rule them out, in background turns. `found` gets the next other one, or
+   * Skips the segments after `last` whose index is enough to rule them out, in background turns. `found` gets the next other one, or
    * null at the end. Begins at the log start if `last` is null or was removed.
    */
   private skip(last: Segment | null, skips: Skips, found: (segment: Segment | null) => void): void {
@@ -127,7 +127,7 @@ export class LogSearch {
     }
   }
 
-  /** The largest timestamp of a segment; null if its batches must be read for that. */
+  /** The max timestamp of a segment; null if its batches must be read for that. */
   private indexedMax(segment: Segment): number | null {
     if (segment.size === 0) return -1
     const max = !segment.writable || segment.awake ? segment.largestTimestampNow(this.log.services.world.disk) : -1
@@ -145,7 +145,7 @@ export class LogSearch {
     this.walkHeaders(segment, visit, (error) => done(error, max))
   }
 
-  /** The largest timestamp of the records at and above the log start, which lies in this segment and maybe inside a batch. */
+  /** The max timestamp of the records at and above the log start, which lies in this segment and maybe inside a batch. */
   private visibleMax(segment: Segment, done: Done<number>): void {
     const { logStart } = this.log
     let max = -1
@@ -182,7 +182,7 @@ export class LogSearch {
     this.searchAfter(null, { timestamp, done: answer, rebuildsLeft: MAX_REBUILDS })
   }
 
-  /** Returns a function that says whether records were removed at either end of the log since, so that a result may be wrong. */
+  /** Returns a function that returns whether records were removed at either end of the log since, so that a result may be wrong. */
   private watch(): () => boolean {
     const { log } = this
     const { generation, logStart } = log
@@ -196,7 +196,7 @@ export class LogSearch {
 
   private searchFrom(segment: Segment, query: Query): void {
     const { size } = segment
-    // Records that the segment has got meanwhile come before those of the next one.
+    // Records appended to the segment meanwhile precede those of the next one.
     const goOn = (): void =>
       segment.size > size && segment !== this.log.active
         ? this.searchFrom(segment, query)
@@ -213,7 +213,7 @@ export class LogSearch {
     })
   }
 
-  /** Ends the search with an error, or begins it again if the segment was removed meanwhile. */
+  /** Fails the search, or restarts it if the segment was removed meanwhile. */
   private stopped(segment: Segment, error: IoError | null, query: Query): void {
     if (segment.removed && !this.log.closed) this.searchAfter(null, query)
     else query.done(error, null)
@@ -258,8 +258,8 @@ export class LogSearch {
   }
 
   /**
-   * Searches the batches that may have the record, then the one that was found. The headers do not tell for a batch in which the log
-   * starts, because the late record may be deleted, and for the last batch before the one that was found, if it has no maximum timestamp.
+   * Searches the batches that may have the record, then the one that was found. The headers are inconclusive for a batch in which the log
+   * starts, because the matching record may be deleted, and for the last batch before the one that was found, if it has no maximum timestamp.
    */
   private searchBatches({ unsure, found }: Places, timestamp: number, done: Done<TimestampHit | null>): void {
     const wanted: Wanted = (time, offset) => time >= timestamp && offset >= this.log.logStart

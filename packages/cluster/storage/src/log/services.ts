@@ -28,7 +28,7 @@ export interface LogServices {
   /** Appends that are in the journal and not in the segment files yet; null without a journal. */
   readonly delayedLogs: DelayedLogs | null
   readonly remover: FileRemover
-  /** Whether synchronous calls are refused, because the disk hangs. */
+  /** Whether synchronous calls are rejected, because the disk hangs. */
   readonly stalled: boolean
   /** The disk error that took the directory offline; null while it works. */
   readonly failed: IoError | null
@@ -37,14 +37,14 @@ export interface LogServices {
   /** Writes the checkpoints. `done` is called once one that began after this call is on disk, or has failed. */
   checkpoint(done: Done<void>): void
   /**
-   * Returns the step with retries while the disk is full or the system lacks file handles or memory. It fails with such an error only when
-   * the directory is closed meanwhile, or its opening has waited too long for handles or memory. Do not use it for a sync of records: a
+   * Returns the step with retries while the disk is full or the system lacks file descriptors or memory. It fails with such an error only when
+   * the directory is closed meanwhile, or startup has waited too long for descriptors or memory. Do not use it for a sync of records: a
    * failed one is final.
    */
   untilRoom(step: Step): Step
-  /** Whether a call failed for lack of disk space, file handles or memory, so that it may succeed later. Informs the operator. */
+  /** Whether a call failed for lack of disk space, file descriptors or memory, so that it may succeed later. Logs the shortage. */
   lacks(error: IoError): boolean
-  /** Appends that waited for the disk can go on. */
+  /** Appends that waited for the disk can resume. */
   caughtUp(): void
   /** Writes the checkpoints again because the high watermark on disk is above the end of a truncated log. */
   lowerCheckpoint(done: (error: IoError | null) => void): void

@@ -11,7 +11,7 @@ export interface SnapshotFile extends SnapshotName {
 
 /** The snapshot files of one log, and which of them are still needed. It does not touch the disk. */
 export class SnapshotFiles {
-  /** By end offset. Of two with the same one, the whole snapshot is last. */
+  /** By end offset. Of two with the same one, the full snapshot is last. */
   private files: SnapshotFile[] = []
 
   get all(): readonly SnapshotFile[] {
@@ -43,7 +43,7 @@ export class SnapshotFiles {
     return files[firstIndex(files.length, (at) => (files[at] as SnapshotFile).endOffset > offset) - 1]
   }
 
-  /** What must be loaded for the state at `last`, in that order: a whole snapshot and its increments. It begins with an increment if a file is missing. */
+  /** What must be loaded for the state at `last`, in that order: a full snapshot and its increments. It begins with an increment if a file is missing. */
   chainOf(last: SnapshotFile): SnapshotFile[] {
     const chain = [last]
     for (let { since } = last; since !== null;) {
@@ -66,9 +66,9 @@ export class SnapshotFiles {
   }
 
   /**
-   * The files that can go, newest first. Those from the last one at or below `settled` on stay, because a start or a usual truncation may ask for any of them.
-   * Of the older ones a few whole snapshots stay, with gaps that grow with their age. They replace a damaged one, and a deep truncation reads a few times
-   * as much as it removes. None is of use that ends below `first`, where the log begins, unless an increment needs it.
+   * The files that can be deleted, newest first. Those from the last one at or below `settled` on stay, because startup or a truncation may need them.
+   * Of the older ones a few full snapshots stay, with gaps that grow with their age. They replace a damaged one, and a deep truncation reads a few times
+   * as much as it removes. One that ends below `first`, the log start, is useless unless an increment needs it.
    */
   needless(first: number, settled: number): SnapshotFile[] {
     const from = Math.max(first, this.upTo(settled)?.endOffset ?? first)

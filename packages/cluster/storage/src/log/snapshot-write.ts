@@ -14,11 +14,11 @@ export interface SnapshotJob {
 }
 
 /**
- * Encodes and writes one snapshot. A small one is done within `start`. A large one takes many turns, in which the log goes on, and has a temporary
+ * Encodes and writes one snapshot. A small one is done within `start`. A large one takes many turns, in which the log accepts appends, and has a temporary
  * name until it is complete.
  */
 export class SnapshotWrite {
-  /** Called when it is over, for whatever reason. */
+  /** Called on completion, failure or cancellation. */
   readonly waiting: (() => void)[] = []
   isOver = false
   private readonly log: SegmentedLog
@@ -94,7 +94,7 @@ export class SnapshotWrite {
       this.job.named()
     } finally {
       file.close(() => undefined)
-      // The folder of a closed log may belong to another one by now. A start removes what is left.
+      // The directory of a closed log may belong to another log by now. Startup removes what is left.
       if (!isNamed && !log.closed) attempted(() => remover.removeFile(file.path))
     }
   }

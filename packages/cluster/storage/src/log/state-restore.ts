@@ -29,7 +29,7 @@ export class StateRestore {
     this.parts = parts
   }
 
-  /** In the background, for a start. */
+  /** In the background, for startup. */
   run(done: Done<void>): void {
     const chain = this.chainUpTo(this.preferredEnd())
     let damaged: SnapshotFile | undefined
@@ -49,7 +49,7 @@ export class StateRestore {
     })
   }
 
-  /** At once, for a truncation. Throws `IoError`. */
+  /** Synchronously, for a truncation. Throws `IoError`. */
   runNow(): void {
     for (;;) {
       const chain = this.chainUpTo(Infinity)
@@ -60,8 +60,8 @@ export class StateRestore {
   }
 
   /**
-   * A truncation to the high watermark often follows a start. An observer can undo what it has replayed, but not a snapshot, and a large state takes
-   * long to load again. So its last increments are left out if that gets below the high watermark.
+   * A truncation to the high watermark often follows startup. An observer can undo what it has replayed, but not a snapshot, and a large state takes
+   * long to load again. So its last increments are skipped if that gets below the high watermark.
    */
   private preferredEnd(): number {
     const { files, log } = this.parts

@@ -7,8 +7,8 @@ import { AppendSync } from './append-sync.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /**
- * Syncs the files and the folder of one log. A round covers everything that was written before it, or only the segments that get no more
- * appends. Its result counts only if the log was not truncated meanwhile.
+ * Syncs the files and the directory of one log. A round covers everything that was written before it, or only the segments that get no more
+ * appends. Its result is valid only if the log was not truncated meanwhile.
  */
 export class LogSync implements SyncTarget {
   readonly appends: AppendSync
@@ -19,7 +19,7 @@ export class LogSync implements SyncTarget {
   private checkpointTooHigh = false
   restartUnsynced = false
   private cutUnsynced = false
-  /** Increases when files are replaced. The result of a round that began before that does not count. */
+  /** Increases when files are replaced. The result of a round that began before that is ignored. */
   private restarts = 0
   /** Rounds that have not succeeded. After a failed one it stays unknown what is on disk. */
   private rounds = 0
@@ -43,7 +43,7 @@ export class LogSync implements SyncTarget {
   }
 
   /**
-   * Whether a power cut may bring truncated records back, because there is no journal and the truncation is not synced. If a new segment began
+   * Whether a power loss may restore truncated records, because there is no journal and the truncation is not synced. If a new segment began
    * meanwhile, it could follow old records that end at the same offset, and the log would look valid.
    */
   get mayRevive(): boolean {
@@ -87,7 +87,7 @@ export class LogSync implements SyncTarget {
   }
 
   /**
-   * Call this after a restart of the log. Until the new files are on disk a crash may bring back the old ones, so the recovery point is 0.
+   * Call this after a restart of the log. Until the new files are on disk a crash may restore the old ones, so the recovery point is 0.
    */
   restarted(): void {
     this.restartUnsynced = true
@@ -97,14 +97,14 @@ export class LogSync implements SyncTarget {
     this.syncWithoutJournal()
   }
 
-  /** Call this after a delayed truncation was done to the files. A round that is running does not cover it. */
+  /** Call this after a delayed truncation was applied to the files. A round that is running does not cover it. */
   carriedOut(): void {
     this.restarts++
     this.folderChanged()
     this.syncWithoutJournal()
   }
 
-  /** Without a journal, a start can still find truncated records, or a hole in the place of old segments. Then nothing new counts as durable. */
+  /** Without a journal, startup can still find truncated records, or a hole in the place of old segments. Then nothing new is reported as durable. */
   private get isUncertain(): boolean {
     const { services, truncation } = this.log
     return services.journal === null && (truncation.isUnfinished || truncation.hasHole)
@@ -115,7 +115,7 @@ export class LogSync implements SyncTarget {
     segment.dirty = false
   }
 
-  /** Syncs everything that was written before this call. `done` never runs within the call. */
+  /** Syncs everything that was written before this call. `done` is never called synchronously. */
   flush(done: Done<void>): void {
     this.waiting.push(done)
     this.log.services.scheduler.syncSoon(this)
@@ -132,7 +132,7 @@ export class LogSync implements SyncTarget {
     this.checkpointTooHigh = false
     this.appends.began()
     const work = this.take([...this.dirty], lower ? (done) => log.services.lowerCheckpoint(done) : null, (current) => {
-      // While the journal does not have the restart, a crash brings the old files back, however often the new ones are synced.
+      // While the journal does not have the restart, a crash restores the old files, however often the new ones are synced.
       if (current && !log.truncation.isDelayed) this.restartUnsynced = false
       if (current) this.cutUnsynced = false
       if (current) log.becameSynced(endOffset)
@@ -158,7 +158,7 @@ export class LogSync implements SyncTarget {
     return this.take(rolled, null, (current) => current && !this.restartUnsynced && log.becameSynced(active.baseOffset))
   }
 
-  /** Syncs these segments, and the folder if it changed. `ended` gets whether the result still counts. */
+  /** Syncs these segments, and the directory if it changed. `ended` gets whether the result is still valid. */
   private take(
     segments: readonly Segment[],
     last: ((done: Done<void>) => void) | null,
@@ -187,7 +187,7 @@ export class LogSync implements SyncTarget {
           if (error === null) this.rounds--
           for (const segment of segments) segment.syncing = false
           log.services.files.synced()
-          // Ignore errors if the log was closed meanwhile: its folder may be renamed or removed.
+          // Ignore errors if the log was closed meanwhile: its directory may be renamed or removed.
           done(log.closed ? null : error)
         }),
       finished: () =>
@@ -233,10 +233,10 @@ export class LogSync implements SyncTarget {
 }
 
 /**
- * Syncs the changed index files of a segment. This must happen before its records count as synced, because a start trusts their entries.
- * `retried` can repeat the opening of a file.
+ * Syncs the changed index files of a segment. This must happen before its records are treated as synced, because startup trusts their entries.
+ * `retried` can retry opening a file.
  */
-// oxlint-disable-next-line max-params -- two places, a callback and an option.
+// oxlint-disable-next-line max-params -- two locations, a callback and an option.
 export function syncIndexes(
   disk: Disk,
   segment: Segment,

@@ -13,9 +13,9 @@ export class LogTruncation {
   private readonly delayed: DelayedTruncation
   /** Segments that were removed from the log and whose files still have their names. */
   readonly dropped = new Set<Segment>()
-  /** Those of them that were not synced. Until the new log start is on disk, a power cut can leave a hole in their place, and a start ends the log there. */
+  /** Those of them that were not synced. Until the new log start is on disk, a power loss can leave a hole in their place, and startup ends the log there. */
   private readonly holes = new Set<Segment>()
-  /** Delayed truncations that have been done to the files. */
+  /** Delayed truncations that have been applied to the files. */
   private carried = 0
   /** Truncations that the journal does not have yet. */
   private unjournaled = 0
@@ -29,30 +29,30 @@ export class LogTruncation {
     this.lastGroup = log.services.journal?.groups ?? 0
   }
 
-  /** A truncation was done in memory, and waits for the journal before it is done to the files. */
+  /** A truncation was done in memory, and waits for the journal before it is applied to the files. */
   get isDelayed(): boolean {
     return this.delayed.waits
   }
 
-  /** A crash of the process would bring back what was truncated, and remove what was appended since. */
+  /** A crash of the process would restore what was truncated, and remove what was appended since. */
   get mayBeUndone(): boolean {
     return this.isDelayed || this.unjournaled > 0
   }
 
-  /** Something that was truncated is still in the files, and a start that trusted them would find it. */
+  /** Something that was truncated is still in the files, and startup would find it if it trusted them. */
   get isUnfinished(): boolean {
     return this.mayBeUndone || this.log.snapshots?.isStale === true
   }
 
   /**
-   * Whether a start will take the files for what they are: no dropped segment is left, and the journal has no creation, restart or truncation of
-   * the log any more. After one of those a start may remove segments and rely on the journal for their records.
+   * Whether startup will trust the files as they are: no dropped segment is left, and the journal has no creation, restart or truncation of
+   * the log any more. After one of those, startup may remove segments and rely on the journal for their records.
    */
   get isSettled(): boolean {
     return !this.isUnfinished && this.dropped.size === 0 && this.log.services.journal?.needs(this.lastGroup) === false
   }
 
-  /** Whether a power cut may cost records that are synced. */
+  /** Whether synced records may not survive a power loss. */
   get hasHole(): boolean {
     return this.holes.size > 0
   }
@@ -79,7 +79,7 @@ export class LogTruncation {
     if (log.writer.writtenEnd < offset) log.writer.writeOut()
     const waits = log.segments.length - 1 - keep > LIMITS.removedSegments || this.mustWaitForJournal(last, offset)
     const cut = log.guardDamage(() => last.truncateAt(log.sources, offset, waits))
-    // The batch in which the log starts goes, too, so nothing is left.
+    // The batch in which the log starts is removed, too, so nothing is left.
     if (cut.endOffset < log.logStart && (cut.gapEpoch ?? -1) < 0) return this.restart(log.logStart)
     // From here on the truncation cannot fail for lack of a resource. Before, such an error leaves the log as it was.
     log.writer.forget()
@@ -96,7 +96,7 @@ export class LogTruncation {
     this.moveEnd(end)
     log.cleanedEnd = Math.min(log.cleanedEnd, end)
     log.settledEnd = Math.min(log.settledEnd, end)
-    // A crash may bring back the names of removed segments, so the journal must say that the log began again here.
+    // A crash may restore the names of removed segments, so the journal must record that the log restarted here.
     if (isDelayed && keep === 0 && cut.position === 0) this.writeRestart(removedEpoch)
     else this.writeJournal({ op, from: end, removedEpoch })
     log.snapshots?.truncated()
@@ -112,7 +112,7 @@ export class LogTruncation {
     log.services.space.withReserve(() => log.writer.append([gap], log.services.world.clock.wallMs()))
   }
 
-  /** Writes to the journal that no old segment counts, and that the log continues at its present end. */
+  /** Writes to the journal that all old segments are obsolete, and that the log continues at its current end. */
   private writeRestart(removedEpoch: number): void {
     const { logStart, endOffset } = this.log
     this.writeJournal({ op: 'restart', from: endOffset, removedEpoch })
@@ -121,8 +121,8 @@ export class LogTruncation {
 
   /**
    * Whether a recovery point on disk may be above the offset. Then the files must stay until the journal has the truncation, which lowers
-   * the recovery point at the next start. So must they at the recovery point itself: a start takes a log that ends there for unchanged. No
-   * recovery point covers provisional segments. The end of a large append counts like a recovery point.
+   * the recovery point at the next startup. The same holds at the recovery point itself: startup assumes that a log ending there is unchanged. No
+   * recovery point covers provisional segments. The end of a large append is treated as a recovery point.
    */
   private mustWaitForJournal(last: Segment, offset: number): boolean {
     if (last.provisional) return false
@@ -132,7 +132,7 @@ export class LogTruncation {
   }
 
   /**
-   * Cuts the files at once. Returns false if a shortage prevents that; then the rest of it can be delayed, which repeats the attempts. Throws
+   * Truncates the files at once. Returns false if a shortage prevents that; then the rest of it can be delayed, which retries it. Throws
    * `IoError`.
    */
   private shorten(keep: number, position: number): boolean {
@@ -153,13 +153,13 @@ export class LogTruncation {
     return true
   }
 
-  /** Writes the change to the journal, if there is one. A delayed truncation is then done to the files. */
+  /** Writes the change to the journal, if there is one. A delayed truncation is then applied to the files. */
   private writeJournal(change: LogChange): void {
     const { log, delayed } = this
     const { journal } = log.services
     const written = delayed.waits ? delayed.afterJournal() : null
     if (journal === null) return written?.(null)
-    // A new log start alone removes nothing that a replay could bring back.
+    // A new log start alone removes nothing that a replay could restore.
     if (change.op === 'trim') return journal.changed(log, change, written)
     this.unjournaled++
     journal.changed(log, change, (error) => {
@@ -217,7 +217,7 @@ export class LogTruncation {
     log.snapshots?.restarted()
   }
 
-  /** Takes the directory offline when a step fails: a change that is half done leaves no valid log. */
+  /** Takes the log directory offline when a step fails: a change that is half done leaves no valid log. */
   private allOrNothing(change: () => void): void {
     try {
       change()
@@ -244,10 +244,10 @@ export class LogTruncation {
 
   /**
    * Moves the log start, and drops the segments below it. In page-cache mode retention drops some of them later:
-   * - All stay until a truncation is on disk. A power cut could bring one of them back with its old length, and a start would remove the next segment, into which it
-   *   reaches.
-   * - Those that are not synced stay until they are. Before the new log start is on disk, a start would find a hole in their place. On a full disk they go at once,
-   *   because their sync may wait for the room that they take.
+   * - All stay until a truncation is on disk. A power loss could restore one of them with its old length, and startup would remove the next
+   *   segment, which it overlaps.
+   * - Those that are not synced stay until they are. Before the new log start is on disk, startup would find a hole in their place.
+   *   On a full disk they are dropped at once, because their sync may wait for the space that they take.
    */
   advanceLogStart(offset: number): void {
     const { log } = this
@@ -276,14 +276,14 @@ export class LogTruncation {
     const { log } = this
     if (target <= log.logStart) return
     log.logStart = target
-    // Its checkpoint says what is on disk. A follower may have less than the records that its leader has deleted.
+    // Its checkpoint records what is on disk. A follower may have less than the records that its leader has deleted.
     log.highWatermark = Math.max(log.highWatermark, Math.min(target, log.durableEnd))
     log.epochs.truncateStart(target)
     log.services.journal?.changed(log, { op: 'trim', from: target })
   }
 
   /**
-   * The files keep their names until the new log start is in the checkpoint on disk. Otherwise a crash could bring back some of them, and a
+   * The files keep their names until the new log start is in the checkpoint on disk. Otherwise a crash could restore some of them, and a
    * log with a hole looks damaged. The names of the remaining segments must be on disk too, because a log without segments looks lost.
    */
   private dropOldest(count: number): void {
@@ -292,7 +292,7 @@ export class LogTruncation {
     log.snapshots?.dropped()
     for (const segment of dropped) {
       log.sizeBytes -= segment.size
-      // A start removes provisional files, whatever the log start is.
+      // Startup removes provisional files, whatever the log start is.
       if (segment.provisional) this.discard(segment)
       else {
         if (log.services.journal === null && segment.unsynced) this.holes.add(segment)
@@ -303,7 +303,7 @@ export class LogTruncation {
     this.renameLater(dropped)
   }
 
-  /** A delayed truncation is done to the files, so that dropped segments are not needed any more. */
+  /** A delayed truncation is applied to the files, so that dropped segments are not needed any more. */
   carriedOut(): void {
     this.carried++
     if (this.dropped.size > 0 || this.hasMoreToDrop) this.renameLater([...this.dropped])
@@ -315,7 +315,7 @@ export class LogTruncation {
     const steps = [
       (ended: Done<void>) => this.persistLogStart(ended),
       (ended: Done<void>) => (log.closed ? ended(null) : services.world.disk.syncDir(log.folder, ended)),
-      // Without the delayed truncation, a crash brings records back that are in these files. It gives segments new names, which must be on disk, too.
+      // Without the delayed truncation, a crash restores records that are in these files. It gives segments new names, which must be on disk, too.
       (ended: Done<void>) => {
         const mustStay = log.closed || this.isDelayed || carried !== this.carried
         ended(mustStay ? null : attempted(() => this.renameDropped(dropped)))
@@ -323,12 +323,12 @@ export class LogTruncation {
       (ended: Done<void>) => ended(this.hasMoreToDrop && log.isUsable ? attempted(() => this.dropBelowStart()) : null),
     ]
     services.untilRoom((ended) => inOrder(steps, ended))((error) => {
-      // If the directory was closed meanwhile, the next start still finds the segments and removes them.
+      // If the log directory was closed meanwhile, the next startup still finds the segments and removes them.
       if (error !== null && !isShortage(error) && error.code !== 'ECLOSED' && !log.closed) services.fail(error)
     })
   }
 
-  /** Calls `done` once the new log start is on disk: in the checkpoint or, if the disk has no room for one, in the journal. */
+  /** Calls `done` once the new log start is on disk: in the checkpoint or, if the disk has no space for one, in the journal. */
   private persistLogStart(done: Done<void>): void {
     const { closed, services } = this.log
     if (closed || services.failed !== null) return done(services.failed)
@@ -339,8 +339,8 @@ export class LogTruncation {
   }
 
   /**
-   * Renames the files of segments that wait for their log start to be on disk, where the segments of a log that begins anew at `base` may get
-   * these names. The others go on waiting: without a journal, a power cut could bring back some of them.
+   * Renames the files of segments that wait for their log start to be on disk, where the segments of a log that restarts at `base` may get
+   * these names. The others keep waiting: without a journal, a power loss could restore some of them.
    */
   freeNames(base: number): void {
     this.renameDropped([...this.dropped].filter(({ baseOffset }) => baseOffset >= base))
@@ -355,7 +355,7 @@ export class LogTruncation {
       this.holes.delete(segment)
     }
     this.log.sync.folderChanged()
-    // Until now, the result of a sync did not count.
+    // Until now, sync results were ignored.
     if (hasHole && !this.hasHole) this.log.sync.syncWithoutJournal()
   }
 
@@ -370,7 +370,7 @@ export class LogTruncation {
     return segment
   }
 
-  /** Renames the segment's files. They are removed later, so that reads under way can finish. */
+  /** Renames the segment's files. They are removed later, so that reads in progress can finish. */
   discard(segment: Segment): void {
     this.withdraw(segment)
     this.renameFiles(segment)

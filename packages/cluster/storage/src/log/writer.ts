@@ -8,7 +8,7 @@ import { type AppendRun, type Incoming, planRuns, shouldRoll } from './append-pl
 import { DelayedAppends, type DelayedLog } from './delayed-appends.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
-/** A look at the indexes of this many segments takes a few milliseconds at most, and needs no background work. */
+/** Checking the indexes of this many segments takes a few milliseconds at most, and needs no background work. */
 const FEW_SEGMENTS = 500
 
 /**
@@ -95,7 +95,7 @@ export class LogWriter implements DelayedLog {
     log.sync.wrote(log.active)
   }
 
-  /** Drops the delayed appends without writing them. The sizes still count them, until the caller truncates or removes the segment. */
+  /** Drops the delayed appends without writing them. The sizes still include them, until the caller truncates or removes the segment. */
   forget(): void {
     const { delayed, log } = this
     if (delayed.bytes === 0) return
@@ -168,7 +168,7 @@ export class LogWriter implements DelayedLog {
   }
 
   /**
-   * The file for an append. If another program has shortened it, the append hides that from readers, so the damage is reported here: in a later
+   * The file for an append. If another process has truncated it, the append hides that from readers, so the damage is reported here: in a later
    * turn, because the owner may close the log. Throws `IoError`.
    */
   private activeFile(): File {
@@ -235,7 +235,7 @@ export class LogWriter implements DelayedLog {
   }
 
   /**
-   * Makes the empty segment with which a truncated log goes on. The truncation cannot be undone, so if a resource is missing the first write
+   * Creates the empty segment in which a truncated log continues. The truncation cannot be undone, so if a resource is missing the first write
    * creates the file. Throws `IoError`.
    */
   makeReplacement(base: number): Segment {
@@ -265,7 +265,7 @@ export class LogWriter implements DelayedLog {
     this.spill(segment)
   }
 
-  /** `written` is the file of the active segment if it may have got a part of the append. */
+  /** `written` is the file of the active segment if it may have received a part of the append. */
   private undo(active: Segment, written: File | null, fresh: readonly Segment[]): void {
     const { services } = this.log
     try {
@@ -298,7 +298,7 @@ export class LogWriter implements DelayedLog {
   }
 
   /**
-   * Creates missing index files. A log may have been copied without them, and earlier versions did not write empty ones, which Kafka's
+   * Creates missing index files. A log may have been copied without them, and older releases did not write empty ones, which Kafka's
    * tools need.
    */
   completeIndexes(): void {
@@ -327,14 +327,14 @@ export class LogWriter implements DelayedLog {
   }
 
   /**
-   * Writes the index entries to their files. First writes delayed appends, because an entry must not point behind the end of the log file.
+   * Writes the index entries to their files. First writes delayed appends, because an entry must not point past the end of the log file.
    * If writing fails, the entries stay in memory.
    */
   spill(segment: Segment): void {
     const { world } = this.log.services
     try {
       this.writeIndex(segment)
-      // A start trusts the index of a segment that is synced, so this one must be synced again.
+      // Startup trusts the index of a segment that is synced, so this one must be synced again.
       if (segment.index.dirtyFiles.length > 0) this.log.sync.wrote(segment)
     } catch (error) {
       if (!(error instanceof IoError)) throw error
@@ -346,8 +346,8 @@ export class LogWriter implements DelayedLog {
   }
 
   /**
-   * Completes the index files of a segment that a start will trust because it is synced. They lack entries, or have those of truncated records, if a resource was missing
-   * before. Throws `IoError`.
+   * Completes the index files of a segment that startup will trust because it is synced. They lack entries, or have those of truncated records,
+   * if a resource was missing before. Throws `IoError`.
    */
   completeIndex(segment: Segment): void {
     const { index, awake } = segment

@@ -18,7 +18,7 @@ const SMALL_BATCH_BYTES = 512
 /** The CRC covers a batch from this position on. */
 const CRC_FROM = 21
 
-/** Where a walk stopped, and why: at the end of the range, at a damaged batch, or because `visit` returned false. */
+/** Where a scan stopped, and why: at the end of the range, at a damaged batch, or because `visit` returned false. */
 export interface WalkEnd {
   readonly position: number
   readonly why: 'end' | 'damage' | 'stopped'
@@ -118,7 +118,7 @@ class BatchWalk {
     }
   }
 
-  /** Checks a batch that is larger than the buffer, piece by piece. */
+  /** Checks a batch that is larger than the buffer, in chunks. */
   private checkLarge(size: number): void {
     const header = this.buffer.slice(0, BATCH_HEADER_BYTES)
     const begin = this.position
@@ -140,7 +140,7 @@ class BatchWalk {
     more(begin + this.filled)
   }
 
-  // oxlint-disable-next-line max-params -- the three fields of a walk's end.
+  // oxlint-disable-next-line max-params -- the three fields of a scan's result.
   private end(why: WalkEnd['why'], position: number, detail: string): void {
     this.done(null, { position, why, detail })
   }

@@ -21,7 +21,7 @@ export type RescuedFile = RescuedName & { readonly size: number }
 
 const UNFINISHED = [PROVISIONAL_FILE, CLEANED_FILE, '.tmp']
 
-/** What a partition's folder holds. */
+/** The contents of a partition directory. */
 export interface FolderListing {
   /** By base offset. */
   readonly segments: readonly SegmentFiles[]
@@ -30,7 +30,7 @@ export interface FolderListing {
   readonly leftovers: readonly string[]
   /** Names of files that never became part of the log. They are renamed before removal, because the same names may be used again. */
   readonly provisional: readonly string[]
-  /** Base offsets of compacted segments that were replacing others when the process ended. */
+  /** Base offsets of compacted segments that were replacing others when the process exited. */
   readonly swaps: readonly number[]
   /** An earlier process found damage in the log. */
   readonly quarantined: boolean
@@ -39,16 +39,16 @@ export interface FolderListing {
   /** The file with the topic id exists. */
   readonly hasMetadata: boolean
   readonly hasPurgeMark: boolean
-  /** Names of files and folders that no log writes. */
+  /** Names of files and directories that no log writes. */
   readonly foreign: readonly string[]
 }
 
-/** Sorts the files of a partition's folder. */
+/** Classifies the files of a partition directory. */
 export function readListing(folder: string, entries: readonly DirEntry[]): FolderListing {
   return allSteps(listingOf(folder, entries))
 }
 
-/** The same in steps, because a folder can have hundreds of thousands of files. */
+/** The same in steps, because a directory can have hundreds of thousands of files. */
 export function* listingOf(folder: string, entries: readonly DirEntry[]): Steps<FolderListing> {
   const files = new Map<string, DirEntry>()
   const foreign: string[] = []
@@ -77,7 +77,7 @@ export function* listingOf(folder: string, entries: readonly DirEntry[]): Steps<
     yield
   }
   segments.sort((a, b) => a.baseOffset - b.baseOffset)
-  // Only a repair puts rescued records back, so the log must not be used without one.
+  // Only a repair restores rescued records, so the log must not be used without one.
   const quarantined = files.has(QUARANTINED) || rescued !== null
   const marks = { quarantined, hasMetadata: files.has(PARTITION_METADATA), hasPurgeMark: files.has(PURGE_MARK) }
   return { segments, snapshots, leftovers, provisional, swaps, rescued, foreign, ...marks }
@@ -92,19 +92,19 @@ export function* segmentsOf(listing: FolderListing): Steps<Segment[]> {
   return segments
 }
 
-/** Whether an entry of a partition's folder is a file of its log. */
+/** Whether an entry of a partition directory is a file of its log. */
 export function isOwn({ name, kind }: DirEntry): boolean {
   return kind === 'file' && isLogFile(name)
 }
 
-/** Whether a folder has neither records nor foreign files, as after a creation that was not finished. */
+/** Whether a directory has neither records nor foreign files, as after a creation that was not finished. */
 export function holdsNothing(entries: readonly DirEntry[]): boolean {
   return entries.every(
     (entry) => isOwn(entry) && (entry.size === 0 || !/^[\d.]+\.(log(\.damaged)?|journal)$/.test(entry.name)),
   )
 }
 
-/** A power cut may remove the name of a segment's log file and keep those of its indexes. */
+/** A power loss may remove the name of a segment's log file and keep those of its indexes. */
 function isIndexWithoutLog(name: string, files: ReadonlyMap<string, DirEntry>): boolean {
   const log = /^(\d{20}\.)(?:index|timeindex)$/.exec(name)?.[1]
   return log !== undefined && !files.has(`${log}log`)

@@ -7,7 +7,7 @@ import { SegmentIndex } from './segment-index.ts'
 import { type Segment, walkSegment } from './segment.ts'
 import { LogDamage } from './segment-file.ts'
 
-/** How often a load begins again because the index changed meanwhile. */
+/** The max restarts of a load because the index changed meanwhile. */
 const MAX_ATTEMPTS = 8
 
 /** Loads the indexes of segments for reads, rebuilds damaged ones, and limits their memory. */
@@ -177,7 +177,7 @@ export class IndexCache {
   }
 
   private admit(segment: Segment): void {
-    // The segment was removed while its index was read. Those who wait for the index still get it, and it is freed with the segment.
+    // The segment was removed while its index was read. Callers waiting for the index still get it, and it is freed with the segment.
     if (segment.removed) return
     this.usedBytes -= this.loaded.get(segment) ?? 0
     this.loaded.delete(segment)

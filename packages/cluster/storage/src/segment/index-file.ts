@@ -4,7 +4,7 @@ import { IndexTable } from './index-table.ts'
 
 /**
  * One index of a segment: the entries in its file, and newer ones that are only in memory. Entries are written to the file from time to
- * time, so that the index of a large segment needs little memory. Whoever loads the file must check it, and rebuild it if it is damaged.
+ * time, so that the index of a large segment needs little memory. Code that loads the file must check it, and rebuild it if it is damaged.
  */
 export class IndexFile {
   readonly path: string
@@ -50,7 +50,7 @@ export class IndexFile {
     return this.fileCount + this.tail.count
   }
 
-  /** The size of the file; null if it is missing, or has bytes that are no entries. */
+  /** The size of the file; null if it is missing, or has bytes that are not entries. */
   get fileBytes(): number | null {
     return this.exists && !this.uncut ? this.fileCount * this.width : null
   }
@@ -85,7 +85,7 @@ export class IndexFile {
       if (file.size !== bytes) file.truncateNow(bytes)
       if (this.tail.count > 0) this.append(file, bytes)
     })
-    // A new file without entries needs no sync of its own; its name is synced with the folder.
+    // A new file without entries needs no sync of its own; its name is synced with the directory.
     this.dirty ||= this.uncut || this.tail.count > 0
     this.exists = true
     this.uncut = false
@@ -97,7 +97,7 @@ export class IndexFile {
     return made
   }
 
-  /** If that fails, the file gets a size that is invalid: whoever opens it next must not take it for complete. */
+  /** If that fails, the file gets a size that is invalid: the next reader must not treat it as complete. */
   private append(file: File, bytes: number): void {
     try {
       file.appendNow([this.tail.content])

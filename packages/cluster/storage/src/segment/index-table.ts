@@ -29,7 +29,7 @@ export class IndexTable {
     return readInt64(this.bytes, entry * this.width + at)
   }
 
-  /** Adds an entry, and returns the place for its bytes. */
+  /** Adds an entry, and returns the position for its bytes. */
   push(): { readonly bytes: Uint8Array; readonly at: number } {
     const at = this.count++ * this.width
     if (at + this.width > this.bytes.length) {
@@ -61,7 +61,7 @@ export class IndexTable {
 
 /** `int32 offset - base | int32 position`: the batch at `position` ends with that offset. */
 export const OFFSET_ENTRY_BYTES = 8
-/** `int64 timestamp | int32 offset - base`: the largest timestamp so far, and the last offset of its batch. */
+/** `int64 timestamp | int32 offset - base`: the max timestamp so far, and the last offset of its batch. */
 export const TIME_ENTRY_BYTES = 12
 
 export function pushOffsetEntry(table: IndexTable, relativeOffset: number, position: number): void {
@@ -78,7 +78,7 @@ export function pushTimeEntry(table: IndexTable, timestamp: number, relativeOffs
 
 /**
  * Whether offsets and positions increase and fit into a log file of `size` bytes. Position 0 is invalid, because the first batch of a
- * segment never has an entry. A power cut can leave zeros where an entry was not synced.
+ * segment never has an entry. A power loss can leave zeros where an entry was not synced.
  */
 export function isOffsetTable(table: IndexTable, size: number): boolean {
   let offset = -1

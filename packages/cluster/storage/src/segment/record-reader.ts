@@ -63,7 +63,7 @@ export function abandoned(path: string): IoError {
   return new IoError('ECLOSED', path, 'the compaction was cancelled')
 }
 
-/** Null if the result is large, or if anything fails: then another thread finds out why. */
+/** Null if the result is large, or if anything fails: then another thread determines the cause. */
 function inflateSmall(packing: Codec, section: Uint8Array): Uint8Array | null {
   if (section.length > LIMITS.backgroundInflateBytes) return null
   try {
@@ -137,7 +137,7 @@ class BatchReading {
     })
   }
 
-  /** Handles the records of a batch. Returns false if it continues later, or has ended. */
+  /** Handles the records of a batch. Returns false if it continues later, or has stopped. */
   private look(batch: Uint8Array): boolean {
     const { visitor, world } = this.request
     const packing = codec(batch, 0)
@@ -147,7 +147,7 @@ class BatchReading {
     const small = inflateSmall(packing, section)
     if (small !== null) return this.work(visitor.records(batch, small))
     world.compute.inflate(packing, section, INFLATE_LIMIT_BYTES, (error, inflated) => {
-      // A lack of memory says nothing about the batch. If it counted as invalid, its keys would never be indexed.
+      // Running out of memory does not make the batch invalid. If it were treated so, its keys would never be indexed.
       if (error !== null && isShortage(error)) this.done(error)
       else this.resume(visitor.records(batch, error === null ? inflated : null))
     })
@@ -165,7 +165,7 @@ class BatchReading {
     }
   }
 
-  /** Calls the visitor, which may write to the disk. On an `IoError` ends the pass and returns null. */
+  /** Calls the visitor, which may write to the disk. On an `IoError` aborts the pass and returns null. */
   private attempt(visit: () => boolean): boolean | null {
     try {
       return visit()

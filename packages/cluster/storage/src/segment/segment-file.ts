@@ -7,7 +7,7 @@ export class LogDamage extends IoError {
   }
 }
 
-/** A part of a segment could not be read twice: the disk fails, or the file is shorter than it was, or is gone. */
+/** A part of a segment failed to read twice: the disk fails, or the file is shorter than it was, or is gone. */
 export class Unreadable extends LogDamage {
   /** `cause` is null for a file that ends too early. */
   constructor(path: string, at: number, cause: IoError | null) {
@@ -16,7 +16,7 @@ export class Unreadable extends LogDamage {
   }
 }
 
-/** Fills `into` with bytes that a segment must have. Fails with {@link Unreadable}, or with an error that says nothing about the file, such as a shortage. */
+/** Fills `into` with bytes that a segment must have. Fails with {@link Unreadable}, or with an error unrelated to the file, such as a shortage. */
 export function readSegment(file: File, at: number, into: Uint8Array, done: Done<void>): void {
   const attempt = (isLast: boolean): void =>
     file.read(at, into, (error, count) => {

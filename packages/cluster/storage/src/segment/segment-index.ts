@@ -11,7 +11,7 @@ import {
   TIME_ENTRY_BYTES,
 } from './index-table.ts'
 
-/** An index with fewer entries is never full. With the smallest `segment.index.bytes` every append would begin a segment otherwise. */
+/** An index with fewer entries is never full. With the smallest `segment.index.bytes` every append would roll the log otherwise. */
 const MIN_ENTRIES = 8
 
 /** No release has synced a segment with more of its index entries only in memory. */
@@ -36,18 +36,18 @@ export interface IndexedBatch {
 
 /**
  * The sparse indexes of one segment, with the same entries as in Apache Kafka. When more bytes than the interval were written since the
- * last entry, the next batch gets an entry in both: (last offset, position of the batch) and (largest timestamp so far, its offset).
+ * last entry, the next batch gets an entry in both: (last offset, position of the batch) and (max timestamp so far, its offset).
  */
 export class SegmentIndex {
   readonly offsets: IndexFile
   readonly times: IndexFile
-  /** The largest timestamp of the segment; -1 for none. Known once the segment is awake. */
+  /** The max timestamp of the segment; -1 for none. Known once the segment is awake. */
   maxTimestamp = -1
   /** The last offset of the first batch that has it, relative to the base. */
   offsetOfMax = 0
   /** Increases when entries move between memory and files. Results of earlier reads of the files are then invalid. */
   version = 0
-  /** The last write reached only the offset index. A start would read on from its last entry, and miss the timestamps before it. */
+  /** The last write reached only the offset index. Startup would read on from its last entry, and miss the timestamps before it. */
   lacksTimes = false
   private bytesSince = 0
   private lastTime = -1
@@ -103,7 +103,7 @@ export class SegmentIndex {
     this.bytesSince += batch.size
   }
 
-  /** Adds the last time entry, with the largest timestamp, when the segment gets no more batches. */
+  /** Adds the last time entry, with the max timestamp, when the segment gets no more batches. */
   finish(): void {
     this.addTimeEntry()
   }
@@ -158,7 +158,7 @@ export class SegmentIndex {
     this.version++
     let made = this.offsets.spill(disk)
     const refused = attempted(() => (made = this.times.spill(disk) || made))
-    // A full disk leaves the file missing or with an invalid size, so that a start rebuilds it.
+    // A full disk leaves the file missing or with an invalid size, so that startup rebuilds it.
     this.lacksTimes = refused !== null && refused.code !== 'ENOSPC'
     if (refused !== null) throw refused
     return made
@@ -172,7 +172,7 @@ export class SegmentIndex {
   }
 
   /**
-   * Marks both files for the next sync. An earlier process may have changed them and died before it synced them, and then a power cut would
+   * Marks both files for the next sync. An earlier process may have changed them and died before it synced them, and then a power loss would
    * restore their old content.
    */
   foundAfterCrash(): void {

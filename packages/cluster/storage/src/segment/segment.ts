@@ -68,10 +68,10 @@ export class Segment implements FileOwner {
   /** Written since the last sync began. */
   dirty = false
   syncing = false
-  /** It was removed from the log. Reads under way can finish. */
+  /** It was removed from the log. Reads in progress can finish. */
   removed = false
   awake = false
-  /** The number in the name of its file until the journal has the truncation before it, and else null. A start removes such files. */
+  /** The number in the name of its file until the journal has the truncation before it, and else null. Startup removes such files. */
   provisionalNumber: number | null = null
   /** It was truncated in memory. Its files are truncated once the journal has that. */
   hasDelayedTruncation = false
@@ -84,9 +84,9 @@ export class Segment implements FileOwner {
   private indexedTimestamp: { readonly timestamp: number; readonly version: number } | null = null
   /** The largest record timestamp, found when the segment had `size` bytes; null until `NewestRecords` has read it. */
   newestRecord: { readonly timestamp: number; readonly size: number } | null = null
-  /** The largest timestamp of the first batch, from which the segment's age is measured; -1 for none. */
+  /** The max timestamp of the first batch, from which the segment's age is measured; -1 for none. */
   firstTimestamp = -1
-  /** Random, from 0 to 1: the part of `segment.jitter.ms` by which this segment ends earlier. */
+  /** Random, from 0 to 1: the part of `segment.jitter.ms` by which this segment rolls earlier. */
   jitter = 0
   readonly index: SegmentIndex
   /** The name of its log file, unless it is provisional. */
@@ -102,7 +102,7 @@ export class Segment implements FileOwner {
     this.index = new SegmentIndex(this.path.slice(0, -'.log'.length), files.indexBytes, files.timeIndexBytes)
   }
 
-  /** Makes a new, empty segment. The caller creates its files. */
+  /** Creates a new, empty segment. The caller creates its files. */
   static empty(folder: string, baseOffset: number, nowMs: number): Segment {
     const segment = new Segment({ baseOffset, folder, ...NO_INDEXES, size: 0, modifiedMs: nowMs })
     segment.awake = true
@@ -141,7 +141,7 @@ export class Segment implements FileOwner {
   }
 
   /** Call this after a batch was written at the end. */
-  // oxlint-disable-next-line max-params -- a batch where it lies, on the append path.
+  // oxlint-disable-next-line max-params -- a batch in place, on the append path.
   added(bytes: Uint8Array, at: number, size: number, indexIntervalBytes: number): void {
     if (this.size === 0) this.firstTimestamp = maxTimestamp(bytes, at)
     this.compressed ||= codec(bytes, at) !== 'none'
@@ -151,7 +151,7 @@ export class Segment implements FileOwner {
     this.size += size
   }
 
-  // oxlint-disable-next-line max-params -- a batch where it lies.
+  // oxlint-disable-next-line max-params -- a batch in place.
   private indexed(bytes: Uint8Array, at: number, position: number, size: number): IndexedBatch {
     return {
       position,
@@ -282,7 +282,7 @@ export class Segment implements FileOwner {
     return { position: entry.position + size, endOffset: nextOffset(header, 0), epoch: leaderEpoch(header, 0), size }
   }
 
-  // oxlint-disable-next-line max-params -- where a walk begins, and how far it goes.
+  // oxlint-disable-next-line max-params -- where a scan begins, and how far it goes.
   private walkOn(
     file: File,
     from: BatchBoundary,
@@ -309,7 +309,7 @@ export class Segment implements FileOwner {
     if (readSegmentNow(file, 0, header) === header.length) this.firstTimestamp = maxTimestamp(header, 0)
   }
 
-  /** The largest timestamp in the index, read synchronously; -1 if the index has none. */
+  /** The max timestamp in the index, read synchronously; -1 if the index has none. */
   largestTimestampNow(disk: Disk): number {
     if (this.awake) return this.index.maxTimestamp
     const { version, times } = this.index
@@ -320,7 +320,7 @@ export class Segment implements FileOwner {
     return this.indexedTimestamp.timestamp
   }
 
-  /** The largest timestamp of the last batches, read synchronously from the log; infinity if that fails, -1 if they have none. Throws `Unreadable`. */
+  /** The max timestamp of the last batches, read synchronously from the log; infinity if that fails, -1 if they have none. Throws `Unreadable`. */
   lastTimestampNow(disk: Disk): number {
     if (this.lastTimestamp !== null) return this.lastTimestamp
     const last = attempt(() => this.index.offsets.lastNow(disk))
@@ -370,7 +370,7 @@ export interface SegmentSources {
   readonly indexIntervalBytes: number
 }
 
-/** Reads the batches of a segment in the background. Tries again if the file cannot be opened: a provisional one may have been renamed. */
+/** Reads the batches of a segment in the background. Retries if the file cannot be opened: a provisional one may have been renamed. */
 export function walkSegment(
   disk: Disk,
   segment: Segment,

@@ -4,11 +4,11 @@ import type { LogSlice, ReadMemory } from '../types.ts'
 
 /** Size of a slab, unless the whole cache is small. */
 const SLAB_BYTES = 1024 * 1024
-/** The least number of slabs. */
+/** The min number of slabs. */
 const MIN_SLABS = 8
 /** A reader borrows appends that fill this share of their slabs. Smaller ones would let a slow reader keep much more memory than it has read. */
 const LENT_SHARE = 1 / 4
-/** No append is smaller. */
+/** The min size of an append. */
 const MIN_BYTES = BATCH_HEADER_BYTES
 
 /** Allocates new memory for each read. */
@@ -22,7 +22,7 @@ export interface Slab {
   live: number
   /**
    * Counts the readers that use its bytes. Unlike a pin, a loan does not keep it in the cache. The count is an object of its own, so that a
-   * reader who has dropped what it read does not keep the bytes in memory.
+   * reader that has dropped what it read does not keep the bytes in memory.
    */
   readonly loans: { count: number }
 }
@@ -98,7 +98,7 @@ export class TailCache {
       slab.used += batch.length
     }
     slab.live++
-    // Places of removed appends stay in the queue until all older appends are removed, too.
+    // Slots of removed appends stay in the queue until all older appends are removed, too.
     if (this.appends - this.oldest > this.limitBytes / MIN_BYTES) this.evictOldest()
     const sequence = this.appends
     const chunk: Chunk = { tail, slab, at, end: slab.used, baseOffset: from, endOffset: to, sequence }
@@ -266,7 +266,7 @@ export class LogTail {
     return { parts: regions, bytes: found.bytes, nextOffset: found.nextOffset }
   }
 
-  /** Whether `from` is inside a gap. A part of a gap must be encoded anew, which is not possible without a copy. */
+  /** Whether `from` is inside a gap. A part of a gap must be re-encoded, which is not possible without a copy. */
   private dividesGap(number: number, from: number): boolean {
     const { slab, at } = this.chunks[number] as Chunk
     const { bytes } = slab

@@ -87,7 +87,7 @@ class Directory {
   }
 
   mentions(name: string): number {
-    return this.opened.world.lines.filter(({ event }) => event.includes('left alone') && event.includes(name)).length
+    return this.opened.world.lines.filter(({ event }) => event.includes('unrecognized') && event.includes(name)).length
   }
 }
 

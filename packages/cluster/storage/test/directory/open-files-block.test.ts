@@ -33,7 +33,7 @@ describe('where open files prevent renames', () => {
     const foreign = world.disk.openNow('/data/topic-0/partition.metadata', 'read')
     directory.delete(log)
     world.run(20_000_000)
-    expect(complaints(world)).toMatchObject([{ event: expect.stringContaining('in use by another program') }])
+    expect(complaints(world)).toMatchObject([{ event: expect.stringContaining('in use by another process') }])
     foreign.close(() => undefined)
     world.run(2_000_000)
     expect(world.disk.has('/data/topic-0')).toBe(false)

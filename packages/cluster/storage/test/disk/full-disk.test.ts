@@ -69,7 +69,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a disk that is full to the l
       world.run(1_000_000)
     }
     expect(events(world, 'error')).toEqual([
-      'the disk is full in /data: new records are refused until 2 MiB are free; free disk space or reduce retention',
+      'the disk is full in /data: new records are rejected until 2 MiB are free; free disk space or reduce retention',
     ])
     makeRoom(world)
     world.run(2_000_000)
@@ -111,7 +111,7 @@ describe('a full disk whose logs have all records in their last segment', () => 
     expect(log.applyRetention(99, T0)).toBe(0)
     expect(log.applyRetention(100, T0)).toBe(100)
     expect(events(world, 'info').at(-1)).toContain(
-      'by retention.bytes, which was lowered to make room on the full disk',
+      'by retention.bytes, which was lowered to free space on the full disk',
     )
     world.run(5_000_000)
     expect(sizes(world)).toEqual([0])

@@ -145,7 +145,7 @@ describe('a directory', () => {
     const world = new SimWorld(2, before.disk)
     world.disk.hangs = (operation) => operation === call
     const directory = directoryOf(world, WATCHED)
-    expect(() => world.ask((done) => directory.open(done))).toThrow(/does not answer/)
+    expect(() => world.ask((done) => directory.open(done))).toThrow(/does not respond/)
     world.disk.resume()
     world.run(60 * SECOND)
     expect(world.disk.has('/data/journal-life')).toBe(false)
@@ -156,7 +156,7 @@ describe('a directory', () => {
     const { world, directory, append } = watched()
     append()
     world.disk.hangs = (operation) => operation === call
-    expect(() => world.ask((done) => directory.close(done))).toThrow(/does not answer|closed/)
+    expect(() => world.ask((done) => directory.close(done))).toThrow(/does not respond|closed/)
     world.disk.resume()
     world.run(60 * SECOND)
     expect(openDirectory(new SimWorld(2, world.disk)).found).toMatchObject({ clean: false, damaged: [] })

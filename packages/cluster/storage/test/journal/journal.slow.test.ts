@@ -48,8 +48,7 @@ function reopen(world: SimWorld, options: Partial<LogDirectoryOptions> = {}): Li
   return { ...opened, log, reports }
 }
 
-const replayed = ({ world }: Living): unknown =>
-  world.lines.find(({ event }) => event === 'journal is replayed')?.fields
+const replayed = ({ world }: Living): unknown => world.lines.find(({ event }) => event === 'journal replayed')?.fields
 
 const journalFiles = ({ world }: Living): string[] => world.disk.paths().filter((path) => path.includes('/journal-'))
 

@@ -145,7 +145,7 @@ describe('a lack of file handles or memory', () => {
     expect([reports.error, reports.durableEnd]).toEqual([null, 280])
     world.run(70_000_000)
     const events = world.lines.map(({ event }) => event).filter((event) => event.startsWith('writes to /data'))
-    expect(events).toEqual([expect.stringContaining('because the system lacks'), 'writes to /data succeed again'])
+    expect(events).toEqual([expect.stringContaining('because the system is out of'), 'writes to /data succeed again'])
     world.ask<void>((done) => directory.close(done))
     const { found } = openDirectory(new SimWorld(2, world.disk))
     expect([found.clean, found.damaged, found.logs[0]?.endOffset]).toEqual([true, [], 280])

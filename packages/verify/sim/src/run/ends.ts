@@ -37,7 +37,7 @@ export function refusedStart(end: NodeEnd): boolean {
 
 /** Whether the process ended because its disk did not answer in time. */
 export function gaveUpOnDisk(end: NodeEnd): boolean {
-  return 'cause' in end && end.cause instanceof IoError && end.cause.message.startsWith('the disk does not answer')
+  return 'cause' in end && end.cause instanceof IoError && end.cause.message.startsWith('the disk does not respond')
 }
 
 /** Whether a start failed because of a disk error or the content of the disk. */

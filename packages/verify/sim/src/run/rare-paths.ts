@@ -4,16 +4,16 @@ import type { InvariantCounts } from '../invariants/partition-rules.ts'
 /** Rare code paths of the product, and the log messages that show that one was taken. A test checks that these messages exist. */
 export const LOG_MESSAGES: Readonly<Record<string, RegExp>> = {
   'log opened after a crash': /^log directory opened .*after a crash/,
-  'journal replayed': /^journal is replayed/,
-  'small appends replayed after large ones': /^journal is replayed .*mixedLogs=[1-9]/,
-  'incomplete end of a log removed': /^torn tail cut/,
+  'journal replayed': /^journal replayed/,
+  'small appends replayed after large ones': /^journal replayed .*mixedLogs=[1-9]/,
+  'incomplete end of a log removed': /^torn tail truncated/,
   'log quarantined': /^log quarantined/,
   'log restarted at the log start of its leader': /^log begins (anew )?at /,
   'diverged log truncated': /^log truncated to /,
   'old segments deleted': /^\d+ old \w+ deleted by /,
   'log compacted': /^log compacted/,
   'directory failed': /^log directory \S+ is offline/,
-  'writes refused by a full disk': /: new records are refused/,
+  'writes refused by a full disk': /: new records are rejected/,
   'metadata log waited for a full disk':
     /^the disk of the metadata log .{0,3}full|^cannot open the metadata log because its disk is full/,
   'checkpoint damaged': /^checkpoint is damaged/,
