@@ -41,7 +41,7 @@ describe('a folder of log.dirs', () => {
       unlessHanging({ after } as Timers, path, work).finally(() => (hangs = false))
     const found = await openDirectories(world, ['/bad', '/good'], 1, lock, limit)
     expect(found.map(({ failure }) => failure?.message)).toEqual([
-      expect.stringContaining('has not responded'),
+      expect.stringContaining('has not answered'),
       undefined,
     ])
   })

@@ -100,7 +100,7 @@ class Opening {
     if (isRenamed) await rename(from, this.logPath(generation))
     await (await QuorumStateFile.create(this.quorumPath, state)).close()
     const fields = { path: this.path, lastIndex: state.lastIndex, lastTerm: state.lastTerm }
-    this.options.log.warn(fields, 'the damaged metadata log is used as is, at the operator's request')
+    this.options.log.warn(fields, "the damaged metadata log is used as is, at the operator's request")
     return true
   }
 

@@ -29,7 +29,7 @@ export async function readKeyMaterial(settings: TlsSettings): Promise<KeyMateria
     throw invalid(
       placeOf(keystore),
       'the private key does not belong to the first certificate',
-      'Put the node's certificate first, followed by its CA chain.',
+      "Put the node's certificate first, followed by its CA chain.",
     )
   const options: SecureContextOptions = {
     key: privateKey.export({ type: 'pkcs8', format: 'pem' }),
@@ -140,7 +140,11 @@ function certificatesIn(text: string, place: NamedValue): readonly string[] {
   if (found.length < (text.match(CERTIFICATE_BEGIN) ?? []).length)
     throw invalid(place, 'one of its certificates is incomplete', 'Copy the file again.')
   if (found.length > 0) return found.map((one) => parsedCertificate(one, place).toString())
-  throw invalid(place, 'it has no certificate', 'It must contain a PEM block that begins with -----BEGIN CERTIFICATE-----.')
+  throw invalid(
+    place,
+    'it has no certificate',
+    'It must contain a PEM block that begins with -----BEGIN CERTIFICATE-----.',
+  )
 }
 
 function parsedCertificate(pem: string, place: NamedValue): X509Certificate {
