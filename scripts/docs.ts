@@ -82,6 +82,14 @@ for (const page of pages) {
     )
 }
 
+const index = readFileSync(join(ROOT, 'docs/README.md'), 'utf8')
+for (const page of pages.map((one) => one.replaceAll(sep, '/')))
+  if (page.startsWith('docs/') && page !== 'docs/README.md' && !index.includes(`](${page.slice('docs/'.length)})`))
+    problems.push(`docs/README.md does not list ${page}`)
+const architecture = readFileSync(join(ROOT, 'ARCHITECTURE.md'), 'utf8')
+for (const name of workspacePackages(ROOT).keys())
+  if (!architecture.includes(`\`${name}\``)) problems.push(`ARCHITECTURE.md does not list the package ${name}`)
+
 for (const problem of problems) process.stdout.write(`${problem}\n`)
 process.stdout.write(
   problems.length === 0
