@@ -130,7 +130,6 @@ const CYCLIC_DIRECTORIES = [
   'connect/connect-mysql/src/statements',
   'connect/connect-s3/src/sink',
   'connect/connect/src/rest',
-  'core/base/src',
   'core/security/src',
   'core/settings/src',
   'node/server/src',

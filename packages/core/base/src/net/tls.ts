@@ -1,5 +1,3 @@
-import type { ByteStreams, Peers } from '../world/world.ts'
-
 /** The value of a setting, with its name for messages. */
 export interface NamedValue {
   readonly key: string
@@ -41,19 +39,6 @@ export interface NodeCertificates {
   isNode(subject: string): boolean
   /** Whether a certificate must be valid for the host to which a node connects. */
   readonly checkHost: boolean
-}
-
-/**
- * Encrypts connections. Keys and certificates are read at once, and again when their files change; open connections stay as they are. Both methods
- * reject with a `MillraceError` CONFIG_INVALID that names the setting if a file cannot be used.
- */
-export interface Tls {
-  /** Streams of which `listen` accepts only connections with TLS. */
-  streams(settings: TlsSettings): Promise<Pick<ByteStreams, 'listen'>>
-  /** Connections between nodes for which both sides must have the certificate of a node. */
-  peers(settings: TlsSettings, nodes: NodeCertificates): Promise<Peers>
-  /** The present certificates of all listeners that accept connections. */
-  certificates(): readonly ListenerCertificate[]
 }
 
 /** What a listener shows to the other side. */

@@ -1,7 +1,7 @@
 import type { Address } from '../net/address.ts'
 import type { Entry, HardState } from './raft-entry.ts'
 import type { IoError } from '../errors/errors.ts'
-import type { Tls } from '../net/tls.ts'
+import type { ListenerCertificate, NodeCertificates, TlsSettings } from '../net/tls.ts'
 
 /**
  * The callback of an asynchronous call. It runs exactly once, never inside the call itself, and
@@ -301,3 +301,16 @@ export interface Logger {
 }
 
 export type LogFields = Readonly<Record<string, unknown>>
+
+/**
+ * Encrypts connections. Keys and certificates are read at once, and again when their files change; open connections stay as they are. Both methods
+ * reject with a `MillraceError` CONFIG_INVALID that names the setting if a file cannot be used.
+ */
+export interface Tls {
+  /** Streams of which `listen` accepts only connections with TLS. */
+  streams(settings: TlsSettings): Promise<Pick<ByteStreams, 'listen'>>
+  /** Connections between nodes for which both sides must have the certificate of a node. */
+  peers(settings: TlsSettings, nodes: NodeCertificates): Promise<Peers>
+  /** The present certificates of all listeners that accept connections. */
+  certificates(): readonly ListenerCertificate[]
+}
