@@ -23,7 +23,7 @@ const assignment = Array.from({ length: partitions }, (_, at) => [0, 1, 2].map((
 cluster.controller.createTopic('t', assignment)
 await eventually(() => {
   const leaders = cluster.brokers.reduce((sum, { running }) => sum + running.status().partitions.leaders, 0)
-  if (leaders < partitions) throw new Error('not all leaders yet')
+  if (leaders < partitions) throw new Error('not every partition has a leader yet')
 })
 for (let at = 0; at < partitions; at++)
   await eventually(async () => {
@@ -36,7 +36,7 @@ let failed = 0
 const latencies: number[] = []
 const until = performance.now() + seconds * 1000
 
-/** One client connection's worth: its next batch is a copy in a buffer of its own, as a socket would deliver it. */
+/** Simulates one client connection: each batch is copied into a buffer of its own, as a socket would deliver it. */
 function pump(at: number): void {
   const partition = at % partitions
   const leader = cluster.leader('t', partition)

@@ -1,11 +1,11 @@
 import type { Clock } from '@millrace/base'
 
-/** The wall clock may gain so much between two calls. */
+/** If the wall clock gains more than this between two calls, it has jumped. */
 const TOLERANCE_MS = 60_000
-/** A wall clock that jumped ahead is believed when it is still ahead after this time. */
+/** A wall clock that jumped forward is trusted if it is still ahead after this time. */
 const DOUBT_US = 3_600_000_000
 
-/** A time in which the wall clock was late, as that clock showed it. */
+/** A period in which the wall clock was behind, in that clock's timestamps. */
 interface LatePeriod {
   readonly fromMs: number
   readonly toMs: number
@@ -13,19 +13,19 @@ interface LatePeriod {
 }
 
 /**
- * The time that decides whether records are old enough to be removed. It follows the wall clock. When the wall clock jumps ahead, this
- * time goes on as before for an hour, so that a clock that is wrong for a while removes nothing. If the wall clock is still ahead then, it counts as right
- * now and as late before the jump. So the times that this broker gave to records before the jump are too early, and `rightMs` corrects them.
+ * The clock for retention and compaction. It follows the wall clock, but ignores a forward jump for an hour, so that a temporarily wrong clock
+ * deletes nothing. If the wall clock is still ahead then, it is assumed to be correct now and to have been behind before the jump. The
+ * timestamps that this broker assigned before the jump are then too early, and `rightMs` corrects them.
  */
 export class BelievedTime {
   private readonly clock: Clock
   private lastUs: number
   private lastMs: number
-  /** When the wall clock jumped ahead; null if it did not. */
+  /** When the wall clock jumped forward; null if it did not. */
   private jumpedUs: number | null = null
-  /** The end of the time before that jump. */
+  /** The last timestamp before that jump. */
   private jumpedMs = 0
-  /** Since when the wall clock runs evenly. */
+  /** Since when the wall clock has run without a jump. */
   private evenSinceMs: number
   private readonly late: LatePeriod[] = []
 
@@ -54,7 +54,7 @@ export class BelievedTime {
     return Math.floor(this.lastMs)
   }
 
-  /** The right time for one that the wall clock showed. */
+  /** Corrects a timestamp that was read from the wall clock. */
   readonly rightMs = (shownMs: number): number => {
     const period = this.late.find(({ fromMs, toMs }) => shownMs >= fromMs && shownMs <= toMs)
     return period === undefined ? shownMs : shownMs + period.byMs
@@ -62,7 +62,7 @@ export class BelievedTime {
 
   private corrected(wallMs: number, byMs: number): void {
     if (byMs > 0) this.late.push({ fromMs: this.evenSinceMs, toMs: this.jumpedMs, byMs })
-    // A clock that is set back was ahead since its last jump, and not late before that.
+    // A clock that is set back was ahead since its last jump, and not behind before that.
     else if (-byMs > (this.late.at(-1)?.byMs ?? Infinity) / 2) this.late.pop()
     this.evenSinceMs = wallMs
   }

@@ -48,14 +48,14 @@ export interface Broker {
    */
   start(done: (error: Error | null, value: void) => void): void
   /**
-   * Controlled shutdown: has the controller move all leaderships to other brokers, as long as the timeout allows. Then answers all waiting
-   * clients, syncs the logs, and marks them as cleanly closed. Calls `silent` when all clients are answered: the caller should close
+   * Controlled shutdown: has the controller move all leaderships to other brokers, as long as the timeout allows. Then responds to all waiting
+   * clients, syncs the logs, and marks them as cleanly closed. Calls `silent` when all clients have their responses: the caller should close
    * their connections then, because syncing many logs takes seconds. To be called once, at any time after `start`.
    */
   stop(done: Done<void>, silent?: () => void): void
   /** Another broker opens a stream: a follower (`hello.purpose` is `replication`), a coordinator of groups (`offsets`), or a client inside of it (`kafka` or `kafkaUser`). */
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal
-  /** Carry Kafka's protocol and HTTP between nodes. */
+  /** Carries Kafka's protocol and HTTP between nodes. */
   readonly nodeStreams: NodeStreams
   /** How far the groups that this broker coordinates are behind. */
   readonly lags: GroupLags
@@ -70,8 +70,8 @@ export function createBroker(world: World, config: BrokerConfig): Broker {
 }
 
 /**
- * Builds the parts of the broker, each after those that it uses. Where two parts need each other, `connect` gives the first one what it needs
- * of the second.
+ * Builds the parts of the broker in dependency order. Where two parts depend on each other, `connect` injects the second
+ * into the first.
  */
 class BrokerNode implements Broker, BrokerInspection {
   readonly context: BrokerContext
@@ -185,7 +185,7 @@ class BrokerNode implements Broker, BrokerInspection {
     })
   }
 
-  /** Has all parts follow the image. The replicas come first, because the others look at them. */
+  /** Applies a change of the metadata image to all parts. The replicas come first, because the others read them. */
   private imageChanged(changes: CollectedChanges): void {
     const { image, failures } = this.membership
     if (changes.all) this.disks.stamps.logOutdated(image.brokers.get(this.context.config.nodeId)?.outdated ?? [])
@@ -206,7 +206,7 @@ class BrokerNode implements Broker, BrokerInspection {
   }
 
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal {
-    if (this.phase === 'stopped') return { refused: 'this broker stops' }
+    if (this.phase === 'stopped') return { refused: 'this broker is shutting down' }
     if (typeof hello.relayTo === 'number')
       return acceptRelay({ world: this.context.world, membership: this.membership }, hello, lane, stream)
     if (hello.purpose === 'requests') return this.transactions.accept(hello, stream)
@@ -280,14 +280,14 @@ interface DiskParts {
   readonly fullDirectories: FullDirectories
 }
 
-/** The log directories, and the world of all other parts, whose disk does not let them wait for a stalled directory. */
+/** The log directories, and the world for all other parts, whose disk calls fail instead of waiting for a stalled directory. */
 function createDirectories(parts: Omit<LogDirectoriesParts, 'observe'>): { directories: LogDirectories; world: World } {
   const directories = new LogDirectories({ ...parts, observe: () => new ReplicaProducers() })
   const disk = stallProofDisk(parts.world.disk, directories.list)
   return { directories, world: Object.create(parts.world, { disk: { value: disk } }) as World }
 }
 
-/** The parts that look after the log directories. */
+/** The parts that maintain the log directories. */
 function createDiskParts(shared: PeriodicTasksParts & MembershipParts): DiskParts {
   const { world, counters, membership, replicas, directories } = shared
   const heartbeatSoon = (): void => membership.heartbeatSoon()

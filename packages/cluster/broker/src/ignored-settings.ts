@@ -45,7 +45,7 @@ export class IgnoredSettings {
     for (const name of topics) this.check('topic', name, this.image.configs({ kind: 'topic', name }))
   }
 
-  /** The file gives this setting only to a new cluster, because all nodes must use the same number. */
+  /** The file's value only initializes a new cluster, because all nodes must use the same value. */
   private checkFile(): void {
     const value = this.file.get(MIN_ISR)
     const inUse = this.image.configs({ kind: 'broker', name: '' }).get(MIN_ISR)
@@ -84,7 +84,7 @@ export class IgnoredSettings {
 }
 
 function isOnlyKafkas(kind: Kind, setting: string, value: string): boolean {
-  // This value alone has an effect, and the empty one asks for none.
+  // Only `*` has an effect, and the empty value requests none.
   if (setting === 'cordoned.log.dirs' && ['*', ''].includes(value.trim())) return false
   return (kind === 'topic' ? TOPIC_KEYS : BROKER_KEYS).get(withoutListener(setting))?.effect === 'none'
 }

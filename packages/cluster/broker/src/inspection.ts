@@ -12,7 +12,7 @@ export interface ReplicaInspection {
   readonly directory: { readonly directoryId: Uuid }
   readonly log: PartitionLog
   readonly machine: Omit<PartitionMachine, 'step' | 'carried'>
-  /** Rises with every input of the machine: while it stays the same, nothing about the replica has changed. */
+  /** Increases with every input of the state machine: while it stays the same, nothing about the replica has changed. */
   readonly steps: number
 }
 
@@ -24,7 +24,7 @@ export interface BrokerInspection {
   /** The image contains the current registration of this broker. */
   readonly applied: boolean
   readonly image: ClusterImage
-  /** `replicaSteps` rises with everything that happens to any replica. */
+  /** `replicaSteps` increases with everything that happens to any replica. */
   readonly counters: Readonly<BrokerCounters>
   /** The replicas in service, without those in quarantine or being created. */
   replicas(): Iterable<ReplicaInspection>

@@ -178,7 +178,7 @@ export class Lifecycle {
     this.finish()
   }
 
-  /** Writes what is staged, answers all waiting clients, and closes the logs. */
+  /** Writes what is staged, responds to all waiting clients, and closes the logs. */
   private finish(): void {
     if (this.phase === 'stopped') return
     this.phase = 'stopped'
@@ -194,7 +194,7 @@ export class Lifecycle {
     groups.end()
     this.parts.transactions.end()
     replicaSet.end()
-    streams.end('this broker stops')
+    streams.end('this broker is shutting down')
     membership.end()
     turn.end()
     answers.give()
@@ -212,7 +212,7 @@ export class Lifecycle {
       this.stopDone = null
       done?.(null)
     }
-    // From here on a disk that hangs is given up.
+    // From here on, shutdown does not wait for a stalled disk.
     directories.stopWaiting()
     const disk = directories.usable[0]?.logs.disk ?? world.disk
     writeBrokerEpoch({ disk, log: world.log }, directories, membership.brokerEpoch, () => directories.close(closed))

@@ -21,7 +21,7 @@ export interface BrokerCounters {
   leaderFrames: number
   followerFrames: number
   refusedAppends: number
-  /** Inputs of the machines of all replicas, and ends of replicas. */
+  /** Inputs of the state machines of all replicas, and replica shutdowns. */
   replicaSteps: number
   isrChanges: number
   truncations: number
@@ -60,11 +60,11 @@ export function brokerCounters(): BrokerCounters {
 /** One of the broker's log directories. */
 export interface DirectoryStatus {
   readonly path: string
-  /** `full`: no records are appended until there is room. `stalled`: the same until the disk answers again. `offline`: the directory failed, and is not used before the next start. */
+  /** `full`: no records are appended until space is free. `stalled`: the same until the disk responds again. `offline`: the directory failed, and is not used before the next start. */
   readonly state: 'online' | 'full' | 'stalled' | 'offline'
   /** The space that the disk has left; null while the directory is offline. */
   readonly freeBytes: number | null
-  /** How much must be free so that a full directory takes records again. */
+  /** How much must be free so that a full directory accepts records again. */
   readonly neededBytes: number
   /** The size of the disk. */
   readonly totalBytes: number | null
@@ -101,7 +101,7 @@ export interface BrokerStatus {
   /** Partitions of the whole cluster that have no leader. */
   readonly leaderlessPartitions: number
   readonly directories: readonly DirectoryStatus[]
-  /** Produces with acks=all that wait for the watermark. */
+  /** Produces with acks=all that wait for the high watermark. */
   readonly waitingProduces: number
   readonly streams: { readonly toLeaders: number; readonly ofFollowers: number; readonly inFlightBytes: number }
   readonly counters: Readonly<BrokerCounters>

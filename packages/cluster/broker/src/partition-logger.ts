@@ -20,7 +20,7 @@ export class PartitionLogger {
     this.schedule = schedule
   }
 
-  /** `kind` is what events with different texts are counted by. */
+  /** `kind` groups events whose messages differ. */
   info(fields: LogFields, event: string, kind = event): void {
     this.write('info', fields, { event, kind })
   }

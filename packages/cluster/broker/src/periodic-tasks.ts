@@ -15,14 +15,14 @@ import type { BrokerConfig } from './types.ts'
 
 const LEADERLESS_CHECK_US = 5_000_000
 const TRANSACTIONS_CHECK_US = 5_000_000
-/** The longest retention interval while a disk is full. */
+/** The maximum interval of retention checks while a disk is full. */
 const RETENTION_WHEN_FULL_US = 30_000_000
 /** Looking for logs to compact visits every log. */
 const SHORTEST_COMPACTION_INTERVAL_MS = 100
 /** A longer compaction interval is read again after this time, because it may have been shortened. */
 const COMPACTION_RECHECK_US = 15_000_000
 const TICKS_PER_DISK_CHECK = 10
-/** A tick that is later than this counts as a stall of the event loop. */
+/** A tick that is later than this is treated as a stall of the event loop. */
 const STALL_US = 20_000
 
 export interface PeriodicTasksParts {
@@ -130,7 +130,7 @@ export class PeriodicTasks {
     for (const replica of this.parts.replicas.all()) replica.applyRetention(now, this.believedTime.rightMs)
   }
 
-  /** Does one step in each turn. A pass that is still under way when the next one is due goes on instead. */
+  /** Does one step in each turn. A pass that is still in progress when the next one is due continues instead. */
   private expireProducers(): void {
     if (this.timers.has('expiry')) return
     const steps = this.expirySteps()

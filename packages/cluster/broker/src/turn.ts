@@ -2,7 +2,7 @@ import type { Timers } from '@millrace/base'
 
 /**
  * Batches the work of one turn of the event loop. Requests and messages that arrive in a turn only add work. At its end the stages run in
- * order, each for all the work that was added: write, send, answer. If a stage adds work for an earlier one, that runs in another turn.
+ * order, each for all the work that was added: write, send, respond. If a stage adds work for an earlier one, that runs in another turn.
  */
 export class Turn {
   private readonly timers: Timers
@@ -19,7 +19,7 @@ export class Turn {
     this.stages.push(run)
   }
 
-  /** Asks for a run of the stages at the end of this turn. */
+  /** Schedules a run of the stages at the end of this turn. */
   schedule(): void {
     if (this.scheduled || this.ended) return
     this.scheduled = true

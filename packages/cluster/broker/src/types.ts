@@ -12,7 +12,7 @@ import type { ProducedTransaction, ReplicaTransactions, Transactions } from './t
 /** The configuration of a broker. Values are validated already; times are in milliseconds. */
 export interface BrokerConfig {
   readonly nodeId: number
-  /** From the `meta.properties` of the log directories; null before the node has joined a cluster. Controllers of another cluster are refused. */
+  /** From the `meta.properties` of the log directories; null before the node has joined a cluster. Controllers of another cluster are rejected. */
   readonly clusterId: Uuid | null
   /** Called once if `clusterId` is null, when the registration has returned it. The caller writes it into `meta.properties`. */
   readonly clusterIdLearned: (id: Uuid) => void
@@ -22,7 +22,7 @@ export interface BrokerConfig {
   readonly listeners: readonly BrokerListenerConfig[]
   /** The address for other nodes. */
   readonly peerAddress: Address
-  /** The address of this node's HTTP endpoint, if it has one. Other nodes refer to it in their answers. */
+  /** The address of this node's HTTP endpoint, if it has one. Other nodes refer to it in their responses. */
   readonly httpAddress?: Address | null
   readonly httpProtocol?: SecurityProtocol
   /** All nodes that may lead the controller quorum. */
@@ -54,7 +54,7 @@ export interface BrokerListenerConfig {
   readonly securityProtocol: SecurityProtocol
 }
 
-/** Kafka's names for the ways to connect: with TLS or not, and with a login or not. */
+/** Kafka's security protocols: with or without TLS, and with or without SASL authentication. */
 export type SecurityProtocol = 'PLAINTEXT' | 'SSL' | 'SASL_PLAINTEXT' | 'SASL_SSL'
 
 export interface ReadLimits {
@@ -65,7 +65,7 @@ export interface ReadLimits {
   readonly lastFetchedEpoch?: number
   /** 0 read uncommitted, 1 read committed. */
   readonly isolation: 0 | 1
-  /** If false, followers answer too, below their own watermark. */
+  /** If false, followers serve reads too, below their own high watermark. */
   readonly leaderOnly?: boolean
   /** Chooses a follower that the client should read from instead. */
   readonly selector?: ReplicaSelector | null
@@ -73,7 +73,7 @@ export interface ReadLimits {
   readonly memory?: ReadMemory
 }
 
-/** What applies to a search for an offset. */
+/** The constraints of an offset lookup. */
 export interface OffsetLimits {
   /** The leader epoch that the client expects; -1 skips the check. */
   readonly currentLeaderEpoch: number
@@ -87,7 +87,7 @@ export interface OffsetAnswer {
   readonly leaderEpoch: number
 }
 
-/** The answer to OffsetForLeaderEpoch. */
+/** The response to OffsetForLeaderEpoch. */
 export interface EpochAnswer {
   readonly error: ErrorCode
   readonly epoch: number
@@ -132,20 +132,20 @@ export interface Replica {
   readonly partition: number
   /**
    * Appends one valid batch at the end of this turn, together with others of the partition. The batch may be changed and kept. acks=1 is
-   * answered after the write, acks=all (-1) when the watermark passes the batch, and acks=0 only after an error. A batch that an idempotent
-   * producer repeats is not written again and gets the same answer; one with a gap in the sequence numbers is refused. The answer is given
+   * acknowledged after the write, acks=all (-1) when the high watermark passes the batch; acks=0 gets only errors. A batch that an idempotent
+   * producer retries is not written again and gets the same response; one with a gap in the sequence numbers is rejected. The callback runs
    * once, and never during this call. `isSerial`: the client has only one batch of the partition in flight.
    */
   // oxlint-disable-next-line max-params -- a batch, what the client wants, and how it sends.
   append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, isSerial?: boolean): void
   /**
-   * Whether appended batches wait in memory because the disk does not keep up. Then `done` is called when they were written or refused. A
-   * client with acks=0 gets no answers that could slow it down, so nothing more should be read from it until then.
+   * Whether appended batches wait in memory because the disk does not keep up. Then `done` is called when they were written or rejected. A
+   * client with acks=0 gets no responses that could apply backpressure, so nothing more should be read from it until then.
    */
   waits?(done: () => void): boolean
   readonly transactions: ReplicaTransactions
   readonly copied: CopiedLog
-  /** While it stays the same, so does `fetchState` for a reader that has read everything. No other replica of the broker has it. Null: unknown. */
+  /** While it stays the same, so does `fetchState` for a reader that has read everything. Unique among the replicas of the broker. Null: unknown. */
   readonly revision: number | null
   fetchState(offset: number, limits: ReadLimits): FetchState
   /** Reads complete batches that the client may read, like `PartitionLog.read`. Call `fetchState` first. */
@@ -162,24 +162,24 @@ export interface Replica {
   maxTimestamp(limits: OffsetLimits, done: (error: ErrorCode, hit: TimestampHit | null) => void): void
   /** For OffsetForLeaderEpoch. `epoch` and `endOffset` are -1 if the epoch is unknown. */
   epochEnd(epoch: number, currentLeaderEpoch: number): EpochAnswer
-  /** For DeleteRecords; an offset of -1 is the watermark. Calls `done` when every in-sync replica has moved its log start. The caller handles the timeout, and cancels what is returned. */
+  /** For DeleteRecords; an offset of -1 is the high watermark. Calls `done` when every in-sync replica has moved its log start. The caller handles the timeout, and cancels what is returned. */
   deleteRecords(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer
   /** The idempotent producers that the leader knows; an error if this replica doesn't lead. */
   activeProducers(): Iterable<ProducerView> | ErrorCode
-  /** Calls `moved` at the end of each turn in which the watermark, the log start or the leadership changed. Returns a function that ends this. */
+  /** Calls `moved` at the end of each turn in which the high watermark, the log start or the leadership changed. Returns a function that unsubscribes. */
   watch(moved: () => void): () => void
   readonly sizeBytes: number
   /** Log end minus watermark, for DescribeLogDirs. */
   readonly lag: number
 }
 
-/** What a leader copies from another cluster. */
+/** What a leader mirrors from another cluster. */
 export interface CopiedLog {
-  /** The topic that is copied; null for usual topics. Otherwise clients cannot write. */
+  /** The source topic, or null for a regular topic. Clients cannot write to a mirror topic. */
   readonly source: MirrorSource | null
   /** Where the log ends, which may be above what is committed. */
   readonly endOffset: number
-  /** Whether the settings of the topic want compaction. A copy is not compacted before its promotion, but its source is. */
+  /** Whether the topic's cleanup policy includes compaction. A mirror topic is not compacted before its promotion, but its source is. */
   readonly isCompacted: boolean
   /** For how long that compaction keeps tombstones. */
   readonly deleteRetentionMs: number
@@ -188,8 +188,8 @@ export interface CopiedLog {
   /** The producers with an open transaction, the oldest one first. */
   openTransactions(): readonly ProducerView[]
   /**
-   * Writes batches that continue the log, whose offsets stay. REQUEST_TIMED_OUT means that the disk does not keep up, POLICY_VIOLATION that the topic is no
-   * copy, and OFFSET_OUT_OF_RANGE that the batches do not continue the log.
+   * Appends batches that continue the log, and preserves their offsets. REQUEST_TIMED_OUT means that the disk does not keep up, POLICY_VIOLATION that this is not a
+   * mirror topic, and OFFSET_OUT_OF_RANGE that the batches do not continue the log.
    */
   append(batches: readonly Uint8Array[]): ErrorCode
 }
@@ -213,12 +213,12 @@ export interface Replicas {
 export interface ControllerLink {
   /**
    * Sends the body of an admin request to the active controller, and calls `done` when this broker has applied the decision. The error is
-   * NOT_CONTROLLER if the controller has not seen the request in time, and REQUEST_TIMED_OUT if it may have carried it out.
+   * NOT_CONTROLLER if the controller has not seen the request in time, and REQUEST_TIMED_OUT if it may have executed it.
    */
   forward(request: ForwardRequest, done: (error: ErrorCode, body: Uint8Array | null) => void): void
   /**
    * Requests `count` producer ids from `first` on, which no other broker gets. The error is COORDINATOR_LOAD_IN_PROGRESS if no controller
-   * answers: the caller has to try again.
+   * responds: the caller has to retry.
    */
   allocateProducerIds(done: (error: ErrorCode, first: number, count: number) => void): void
   /** The active controller's node id, or -1. */
@@ -230,7 +230,7 @@ export interface ForwardRequest {
   readonly apiKey: number
   readonly apiVersion: number
   readonly clientId: string
-  /** Who sent it, such as `User:alice`. Missing for requests of the broker itself. */
+  /** The sender, such as `User:alice`. Missing for requests of the broker itself. */
   readonly principal?: string
   readonly body: Uint8Array
   readonly timeoutMs: number
@@ -241,7 +241,7 @@ export interface GroupQuestion<R> {
   readonly groupId: string
   /** Waits some seconds while the coordinator loads its groups, instead of failing at once. */
   readonly waitsForLoading?: boolean
-  /** How much of the request the coordinator keeps. Clients are asked to come again while members take too much memory. */
+  /** How many bytes of the request the coordinator retains. Clients get a retriable error while members use too much memory. */
   readonly keptBytes?: number
   request(reply: Reply<R>): GroupRequest
   answered(response: R): void
@@ -277,7 +277,7 @@ export interface Groups {
   list(states: readonly string[], types: readonly string[]): ListedGroups | ErrorCode
   /**
    * The current state of a group. GROUP_ID_NOT_FOUND if it doesn't exist, NOT_COORDINATOR if another broker coordinates it,
-   * COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE while no broker can answer.
+   * COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE while no broker can serve it.
    */
   view(groupId: string): GroupView | ErrorCode
   /** The live state of all groups, for metrics, without partitions that are being loaded. */

@@ -27,7 +27,7 @@ describe('the log of a broker', () => {
     await cluster.topic('t', [1])
     await broker.stop()
     await broker.start()
-    expect(events(broker, 'opened')).toEqual(['log directory opened after a clean stop'])
+    expect(events(broker, 'opened')).toEqual(['log directory opened after a clean shutdown'])
     broker.kill()
     await broker.start()
     expect(events(broker, 'opened')).toEqual(['log directory opened after a crash: 1 log recovered'])

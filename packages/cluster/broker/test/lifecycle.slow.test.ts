@@ -221,7 +221,9 @@ describe('a broker', () => {
     broker.faults.mkdir = new IoError('ENOSPC', '/data', 'no space left')
     cluster.controller.createTopic('other', [[1]])
     await eventually(() =>
-      expect(broker.log.lines.some(({ event }) => event.startsWith('cannot create or move folder other-0'))).toBe(true),
+      expect(broker.log.lines.some(({ event }) => event.startsWith('cannot create or move directory other-0'))).toBe(
+        true,
+      ),
     )
     expect((await broker.produce('t', ['a'])).error).toBe(NONE)
     expect((await broker.produce('other', ['a'])).error).toBe(NOT_LEADER_OR_FOLLOWER)

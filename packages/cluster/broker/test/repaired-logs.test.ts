@@ -95,7 +95,7 @@ describe('a damaged log', () => {
     await broker.start()
     broker.faults.mkdir = new IoError('ENOSPC', '/data', 'no space left')
     await cluster.broker(2).start()
-    const waits = 'cannot create or move folder t-0: retrying every second'
+    const waits = 'cannot create or move directory t-0: retrying every second'
     await eventually(() => expect(broker.log.lines.some(({ event }) => event === waits)).toBe(true))
     cluster.controller.deleteTopic('t')
     await eventually(() => expect(broker.running.context.image.topicByName('t')).toBeNull())

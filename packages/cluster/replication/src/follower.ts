@@ -6,14 +6,14 @@ import type { AppendHeader, EpochRange, FromLeader, PartitionState } from './typ
 
 const FIRST_RETRY_US = 20_000
 const LONGEST_RETRY_US = 1_000_000
-/** A Follow that is not answered for this long is sent again. */
+/** A Follow without a response is resent after this time. */
 const ANSWER_TIMEOUT_US = 2_000_000
-/** An idle follower repeats its ack at this interval. A leader that does not know the session refuses it, and the follower begins a new one. */
+/** An idle follower resends its ack at this interval. A leader that does not know the session rejects it, and the follower begins a new one. */
 const ACK_REPEAT_US = 5_000_000
 
 /**
- * following: a Follow was sent and not answered yet. accepted: the log is a prefix of the leader's, and batches arrive. truncating: the node
- * truncates the log. waiting: the next Follow is sent when `backoff` is over. stopped: this replica's disk cannot take records.
+ * following: a Follow was sent and has no response yet. accepted: the log is a prefix of the leader's, and batches arrive. truncating: the node
+ * truncates the log. waiting: the next Follow is sent when `backoff` is over. stopped: this replica's disk cannot accept records.
  */
 type Phase = 'following' | 'accepted' | 'truncating' | 'waiting' | 'stopped'
 
@@ -52,7 +52,7 @@ export class Follower {
 
   metadata(state: PartitionState): void {
     this.state = state
-    // The leader may have refused the last Follow because one of the two did not have this metadata yet.
+    // The leader may have rejected the last Follow because one of the two did not have this metadata yet.
     if (this.phase === 'waiting') this.follow()
   }
 
@@ -89,7 +89,7 @@ export class Follower {
     if (this.phase !== 'stopped') this.retryLater()
   }
 
-  /** Stops following in this epoch: the disk cannot take records, the log is quarantined, or the replica was removed. */
+  /** Stops following in this epoch: the disk cannot accept records, the log is quarantined, or the replica was removed. */
   leave(): void {
     if (this.session !== 0) this.replica.out.message({ kind: 'unfollow', to: this.leader, session: this.session })
     this.phase = 'stopped'
@@ -121,14 +121,14 @@ export class Follower {
     if (this.beginsTooLate(message.logStart)) return this.copyAnew(message.logStart)
     this.phase = 'accepted'
     this.replica.out.adoptPurge = message.purgedEnd ?? null
-    // After an unclean election the new leader decides which records are committed.
+    // After an unclean election the new leader determines which records are committed.
     if (this.state.uncleanlyElected) this.replica.log.lowerHighWatermark(message.highWatermark)
     this.applyLeaderOffsets(message.highWatermark, message.logStart)
     this.ack()
   }
 
   /**
-   * An empty log has no epoch that could diverge. But a leader that lacked records may have written others at the offsets that have expired
+   * An empty log has no epoch that could diverge. But a leader that lacked records may have written different ones at the offsets that have expired
    * here. A replica that may be elected, or proposed for the ISR, has been compared with that leader before.
    */
   private beginsTooLate(leadersStart: number): boolean {
@@ -145,7 +145,7 @@ export class Follower {
     const acknowledged = this.acknowledgedEnd(nextEpoch)
     if (target < acknowledged && !this.mayTruncateCommitted(target, acknowledged, nextEpoch)) return
     if (target === log.endOffset) {
-      // The answer is invalid: a truncation to the log's end would lead to the same answer again.
+      // The response is invalid: a truncation to the log's end would lead to the same response again.
       this.retryLater()
       return
     }
@@ -157,7 +157,7 @@ export class Follower {
 
   /**
    * The records below this offset may have been acknowledged. After a crash the high watermark can be too low. That does not matter with a
-   * complete leader, but against an older copy the whole log counts, unless a later complete leader has overruled its end.
+   * complete leader, but against an outdated copy the whole log counts, unless a later complete leader has superseded its end.
    */
   private acknowledgedEnd(nextEpoch: number | null): number {
     const { log } = this.replica
@@ -169,7 +169,7 @@ export class Follower {
   /**
    * Whether the acknowledged records [from, to) may be truncated. If not, one of the two copies is outdated or damaged. It is the leader's copy
    * if this replica is in the ISR or ELR, or if the missing records are older than `lineEpoch`: then this log is kept, and the controller is asked
-   * for another leader. Otherwise this copy is quarantined. So it is if the leader has later records that the last such decision has upheld.
+   * for another leader. Otherwise this copy is quarantined. It is also quarantined if the leader has later records that the last such election kept.
    */
   private mayTruncateCommitted(from: number, to: number, nextEpoch: number | null): boolean {
     const { log, out } = this.replica
@@ -193,7 +193,7 @@ export class Follower {
     return false
   }
 
-  /** Whether an election has given up the records of this leader epoch. An empty log knows none: -1. */
+  /** Whether an election has accepted the loss of this leader epoch's records. The epoch of an empty log is -1. */
   private isLost(epoch: number): boolean {
     const { lostEpochs, keptEpochs = [], uncleanlyElected } = this.state
     if (epoch === -1) return uncleanlyElected
@@ -211,7 +211,7 @@ export class Follower {
 
   /**
    * A replica that may be elected must not become empty, so it leaves ISR and ELR first. It has missed a purge only if it is an older copy
-   * that nobody has recognised.
+   * that was not detected.
    */
   private copyAnew(from: number): void {
     const { log, out } = this.replica
@@ -264,12 +264,12 @@ export class Follower {
   }
 
   /**
-   * Takes over the leader's log start and high watermark, as far as this log reaches. The
-   * watermark of a new leader may be lower at first: it never falls here.
+   * Adopts the leader's log start and high watermark, as far as this log reaches. The
+   * watermark of a new leader may be lower at first: it never decreases here.
    */
   private applyLeaderOffsets(highWatermark: number, logStart: number): void {
     const { log } = this.replica
-    // The leader deleted the records that this log needs next. The answer to a new Follow says where to restart.
+    // The leader deleted the records that this log needs next. The response to a new Follow indicates where to restart.
     if (logStart > log.endOffset) {
       this.follow()
       return

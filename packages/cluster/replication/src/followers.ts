@@ -21,7 +21,7 @@ export class Followers {
     return undefined
   }
 
-  /** Takes over the replicas of new metadata. ISR members have the whole lag time from now on; other replicas count as never caught up. */
+  /** Applies the replicas of new metadata. ISR members get the full lag time from now on; other replicas are treated as never caught up. */
   update(replicas: readonly number[], isr: InSyncSet): void {
     const others = new Set([...replicas, ...isr.maximal])
     others.delete(this.replica.brokerId)
@@ -56,8 +56,8 @@ export class Followers {
   }
 
   /**
-   * A follower that is copying would have to begin anew after each purge ahead of it, and might never finish. So purges wait for it, but not
-   * for one that is away or has made no progress for `replica.lag.time.max.ms`.
+   * A follower that is catching up would have to start over after each purge ahead of it, and might never finish. So purges wait for it, but not
+   * for one that is disconnected or has made no progress for `replica.lag.time.max.ms`.
    */
   get purgeLimit(): number {
     const { clock, lagTimeMaxUs } = this.replica
@@ -67,7 +67,7 @@ export class Followers {
     return limit
   }
 
-  /** The log was purged below `end`. Followers that may not have come so far must ask again. */
+  /** The log was purged below `end`. Followers that may not have reached that offset must send a new Follow. */
   purged(end: number): void {
     for (const follower of this.all) {
       if (follower.reachedEnd >= end) continue

@@ -9,7 +9,7 @@ interface Pending {
   request: AlterPartition
   readonly isr: readonly number[]
   readonly joining: readonly number[]
-  /** `sent`: waits for the answer. `inDoubt`: sent again at a tick, when the backoff is over. */
+  /** `sent`: waits for the response. `inDoubt`: retried at the first tick after the backoff. */
   state: 'sent' | 'inDoubt'
 }
 
@@ -17,17 +17,17 @@ interface Pending {
 export type ReplyEffect = 'none' | 'committed' | 'reverted' | 'resend'
 
 /**
- * The ISR from the leader's point of view (KIP-497). The controller may apply a proposal, and elect a leader from the new ISR, before the present
+ * The ISR from the leader's point of view (KIP-497). The controller may apply a proposal, and elect a leader from the new ISR, before the current
  * leader hears of it. Until the outcome is known the leader therefore counts the maximal ISR: the confirmed members and the proposed ones.
- * One proposal is in flight at a time. Its reply ends it, or metadata with a later partition epoch, after which the controller would refuse it.
+ * One proposal is in flight at a time. Its reply ends it, or metadata with a later partition epoch, after which the controller would reject it.
  *
  * A reply can arrive before the metadata of the same change, which may also change min.insync.replicas or the ELR. So the next proposal is based on
  * the reply, but the high watermark waits for the confirmed members until that metadata has arrived.
  */
 export class InSyncSet {
-  /** The ISR by the latest metadata or reply. */
+  /** The ISR according to the latest metadata or reply. */
   committed: readonly number[]
-  /** The ISR by the latest metadata. */
+  /** The ISR according to the latest metadata. */
   confirmed: readonly number[]
   maximal: readonly number[]
   /** The partition epoch of `committed`. */
@@ -59,7 +59,7 @@ export class InSyncSet {
     return request
   }
 
-  /** Takes the ISR of new metadata, which is never older than that of the call before. */
+  /** Applies the ISR of new metadata, which is never older than that of the call before. */
   confirm(isr: readonly number[], partitionEpoch: number): void {
     this.confirmed = isr
     if (partitionEpoch >= this.partitionEpoch) this.commit(isr, partitionEpoch)
@@ -132,8 +132,8 @@ export class InSyncSet {
 }
 
 /**
- * Errors after which the proposal is certainly not applied: its partition epoch was current and the change was refused. After any other error the
- * request, or an earlier copy of it whose answer was lost, may have been applied.
+ * Errors after which the proposal is certainly not applied: its partition epoch was current and the change was rejected. After any other error the
+ * request, or an earlier copy of it whose response was lost, may have been applied.
  */
 const NOT_APPLIED: ReadonlySet<number> = new Set([
   ErrorCode.INELIGIBLE_REPLICA,

@@ -42,7 +42,7 @@ export class Leader {
     this.resignation = new Resignation(replica)
     this.logEnds = new LogEndHistory(replica.lagTimeMaxUs)
     this.logEnds.record(replica.clock.nowUs, this.epochStart)
-    // Only after an unclean election can the watermark be above what this leader holds.
+    // Only after an unclean election can the high watermark be above what this leader holds.
     replica.log.lowerHighWatermark(replica.log.ackableEnd)
     replica.out.beginEpoch = this.epoch
     this.followers.update(this.state.replicas, this.isr)
@@ -87,12 +87,12 @@ export class Leader {
     }
     const follower = this.followers.get(input.from) as FollowerSession
     const { log, out } = this.replica
-    // Whatever the answer is, the follower has ended its earlier session. It acknowledges again what it holds.
+    // Whatever the response is, the follower has ended its earlier session. It acknowledges again what it holds.
     follower.end()
     follower.durableEnd = -1
     const { from: to, session, endOffset, lastEpoch } = input
     const parts = divergence(log, input.endOffset, input.lastEpoch)
-    // Its records would stay for ever if their tombstones or transaction markers are among those that are gone. So would an open
+    // The follower would keep records forever if their tombstones or transaction markers were purged. The same goes for an open
     // transaction, even if all its records lie before the start of this log.
     const hasHistory = endOffset > Math.min(log.logStart, input.logStart)
     const missedPurge = hasHistory && endOffset < log.purgedEnd && !follower.isFreshCopy
@@ -116,14 +116,14 @@ export class Leader {
     out.message({ kind: 'accepted', to, session, leaderEpoch: this.epoch, highWatermark, logStart, ...purge })
   }
 
-  /** Why this Follow is refused before the logs are compared, or null. */
+  /** Why this Follow is rejected before the logs are compared, or null. */
   private refusal(input: Follow): RefusedCode | null {
     if (input.leaderEpoch !== this.epoch) return input.leaderEpoch < this.epoch ? 'fenced' : 'retry'
     const broker = this.replica.brokers.get(input.from)
     if (broker === undefined || broker.epoch < input.brokerEpoch) return 'retry'
     if (broker.epoch > input.brokerEpoch) return 'fenced'
     if (this.followers.get(input.from) === undefined) return 'retry'
-    // No leader can have written a batch of a later epoch than the present one.
+    // No leader can have written a batch of a later epoch than the current one.
     return input.lastEpoch > this.epoch ? 'outOfRange' : null
   }
 
@@ -141,7 +141,7 @@ export class Leader {
     const { log, out } = this.replica
     const follower = this.followers.get(input.from)
     if (follower === undefined || !follower.connected || follower.session !== input.session) {
-      // The leader does not know this session. The refusal makes the follower begin a new one.
+      // The leader does not know this session. The rejection makes the follower begin a new one.
       out.message({ kind: 'refused', to: input.from, session: input.session, code: 'retry' })
       return
     }
@@ -162,7 +162,7 @@ export class Leader {
   peerClosed(peer: number): void {
     const follower = this.followers.get(peer)
     if (follower === undefined || !follower.connected) return
-    // There are two streams between two brokers. If the other one closed, the follower is still connected: the refusal makes it follow again.
+    // There are two streams between two brokers. If the other one closed, the follower is still connected: the rejection makes it follow again.
     this.followers.endSession(follower)
     this.reconsider()
   }
@@ -237,7 +237,7 @@ export class Leader {
   }
 
   /**
-   * Raises the high watermark as far as the replicas allow; it never falls. It does not move while the ISR is smaller than min.insync.replicas or the
+   * Advances the high watermark as far as the replicas allow; it never decreases. It does not move while the ISR is smaller than min.insync.replicas or the
    * ELR has members: that is why a replica of the ELR has every committed record (KIP-966).
    */
   advance(): void {
@@ -265,7 +265,7 @@ export class Leader {
     return follower.joinBackoff.retryAtUs <= this.replica.clock.nowUs
   }
 
-  /** Proposes a follower that the controller refused before alone, so that it cannot keep another one out of the ISR. */
+  /** A follower that the controller rejected before is proposed separately, so that it cannot keep another one out of the ISR. */
   private expand(): void {
     if (!this.mayPropose()) return
     const least = Math.max(this.replica.log.highWatermark, this.epochStart)

@@ -77,7 +77,7 @@ export class LocalLog {
     this.endOffset = exact(endOffset)
   }
 
-  /** Returns whether the durable end rose. A sync that began before a truncation does not count: it covered other records. */
+  /** Returns whether the durable end advanced. A sync that began before a truncation does not count: it covered other records. */
   durable(endOffset: number, generation: number): boolean {
     if (generation !== this.generation || endOffset <= this.durableEnd) return false
     assert(endOffset <= this.endOffset, `synced up to offset ${endOffset}, but the log ends at ${this.endOffset}`)
@@ -86,7 +86,7 @@ export class LocalLog {
   }
 
   /**
-   * When the log was restarted above its old end, the durable end stays until a sync covers the restart: until then a power cut may bring the
+   * When the log was restarted above its old end, the durable end stays until a sync covers the restart: until then a power failure may bring the
    * old log back.
    */
   truncated(endOffset: number, generation: number, restarted: boolean): void {

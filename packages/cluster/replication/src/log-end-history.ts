@@ -6,7 +6,7 @@ interface LogEnd {
 const ENTRIES_PER_WINDOW = 64
 
 /**
- * Where the leader's log ended at which time. A follower whose ack covers an entry had caught up at the time of that entry. An idle log needs one
+ * The history of the leader's log end offset. A follower whose ack covers an entry had caught up at the time of that entry. An idle log needs one
  * entry, a busy one slightly more than {@link ENTRIES_PER_WINDOW}.
  */
 export class LogEndHistory {

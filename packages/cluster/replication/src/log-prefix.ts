@@ -10,7 +10,7 @@ export interface Divergence {
 
 /**
  * For the leader: null if a follower's log that ends with (endOffset, lastEpoch) is a prefix of the leader's log. Two logs with a record of the same
- * epoch at the same offset are equal below it, because each epoch has one leader (KIP-101). Otherwise the answer names the leader's
+ * epoch at the same offset are equal below it, because each epoch has one leader (KIP-101). Otherwise the response names the leader's
  * largest epoch at or below the follower's and where it ends, so each round goes back at least one epoch (KIP-279).
  */
 export function divergence(log: LocalLog, endOffset: number, lastEpoch: number): Divergence | null {

@@ -3,7 +3,7 @@ import type { AlterPartition, MissingRecords, PartitionMessage, PartitionOutput 
 /** Not frozen: V8 does not optimize loops over frozen arrays, and one follows every step. */
 const NO_MESSAGES: readonly PartitionMessage[] = []
 
-/** The output object of a machine, reused by every step so that a step without output allocates nothing. */
+/** The output object of a state machine, reused by every step so that a step without output allocates nothing. */
 export class Output implements PartitionOutput {
   truncateTo: number | null = null
   restartAt: number | null = null

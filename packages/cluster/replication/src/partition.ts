@@ -33,7 +33,7 @@ const NOBODY: readonly never[] = Object.freeze([])
  * | leader or follower | the other one | a later leader epoch |
  * | leader or follower | none | no leader, or this broker is no longer a replica |
  *
- * A machine that quarantined its log does nothing more. The node reports it, replaces the log, and makes a new machine when the controller has
+ * A state machine that quarantined its log does nothing more. The node reports it, replaces the log, and creates a new one when the controller has
  * removed the replica from ISR and ELR. Throws `BrokenInvariant` when the offsets in `log` contradict each other.
  */
 export function createPartition(
@@ -331,7 +331,7 @@ function roleOf(brokerId: number, state: PartitionState): 'leader' | 'follower' 
 
 /**
  * Whether the same leader continues in the very next epoch, as when a follower was reassigned. No other broker can have led in
- * between, so no record is lost, and produce requests that wait for the high watermark go on waiting.
+ * between, so no record is lost, and produce requests that wait for the high watermark keep waiting.
  */
 function isSameLeadership(leader: Leader, state: PartitionState): boolean {
   return state.leaderEpoch === leader.epoch + 1 && !state.uncleanlyElected

@@ -4,7 +4,7 @@ import type { LocalLog } from './local-log.ts'
 import type { TickClock } from './tick-clock.ts'
 import type { BrokerState, FlushMode } from './types.ts'
 
-/** What leader and follower share: the replica's identity, its log, the time, and the output of the present step. */
+/** What leader and follower share: the replica's identity, its log, the time, and the output of the current step. */
 export interface Replica {
   readonly brokerId: number
   readonly brokerEpoch: number
@@ -17,6 +17,6 @@ export interface Replica {
   readonly nextRequestId: () => number
   /** The brokers of the latest metadata. */
   brokers: ReadonlyMap<number, BrokerState>
-  /** This replica's disk cannot take records. */
+  /** This replica's disk cannot accept records. */
   unfit: boolean
 }

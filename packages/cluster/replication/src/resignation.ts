@@ -7,11 +7,11 @@ const RECONNECT_US = 2_000_000
 const LONGEST_TICK_US = RECONNECT_US / 4
 
 /**
- * Decides when a leader offers its partition to the followers that it does not reach. The controller does not know of cut links, so without this offer the
- * partition would refuse acks=all while enough healthy replicas reach each other.
+ * Decides when a leader offers its leadership to the followers that it cannot reach. The controller does not see network partitions between brokers, so without this the
+ * partition would reject acks=all while enough healthy replicas reach each other.
  *
- * A leader offers once for each time that it has itself made the ISR too small. Its successor begins alone in the ISR, so the partition cannot go round in
- * circles. Records with acks=0 or acks=1 that only this leader has would be lost, so the offer lapses if they arrive while it has to wait for live followers.
+ * A leader offers once each time that it has itself shrunk the ISR below the minimum. Its successor starts alone in the ISR, so leadership cannot move in a
+ * cycle. Records with acks=0 or acks=1 that only this leader has would be lost, so the offer lapses if they arrive while it has to wait for live followers.
  */
 export class Resignation {
   private readonly replica: Replica

@@ -11,7 +11,7 @@ export function newSession(random: Random): number {
 }
 
 /**
- * What the leader knows of one follower in the present leader epoch. It is kept when the stream breaks: the follower still has what it
+ * What the leader knows of one follower in the current leader epoch. It is kept when the stream breaks: the follower still has what it
  * acknowledged until its process restarts, and a broken stream alone does not remove it from the ISR.
  */
 export class FollowerSession implements FollowerProgress {
@@ -29,7 +29,7 @@ export class FollowerSession implements FollowerProgress {
   connected = false
   /** The follower asked to leave: it is removed from the ISR at once, and can join again only after a new Follow. */
   leaving = false
-  /** About to join the ISR, so the high watermark waits for it: on a busy log its acks would otherwise never reach the watermark. */
+  /** About to join the ISR, so the high watermark waits for it: on a busy log its acks would otherwise never reach the high watermark. */
   joining = false
   /**
    * The follower has copied its whole log from this leader, and nothing was purged ahead of it meanwhile. So it has no record whose tombstone

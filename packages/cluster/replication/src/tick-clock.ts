@@ -1,5 +1,5 @@
 /**
- * Time measured by ticks. After a pause of the process (a stopped container, a suspended machine) one tick is late. It counts as one tick,
+ * Time measured by ticks. After a pause of the process (a stopped container, a suspended host) one tick is late. It counts as one tick,
  * and no follower is removed from the ISR at it, because the acks that arrived during the pause have not been read yet.
  */
 export class TickClock {
@@ -20,7 +20,7 @@ export class TickClock {
   }
 }
 
-/** Delays between attempts, doubled after each failure. Microseconds. */
+/** Exponential backoff between retries, in microseconds. */
 export class Backoff {
   retryAtUs = 0
   attempts = 0

@@ -10,7 +10,7 @@ export interface PartitionState {
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   /**
-   * A leader was elected from outside ISR and ELR: followers may truncate below their high watermark and take over the leader's. Remains true
+   * A leader was elected from outside ISR and ELR: followers may truncate below their high watermark and adopt the leader's. Remains true
    * through later elections until every replica has been in the ISR again.
    */
   readonly uncleanlyElected: boolean
@@ -42,7 +42,7 @@ export interface MissingRecords {
   readonly to: number
   /** The leader epoch of the newest of them. */
   readonly writtenEpoch: number
-  /** The first epoch after it in the leader's log, if the leader has said so. */
+  /** The first epoch after it in the leader's log, if the leader reported it. */
   readonly nextEpoch?: number
 }
 
@@ -59,7 +59,7 @@ export interface ReplicaIdentity {
   readonly partition: number
 }
 
-/** The state of the replica's log at the start. */
+/** The state of the replica's log at startup. */
 export interface LogState {
   readonly logStart: number
   readonly endOffset: number
@@ -72,13 +72,13 @@ export interface LogState {
 /** What an ack of a replica means: `fsync`, the records are on disk; `pagecache`, they are in its log, as in Kafka's default. */
 export type FlushMode = 'fsync' | 'pagecache'
 
-/** The settings of one machine. */
+/** The settings of one state machine. */
 export interface PartitionConfig {
   /** The mode of this broker. The acks of a follower depend on the follower's mode. */
   readonly flushMode: FlushMode
   /** `replica.lag.time.max.ms`, in microseconds. Ticks that are more than half of it apart count as a pause of this process: see `TickClock`. */
   readonly lagTimeMaxUs: number
-  /** Gives the session numbers: 53 random bits, so that sessions of all partitions of a node differ. */
+  /** Generates the session numbers: 53 random bits, so that sessions of all partitions of a node differ. */
   readonly random: Random
 }
 
@@ -87,7 +87,7 @@ export interface AlterPartition {
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
-  /** The leader offers the partition to these followers, which it does not reach. `isr` is the present ISR. */
+  /** The leader offers the partition to these followers, which it does not reach. `isr` is the current ISR. */
   readonly resignsTo?: readonly number[]
 }
 
@@ -100,7 +100,7 @@ export type AlterResult =
     }
   /** A Kafka error code: 74, 95, 107, 42, 41, 3 … */
   | { readonly kind: 'rejected'; readonly error: number }
-  /** No answer: the controller changed or the stream broke. */
+  /** No response: the controller changed or the stream broke. */
   | { readonly kind: 'lost' }
 
 /** Messages between the replicas of one partition. `to` is a broker id. */
@@ -126,8 +126,8 @@ type FromFollower =
 export type RefusedCode = 'retry' | 'fenced' | 'notLeader' | 'outOfRange'
 
 /**
- * The header of an Append. The node asks `mayWrite` first, and writes the batches or drops them. In both cases it
- * then calls `step` with the header: after dropped batches the machine begins a new session.
+ * The header of an Append. The node calls `mayWrite` first, and writes the batches or drops them. In both cases it
+ * then calls `step` with the header: after dropped batches the state machine begins a new session.
  */
 export interface AppendHeader {
   readonly kind: 'append'
@@ -163,23 +163,23 @@ export type FromLeader =
       readonly kind: 'refused'
       readonly session: number
       readonly code: RefusedCode
-      /** The follower has missed a purge, and must copy the log anew from this offset. Earlier releases ignore it and quarantine their log. */
+      /** The follower has missed a purge, and must replicate the log again from this offset. Earlier releases ignore it and quarantine their log. */
       readonly restartAt?: number | null
     }
   | { readonly kind: 'progress'; readonly session: number; readonly highWatermark: number; readonly logStart: number }
   | AppendHeader
 
 /**
- * An event of one replica. The machine reads leader epochs of the log from the `EpochHistory` that it was created with, which must always match the log.
- * The rules for the node:
+ * An event of one replica. The state machine reads leader epochs of the log from the `EpochHistory` that it was created with, which must always match the log.
+ * The contract for the node:
  *
  * - `metadata`: only from an image that has this broker's own registration, and again whenever a broker of `replicas` changes. `state` and `brokers` are of
  *   the same image. `brokers` is kept and read later, so it may be the image's own map, which changes.
  * - After `truncated` the node reports `durable` when the truncation is on disk, even if nothing is appended. A truncation also removes epochs that began
  *   at or above its offset, even if it removes no record.
  * - `peerOpened` and `peerClosed` may be about either of the two streams with that peer. `peerClosed` comes before any event of a new stream.
- *   Messages to a peer without a stream are dropped; the machine sends them again.
- * - `alterReply` with `lost` comes once for each request whose answer can no longer arrive. The repeated request may wait for the next stream.
+ *   Messages to a peer without a stream are dropped; the state machine sends them again.
+ * - `alterReply` with `lost` comes once for each request whose response can no longer arrive. The retry may wait for the next stream.
  *   The controller ignores an AlterPartition from a stream that it knows to be closed.
  */
 export type PartitionInput =
@@ -211,15 +211,15 @@ export type PartitionInput =
   | { readonly kind: 'fromLeader'; readonly from: number; readonly message: FromLeader }
   | { readonly kind: 'peerOpened'; readonly peer: number }
   | { readonly kind: 'peerClosed'; readonly peer: number }
-  /** The peer has not answered for a session timeout. A leader removes it from the ISR at once; it can join again after a new Follow. */
+  /** The peer has not responded for a session timeout. A leader removes it from the ISR at once; it can join again after a new Follow. */
   | { readonly kind: 'peerLost'; readonly peer: number }
   | { readonly kind: 'alterReply'; readonly requestId: number; readonly result: AlterResult }
-  /** This replica's disk cannot take records, or can again. Meanwhile a follower stays out of the ISR; a leader is replaced by the controller. */
+  /** This replica's disk cannot accept records, or can again. Meanwhile a follower stays out of the ISR; a leader is replaced by the controller. */
   | { readonly kind: 'unfit'; readonly unfit: boolean }
   | { readonly kind: 'tick'; readonly nowUs: number }
 
 /**
- * What the node must do after a step, in this order: truncate, change the log's state, send, answer waiting requests. Each machine has one
+ * What the node must do after a step, in this order: truncate, change the log's state, send, complete waiting requests. Each state machine has one
  * such object and overwrites it in the next step. `send`, its messages and `alter` never change, so they may be kept.
  */
 export interface PartitionOutput {
@@ -235,7 +235,7 @@ export interface PartitionOutput {
   readonly logStart: number
   readonly send: readonly PartitionMessage[]
   readonly alter: AlterPartition | null
-  /** Answer the waiting produce requests of this leader epoch with NOT_LEADER_OR_FOLLOWER. */
+  /** Fail the waiting produce requests of this leader epoch with NOT_LEADER_OR_FOLLOWER. */
   readonly failWaitersOfEpoch: number | null
   /** Why this replica's log cannot be trusted: it must leave ISR and ELR and fetch everything from the leader. */
   readonly quarantine: string | null
@@ -261,12 +261,12 @@ export interface PartitionView {
   readonly highWatermark: number
   /**
    * The value for the checkpoint: the high watermark, but not above what is on disk. A follower's watermark may be ahead of its disk, and a
-   * power cut may bring back truncated records, which a checkpoint of `highWatermark` would declare committed. This value falls below an
+   * power failure may bring back truncated records, which a checkpoint of `highWatermark` would declare committed. This value falls below an
    * earlier checkpoint only after an unclean election, and must then be on disk before the next append.
    */
   readonly durableHighWatermark: number
   readonly logStart: number
-  /** Leader: the high watermark has reached the start of the leader epoch, so ListOffsets may answer "latest". */
+  /** Leader: the high watermark has reached the start of the leader epoch, so ListOffsets may return "latest". */
   readonly latestKnown: boolean
   /** Leader: the ISR has at least min.insync.replicas members, so records with acks=all are accepted. */
   readonly enoughReplicas: boolean
@@ -274,7 +274,7 @@ export interface PartitionView {
   readonly epochStart: number
   /** Tombstones and transaction markers from this offset on should stay, because a follower is about to copy them; else Infinity. */
   readonly purgeLimit: number
-  /** Leader: the ISR by the latest metadata or reply of the controller; empty in other roles. */
+  /** Leader: the ISR according to the latest metadata or reply of the controller; empty in other roles. */
   readonly isr: readonly number[]
   /**
    * Leader: the accepted followers, to which the node sends records. A new array whenever one is added or removed. The
@@ -304,15 +304,15 @@ export interface FollowerPromise {
   readonly durableEnd: number
 }
 
-/** State that only tests and the simulator read. The getters show the present state, not a copy. */
+/** State that only tests and the simulator read. The getters show the current state, not a copy. */
 export interface PartitionInspection {
   /** The partition epoch of the latest metadata; -1 before the first. */
   readonly partitionEpoch: number
-  /** The end of the log, as the machine knows it. */
+  /** The end of the log, as the state machine knows it. */
   readonly endOffset: number
   readonly durableEnd: number
   readonly generation: number
-  /** Leader: the ISR by the latest metadata; empty in other roles. */
+  /** Leader: the ISR according to the latest metadata; empty in other roles. */
   readonly confirmedIsr: readonly number[]
   /** Leader: all replicas that are or may already be in the ISR, for whose acks the high watermark waits; empty in other roles. */
   readonly maximalIsr: readonly number[]
@@ -324,16 +324,16 @@ export interface PartitionInspection {
   readonly isrPending: boolean
   /** Leader: min.insync.replicas, capped to the number of replicas; 0 in other roles. */
   readonly minInsyncReplicas: number
-  /** The log cannot be trusted, and the machine does nothing more. */
+  /** The log cannot be trusted, and the state machine does nothing more. */
   readonly quarantined: boolean
 }
 
 export interface PartitionMachine extends PartitionView {
-  /** Throws `BrokenInvariant` when the node breaks a rule of `PartitionInput`, never for a message of a peer or the controller. */
+  /** Throws `BrokenInvariant` when the node violates the contract of `PartitionInput`, never for a message of a peer or the controller. */
   step(input: PartitionInput): PartitionOutput
   /** Follower: whether the batches of this Append continue the log and may be written. Changes nothing. */
   mayWrite(from: number, append: Pick<AppendHeader, 'session' | 'baseOffset' | 'lastEpoch'>): boolean
-  /** Leader: an Append of this session carried the present high watermark and log start, so the next tick sends no Progress for them. */
+  /** Leader: an Append of this session carried the current high watermark and log start, so the next tick sends no Progress for them. */
   carried(session: number): void
   readonly inspection: PartitionInspection
 }

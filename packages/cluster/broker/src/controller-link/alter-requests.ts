@@ -8,11 +8,11 @@ export interface AlterRequestsParts {
   readonly counters: BrokerCounters
   /** False while there is no active session. */
   sendFrame(frame: BrokerFrame): boolean
-  /** Asks for a call of `flush` at the end of this turn. */
+  /** Schedules a call of `flush` at the end of this turn. */
   schedule(): void
 }
 
-/** The leader of a partition, which gets the answer. */
+/** The leader of a partition, which receives the response. */
 export interface RequestingLeader {
   readonly topicId: Uuid
   readonly partition: number
@@ -27,7 +27,7 @@ interface Request {
 
 /**
  * Asks the controller to change the ISRs of the partitions that this broker leads. Each partition has one request at a time; one message
- * has those of many. A request whose session breaks is answered as `lost`, and the partition's machine makes another one.
+ * batches those of many. A request whose session breaks completes as `lost`, and the partition's state machine retries it.
  */
 export class AlterRequests {
   private readonly parts: AlterRequestsParts
@@ -74,7 +74,7 @@ export class AlterRequests {
     }
   }
 
-  /** The session ended: the controller may or may not have carried out the requests that were sent. */
+  /** The session ended: the controller may or may not have applied the requests that were sent. */
   lost(): void {
     for (const { replica, alter, sent } of this.requests.values()) {
       if (!sent) continue

@@ -3,11 +3,11 @@ import type { ClusterImage } from '@millrace/metadata'
 import type { CollectedChanges } from './image-changes.ts'
 
 /**
- * How long answers wait for an election at most. If the dead leader was the active controller too, a busy machine needs 0.7 to 1 s until the
+ * The maximum time that a response waits for an election. If the dead leader was the active controller too, a busy host needs 0.7 to 1 s until the
  * quorum has a new controller and that one has elected new leaders.
  */
 const ELECTION_US = 1_000_000
-/** While there is no controller, a suspected broker counts as lost for this long. See `standing`. */
+/** While there is no controller, a suspected broker is treated as lost for this long. See `liveness`. */
 const WITHOUT_CONTROLLER_US = 5_000_000
 /** Clients that used a broker that was fenced look for the new leaders within this time. */
 const RECENTLY_FENCED_US = 3_000_000
@@ -27,17 +27,17 @@ export interface BrokerFailuresParts {
 export type Standing = 'alive' | 'suspect' | 'lost'
 
 /**
- * Whether the cluster goes on without this broker, which has had no controller for a session timeout. `certain`: another broker has a controller, so this
- * one is fenced. `possible`: the other nodes are silent, so either they have failed or this broker is cut off from them.
+ * Whether this broker, which has had no controller for a session timeout, is isolated. `certain`: another broker has a controller, so this
+ * one is fenced. `possible`: the other nodes do not respond, so either they have failed or this broker is partitioned from them.
  */
 export type Isolation = 'none' | 'possible' | 'certain'
 
 /**
  * Brokers that may have failed a moment ago. The image names a dead leader until the controller has elected another one. A client that is
- * sent to a dead leader waits for a second or more before it asks again, so answers that would name a suspected broker wait for the election.
+ * sent to a dead leader backs off for a second or more, so responses that would name a suspected broker wait for the election.
  */
 export class BrokerFailures {
-  /** Whether this broker is the one that the others have lost. */
+  /** Whether this broker is itself isolated from the cluster. */
   isolation: Isolation = 'none'
   private readonly parts: BrokerFailuresParts
   /** When the connection broke, by broker. */
@@ -72,7 +72,7 @@ export class BrokerFailures {
     this.decided([...before].filter((id) => !this.lostByController.has(id)))
   }
 
-  /** What the last controller sent no longer counts. */
+  /** Discards what the previous controller reported. */
   controllerChanged(): void {
     this.lostByController = new Set()
   }
@@ -90,8 +90,8 @@ export class BrokerFailures {
   }
 
   /**
-   * Whether clients may be sent to a broker. Without a controller a suspected broker is lost for a few seconds only: the network may have
-   * cut off this broker, and then it must not keep clients away from leaders that they can reach.
+   * Whether clients may be sent to a broker. Without a controller a suspected broker is lost for a few seconds only: this broker may be the one
+   * behind a network partition, and then it must not keep clients away from leaders that they can reach.
    */
   standing(brokerId: number): Standing {
     const since = this.suspects.get(brokerId)
@@ -103,7 +103,7 @@ export class BrokerFailures {
     return 'alive'
   }
 
-  /** How long answers should still wait for the controller's decision about a suspected broker. */
+  /** How long responses should still wait for the controller's decision about a suspected broker. */
   electionWaitUs(brokerId: number): number {
     const since = this.suspects.get(brokerId)
     return since === undefined ? 0 : Math.max(0, since + ELECTION_US - this.parts.clock.monotonicUs())
@@ -116,7 +116,7 @@ export class BrokerFailures {
     return [...this.fencedUs.keys()]
   }
 
-  /** Calls `decided` whenever a broker is no longer suspected. Returns a function that ends this. */
+  /** Calls `decided` whenever a broker is no longer suspected. Returns a function that unsubscribes. */
   watch(decided: () => void): () => void {
     this.waiting.add(decided)
     return () => void this.waiting.delete(decided)

@@ -34,7 +34,7 @@ export interface ControllerSessionHandler {
   registrationRefused(refused: ControllerFrameOf<'registrationRefused'>): void
   /** From now on frames can be sent. */
   active(): void
-  /** The session ended: requests without an answer are lost. */
+  /** The session ended: requests without a response are lost. */
   lost(): void
   /** The connection to the active controller broke. Called after `lost`. */
   broke(controllerId: number): void
@@ -47,7 +47,7 @@ export interface ControllerSessionHandler {
 
 type Phase = 'idle' | 'registering' | 'active' | 'ended'
 
-/** If a controller takes longer than this to answer the hello, the next one is tried. Doubled while none answers. */
+/** If a controller takes longer than this to respond to the hello, the next one is tried. Doubled while none responds. */
 const HELLO_TIMEOUT_US = { first: 1_000_000, longest: 8_000_000 }
 const REGISTER_TIMEOUT_US = 5_000_000
 
@@ -57,7 +57,7 @@ const REGISTER_TIMEOUT_US = 5_000_000
  * broke are lost, and have to be sent again.
  */
 export class ControllerSession {
-  /** When the last heartbeat was sent that the controller has answered while this broker had all its metadata, by the monotonic clock. */
+  /** The monotonic send time of the last heartbeat that the controller acknowledged while this broker's metadata was up to date. */
   confirmedUs = Number.NEGATIVE_INFINITY
   private readonly world: World
   private readonly config: ControllerSessionConfig
@@ -72,22 +72,22 @@ export class ControllerSession {
   private highestTerm = -1
   /** Redirections followed without a delay. Two nodes may each name the other one as the controller. */
   private redirects = 0
-  /** Connection attempts without an answer since the last registration. */
+  /** Connection attempts without a response since the last registration. */
   private failures = 0
   private retryTimer: Timer | null = null
   private registerTimer: Timer | null = null
   private heartbeatTimer: Timer | null = null
-  /** Runs while the last heartbeat that a silent controller gets is unanswered. */
+  /** Runs while the final heartbeat to an unresponsive controller is outstanding. */
   private silenceTimer: Timer | null = null
   private heartbeatWanted = false
   private sent = 0
-  /** When the unanswered heartbeats were sent, the oldest first. */
+  /** When the outstanding heartbeats were sent, the oldest first. */
   private unansweredUs: number[] = []
   /** Heartbeats sent since the controller last sent anything. */
   private silentHeartbeats = 0
   /** The process was paused, and the controller has not confirmed the broker epoch since. */
   private pausePending = false
-  /** The heartbeat whose answer confirms it, counted from 1; 0 before it was sent. */
+  /** The heartbeat whose response confirms it, counted from 1; 0 before it was sent. */
   private confirmingHeartbeat = 0
 
   constructor(world: World, config: ControllerSessionConfig, handler: ControllerSessionHandler) {
@@ -117,7 +117,7 @@ export class ControllerSession {
     return this.phase === 'active'
   }
 
-  /** Whether this controller answers heartbeats, and knows no other one. */
+  /** Whether this controller responds to heartbeats and knows of no other active one. */
   hasOnlyController(id: number): boolean {
     const isAnswered = this.target === id && this.confirmedUs > Number.NEGATIVE_INFINITY
     return isAnswered && this.controllers.all.every((controller) => controller.id === id)
@@ -152,7 +152,7 @@ export class ControllerSession {
     })
   }
 
-  /** The process was paused: answers to what was sent before this moment don't confirm the broker epoch. */
+  /** The process was paused: responses to what was sent before this moment don't confirm the broker epoch. */
   paused(): void {
     this.pausePending = true
     this.confirmingHeartbeat = 0
@@ -186,7 +186,7 @@ export class ControllerSession {
   private waitFor(timeoutUs: number): void {
     this.registerTimer?.cancel()
     this.registerTimer = afterTicks(this.world.timers, timeoutUs, () => {
-      this.log.warn({ controller: this.target }, 'controller does not answer: trying the next one')
+      this.log.warn({ controller: this.target }, 'controller does not respond: trying the next one')
       this.failures++
       this.disconnect('no answer')
       this.retry()
@@ -211,7 +211,7 @@ export class ControllerSession {
     }
   }
 
-  /** The node is there. The registration takes until the controller has committed it. */
+  /** The node is reachable. The registration completes when the controller has committed it. */
   private opened(bytes: Uint8Array): void {
     this.waitFor(REGISTER_TIMEOUT_US)
     try {
@@ -264,7 +264,7 @@ export class ControllerSession {
         { controller: this.target, term: frame.term, highestTerm: this.highestTerm },
         'controller has an old term: looking for another one. If the controllers were restored from backups, restart this broker',
       )
-      this.disconnect('an old term')
+      this.disconnect('stale term')
       return this.retry()
     }
     this.highestTerm = frame.term
@@ -296,13 +296,13 @@ export class ControllerSession {
     if (frame.error !== ErrorCode.NONE) {
       this.log.warn(
         { controller: this.target, error: frame.error },
-        'controller refused a heartbeat: registering again',
+        'controller rejected a heartbeat: registering again',
       )
       return this.restart('heartbeat refused')
     }
-    // Not already after the registration: the metadata that follows it may be unreadable, and lead to the next attempt.
+    // Not reset at registration: the metadata that follows may be undecodable and cause another attempt.
     this.backoff.reset()
-    // The answer may overtake a long backlog of metadata, in which other brokers lead the partitions of this one.
+    // The response may overtake a long backlog of metadata, in which other brokers lead the partitions of this one.
     if (sentUs !== undefined && this.handler.image.index >= frame.committedIndex) this.confirmed(sentUs)
     this.controllers.learn(frame.controllers)
     this.handler.heartbeatAnswered()
@@ -329,7 +329,7 @@ export class ControllerSession {
     this.send({ kind: 'heartbeat', ...this.handler.heartbeat() })
   }
 
-  /** Looks for another controller before a silent one would fence this broker. Counts heartbeats and ticks, so that a late timer counts as one. */
+  /** Looks for another controller before an unresponsive one would fence this broker. Counts heartbeats and ticks, so that a late timer counts as one. */
   private heartbeatDue(): void {
     const heartbeatMs = this.handler.heartbeatMs()
     if (++this.silentHeartbeats >= Math.round(this.config.sessionTimeoutMs / 4 / heartbeatMs))
@@ -346,7 +346,7 @@ export class ControllerSession {
   private silent(): void {
     this.log.warn(
       { controller: this.target, heartbeats: this.silentHeartbeats },
-      'controller does not answer heartbeats: reconnecting',
+      'controller does not respond to heartbeats: reconnecting',
     )
     this.restart('silent')
   }

@@ -2,9 +2,9 @@ import type { Uuid } from '@millrace/base'
 import type { OfflineDirectory } from '@millrace/metadata'
 import type { DamagedPartition, DirectoryStamp, Heartbeat, TypeOf } from '@millrace/rpc'
 
-/** What the controller is told about this broker's disks. Read for every registration and heartbeat. */
+/** What this broker reports to the controller about its disks. Read for every registration and heartbeat. */
 export interface DiskReport {
-  /** Partitions that lost records, as recovery found at the start. */
+  /** Partitions that lost records, as recovery found at startup. */
   readonly damaged: readonly TypeOf<typeof DamagedPartition>[]
   readonly usedProducerIds?: { readonly next: number }
   offlineDirectories(): readonly OfflineDirectory[]

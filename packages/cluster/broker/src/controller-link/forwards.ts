@@ -20,7 +20,7 @@ interface Pending {
   isLate: boolean
   /** It was sent on the current session. */
   sent: boolean
-  /** The controller decided it at this metadata index; it is answered once this broker's image has got there. */
+  /** The metadata index of the controller's decision. The response is sent once this broker's image has reached it. */
   decided: { readonly index: number; readonly body: Uint8Array } | null
 }
 
@@ -32,7 +32,7 @@ export interface ForwardsParts {
   sendFrame(frame: BrokerFrame): boolean
 }
 
-/** How many forwarded requests may wait. Further ones are answered NOT_CONTROLLER. */
+/** How many forwarded requests may wait. Further ones fail with NOT_CONTROLLER. */
 const MAX_PENDING = 10_000
 /** What fits into one frame between nodes. Real admin requests are much smaller. */
 const MAX_BYTES = 8 << 20
@@ -40,11 +40,11 @@ const REFRESH_RETRY_US = 100_000
 
 /**
  * Forwards admin requests to the active controller. A request that could not be sent yet waits for the next controller until it times
- * out, and so does one that a controller has certainly not carried out. If that is uncertain, the request is not sent again, and the client gets
+ * out, and so does one that a controller has certainly not executed. If that is uncertain, the request is not sent again, and the client gets
  * REQUEST_TIMED_OUT.
  *
- * A request that is sent late must not change a new topic that has taken a name in it. Deletions are sent with the ids of their topics. Other
- * requests know only names, so they wait until this broker has the controller's metadata, and are refused if a topic was replaced.
+ * A delayed request must not change a topic that was recreated under the same name. Deletions are sent with the ids of their topics. Other
+ * requests know only names, so they wait until this broker has the controller's metadata, and are rejected if a topic was replaced.
  */
 export class Forwards {
   private readonly parts: ForwardsParts
@@ -83,7 +83,7 @@ export class Forwards {
     if (areNamed) this.sendNamed()
   }
 
-  /** Sends the late requests that name topics, once this broker knows whether these are still the same. Asks until they time out. */
+  /** Sends the delayed requests that name topics, once this broker knows that none was recreated. Retries until they time out. */
   private sendNamed(): void {
     this.metadata.refresh((isCurrent) => {
       const late = [...this.pending.values()].filter(({ sent, isLate, topics }) => !sent && isLate && !topics.isEmpty)
@@ -108,7 +108,7 @@ export class Forwards {
     const pending = this.pending.get(reply.requestId)
     if (pending === undefined || pending.decided !== null) return
     if (reply.error === ErrorCode.NOT_CONTROLLER) {
-      // A controller of an older release gives the same answer if the next one may carry the request out.
+      // A controller of an older release returns the same error even if its successor may still execute the request.
       if (reply.index === -1) return this.finish(pending, ErrorCode.REQUEST_TIMED_OUT, null)
       pending.sent = false
       return

@@ -1,7 +1,7 @@
 import type { Uuid } from '@millrace/base'
 import type { ImageChanges, PartitionImage } from '@millrace/metadata'
 
-/** What several metadata entries changed in the image. Who follows the image looks at its latest state only. */
+/** What several metadata entries changed in the image. Listeners see only its latest state. */
 export class CollectedChanges {
   all = false
   configs = false

@@ -6,7 +6,7 @@ import { CollectedChanges } from './image-changes.ts'
 
 type MetadataFrame = Extract<ControllerFrame, { kind: 'records' | 'snapshot' }>
 
-/** No real snapshot is as large: the sender is in error. */
+/** No valid snapshot is this large. */
 const MAX_SNAPSHOT_BYTES = 2 ** 30
 
 /** Applies to the image what the controller sends: committed entries in order, or a snapshot in chunks that replaces the whole image. */
@@ -16,7 +16,7 @@ export class ImageFeed {
   private chunks: Uint8Array[] = []
   private chunkBytes = 0
   private chunkIndex = -1
-  /** Of the last entry in the image. */
+  /** The term of the last entry in the image. */
   private term: number | null = null
   private checksum: number | null = null
   /** An entry could not be applied: the image needs a snapshot. */
@@ -27,7 +27,7 @@ export class ImageFeed {
     this.log = log
   }
 
-  /** Where the controller shall continue, and how it can tell that its log has the same entry there. */
+  /** Where the controller should resume, and what it needs to verify that its log has the same entry there. */
   get position(): Pick<Register, 'appliedIndex' | 'appliedTerm' | 'appliedChecksum'> {
     if (this.broken || this.image.index === 0) return { appliedIndex: -1, appliedTerm: null, appliedChecksum: null }
     return { appliedIndex: this.image.index, appliedTerm: this.term, appliedChecksum: this.checksum }
@@ -58,7 +58,7 @@ export class ImageFeed {
   private records(frame: Extract<MetadataFrame, { kind: 'records' }>): CollectedChanges | null {
     let changes: CollectedChanges | null = null
     for (const { index, term, payload } of frame.entries) {
-      // After a reconnect the controller may repeat entries.
+      // After a reconnect the controller may resend entries.
       if (index <= this.image.index) continue
       changes ??= new CollectedChanges()
       changes.add(this.image.apply(index, payload))

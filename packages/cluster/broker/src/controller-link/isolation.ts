@@ -6,15 +6,15 @@ import type { KnownController } from './known-controllers.ts'
 import { peerAddressOf } from './listener-names.ts'
 
 const TICKS_PER_SESSION = 18
-/** Other nodes are asked at this interval, and have this long to answer. */
+/** Other nodes are probed at this interval, which is also the timeout of a probe. */
 const TICKS_PER_SURVEY = 4
 
 const EVENTS: Readonly<Record<Isolation, string>> = {
   none: 'this broker is no longer isolated: serving all clients again',
   possible:
-    'this broker reaches no controller, and other nodes do not answer: sending clients to other brokers, and serving those that come back; check the network and the other nodes',
+    'this broker reaches no controller, and other nodes do not respond: redirecting clients to other brokers, and serving those that come back; check the network and the other nodes',
   certain:
-    'this broker cannot reach the active controller, although other brokers can: sending all clients to them; check the network between this node and the controllers',
+    'this broker cannot reach the active controller, although other brokers can: redirecting all clients to them; check the network between this node and the controllers',
 }
 
 export interface IsolationWatchParts {
@@ -26,7 +26,7 @@ export interface IsolationWatchParts {
   readonly membership: { hello(): Hello; readonly failures: { isolation: Isolation } }
 }
 
-/** A role of another node: its broker answers for the purpose `requests`, its controller for `broker`. */
+/** A role of another node: its broker responds for the purpose `requests`, its controller for `broker`. */
 interface Witness {
   readonly purpose: 'requests' | 'broker'
   readonly id: number
@@ -34,21 +34,21 @@ interface Witness {
 }
 
 /**
- * Finds out whether a broker without a controller is isolated, or the whole cluster has no controller. It asks the other brokers and the voters. A node
- * that says that it has no controller, or at whose address nothing listens, is evidence; silence is not.
+ * Finds out whether a broker without a controller is isolated, or the whole cluster has no controller. It probes the other brokers and the voters. A node
+ * that reports no controller, or refuses the connection, is evidence; a timeout is not.
  *
  * Time is counted in ticks, so a late tick, after a pause of this process, counts once.
  */
 export class IsolationWatch {
   private readonly parts: IsolationWatchParts
   private timer: Timer | null = null
-  /** Since the controller last answered. */
+  /** Ticks since the controller last responded. */
   private silentTicks = 0
   /** For how long a controller may have been active without hearing from this broker. */
   private doubtTicks = 0
   /** For how long another broker has had a controller. After a session timeout this one is fenced, whatever becomes of the others. */
   private excludedTicks = 0
-  /** Whether witnesses have a controller, by `keyOf`. Silent ones are missing. */
+  /** Whether witnesses have a controller, by `keyOf`. Unresponsive ones are missing. */
   private readonly answers = new Map<string, boolean>()
   private readonly questions = new Map<string, PeerStream>()
 
@@ -69,7 +69,7 @@ export class IsolationWatch {
     this.endSurvey()
   }
 
-  /** The active controller has answered. */
+  /** The active controller has responded. */
   heard(): void {
     this.silentTicks = 0
     this.doubtTicks = 0
@@ -92,7 +92,7 @@ export class IsolationWatch {
     this.set(isExcluded ? 'certain' : 'possible')
   }
 
-  /** A broker that was fenced before may be silent. One that has no metadata yet does not know the others. */
+  /** A broker that was fenced before need not respond. One that has no metadata yet does not know the others. */
   private get noBrokerHasController(): boolean {
     const { brokers } = this.parts.image
     const mayHaveOne = (broker: Witness): boolean => this.answerOf(broker) ?? brokers.get(broker.id)?.fenced === false
@@ -142,14 +142,14 @@ export class IsolationWatch {
       if (hasController === null || this.questions.get(key) !== stream) return
       this.questions.delete(key)
       this.answers.set(key, hasController)
-      stream.close('this was only a question')
+      stream.close('probe completed')
     }
     const stream = peers.open(address, 'control', Hello.encode({ ...this.parts.membership.hello(), purpose }), {
       opened: (bytes) => answered(namesController(bytes, purpose)),
       frame: () => {},
       drained: () => {},
       closed: (why) => {
-        // A node refuses the stream while it starts or stops.
+        // A node rejects the stream while it starts or stops.
         if (why === 'refused') answered(false)
         else if (this.questions.get(key) === stream)
           peers.probe(address, (seen) => answered(seen === 'refused' ? false : null))
@@ -170,7 +170,7 @@ function keyOf({ purpose, address }: Witness): string {
   return `${purpose} ${address.host} ${address.port}`
 }
 
-/** Null if the hello does not tell, as that of a broker of an older release. */
+/** Null if the hello lacks this information, as with brokers of older releases. */
 function namesController(bytes: Uint8Array, purpose: Witness['purpose']): boolean | null {
   try {
     const { leaderId } = Hello.decode(bytes)

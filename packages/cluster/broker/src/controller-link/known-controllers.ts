@@ -34,11 +34,11 @@ export class KnownControllers {
   private readonly config: KnownControllersConfig
   /** From the active controller. */
   private learned: readonly KnownController[] = []
-  /** From the controller that answered last. It may be a former one with an old list, so this one only adds to the others. */
+  /** From the controller that responded last. It may be a former one with an old list, so this one only adds to the others. */
   private named: readonly KnownController[] = []
   /** The last content of the files. */
   private stored = ''
-  /** The folders whose file has another content. */
+  /** The directories whose file is out of date. */
   private outdated: readonly string[] = []
   private writing = false
   private next = 0
@@ -82,12 +82,12 @@ export class KnownControllers {
     return named.length > config.controllers.length ? named : config.controllers
   }
 
-  /** Where the controller is to which another one refers. That one has just said where it sees it, and the configuration may be older. */
+  /** Resolves a redirect to a controller. The redirecting node has just reported the address, so the configuration may be older. */
   find(id: number): KnownController | undefined {
     return [...this.named, ...this.all].find((one) => one.id === id)
   }
 
-  /** Returns all in turn. */
+  /** Returns the controllers in round-robin order. */
   take(): KnownController {
     const { all } = this
     const taken = all[this.next % all.length] as KnownController
@@ -95,12 +95,12 @@ export class KnownControllers {
     return taken
   }
 
-  /** Any controller has named these. */
+  /** Records the list from a controller that may not be the active one. */
   suggest(controllers: readonly ControllerAddress[]): void {
     this.named = controllers.map(knownAt)
   }
 
-  /** The active controller has named these; none if the configuration of the nodes does. */
+  /** Records the list from the active controller. It is empty if the quorum is configured statically. */
   learn(controllers: readonly ControllerAddress[]): void {
     if (controllers.length === 0) return
     const text = JSON.stringify(controllers)
@@ -114,7 +114,7 @@ export class KnownControllers {
     if (this.outdated.length > 0) this.write(isNew)
   }
 
-  /** Writes the files one after the other. Those that cannot be written are tried again with the next message of the controller. */
+  /** Writes the files one after the other. Those that cannot be written are retried with the next message of the controller. */
   private write(isFirst: boolean): void {
     const content = new TextEncoder().encode(this.stored)
     const failed: string[] = []
@@ -141,7 +141,7 @@ export class KnownControllers {
   }
 }
 
-/** Reads the controllers that an earlier process has stored in one of these folders, and the text of the file. There are none if it is missing. */
+/** Reads the controllers that an earlier process has stored in one of these directories, and the text of the file. There are none if it is missing. */
 export function readControllers(
   disk: Disk,
   [folder, ...others]: readonly string[],

@@ -6,15 +6,15 @@ import type { ForwardRequest } from '../types.ts'
 
 /** Versions from 6 on can name topics by id. */
 const VERSION = DeleteTopicsApi.versions[1]
-/** The first version whose clients understand that a quota refuses a topic (KIP-599). */
+/** The first version whose clients understand a quota error for a topic (KIP-599). */
 const QUOTA_SINCE = 5
 
 type Topics = Pick<ClusterImage, 'topicByName'>
 type Result = DeleteTopicsResponse['responses'][number]
 
 /**
- * A DeleteTopics request that could not be sent at once, or is sent again. Until then its names may pass to new topics, which nobody wanted to
- * delete. So it is sent with the ids of the topics that had these names when the request came, and the response gets the names again.
+ * A DeleteTopics request that is delayed or retried. In the meantime its topics may be recreated, and the new ones must not be
+ * deleted. So it is sent with the ids that the names had when the request arrived, and the response is mapped back to the names.
  */
 export class LateDeletion {
   readonly request: ForwardRequest
@@ -31,7 +31,7 @@ export class LateDeletion {
     }
     const all = [...topics, ...topicNames.map((name) => ({ name, topicId: ZERO_UUID }))]
     const body = encodeToBytes(DeleteTopicsApi.request, VERSION, {
-      // The controller refuses a topic that has both a name and an id.
+      // The controller rejects a topic that has both a name and an id.
       topics: all.map(
         (topic) => (topic.name === null || topic.topicId !== ZERO_UUID ? null : byId(topic.name)) ?? topic,
       ),
@@ -39,7 +39,7 @@ export class LateDeletion {
       timeoutMs,
     })
     this.request = { ...original, apiVersion: VERSION, body }
-    // The controller would refuse topics above the quota, because of the version. Requests without a principal have no quota.
+    // The controller would reject topics above the quota, because of the version. Requests without a principal have no quota.
     if (original.apiVersion < QUOTA_SINCE) this.request = { ...this.request, principal: '' }
     this.version = original.apiVersion
     this.names = names
@@ -51,7 +51,7 @@ export class LateDeletion {
     try {
       return new LateDeletion(request, decode(DeleteTopicsApi.request, request.apiVersion, request.body), image)
     } catch (error) {
-      // The controller refuses it.
+      // The controller rejects it.
       if (error instanceof DecodeError) return null
       throw error
     }

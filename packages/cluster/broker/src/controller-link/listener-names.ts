@@ -3,7 +3,7 @@ import { type BrokerImage, type ClusterImage, PEER_LISTENER, peerEndpointOf } fr
 import type { Register } from '@millrace/rpc'
 import type { BrokerConfig } from '../types.ts'
 
-/** The listener for clients inside of nodes. Those in the settings have names in capitals. */
+/** The listener for clients inside of nodes. Configured listeners have uppercase names. */
 export const NODE_LISTENER = 'nodes'
 /** The listener name under which a broker registers its HTTP endpoint. */
 const HTTP_LISTENER = 'HTTP'

@@ -36,7 +36,7 @@ export interface MembershipParts {
   readonly config: BrokerConfig
   readonly counters: BrokerCounters
   readonly partitionLogger: PartitionLogger
-  /** Asks for a run of the turn's stages, one of which flushes `alterRequests`. */
+  /** Schedules a run of the turn's stages, one of which flushes `alterRequests`. */
   schedule(): void
 }
 
@@ -145,7 +145,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   end(): void {
-    this.session.end('this broker stops')
+    this.session.end('this broker is shutting down')
     this.forwards.end()
     this.isolationWatch.end()
   }

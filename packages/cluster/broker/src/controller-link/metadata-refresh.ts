@@ -14,8 +14,8 @@ interface RefreshedBroker {
 
 /**
  * Brings the metadata of this broker up to date. Use it before responding that something does not exist: another broker
- * may have created it a moment ago, and clients do not ask twice. It sends the controller a short request, because a
- * forwarded request is answered only when this broker has applied everything that was decided before. One such request
+ * may have created it a moment ago, and clients do not retry. It sends the controller a short request, because a
+ * forwarded request completes only when this broker has applied everything that was decided before. One such request
  * is sent at a time; calls in between wait for the next one.
  */
 export class MetadataRefresh {
@@ -27,7 +27,7 @@ export class MetadataRefresh {
     this.broker = broker
   }
 
-  /** Calls `done` once this broker knows what the controller knew at the time of this call; with false if there is no answer within a second. */
+  /** Calls `done` once this broker knows what the controller knew at the time of this call; with false if there is no response within a second. */
   refresh(done: (isCurrent: boolean) => void): void {
     this.waiting.push(done)
     if (!this.inProgress) this.askController()

@@ -26,7 +26,7 @@ export class MissingRecords {
     this.heartbeatSoon = heartbeatSoon
   }
 
-  /** A follower may find the same again and again: each leader epoch is reported once. */
+  /** A follower may detect the same loss repeatedly: each leader epoch is reported once. */
   add({ topicId, topic, partition, image }: ReportingReplica, missing: Missing): void {
     const key = `${topicId}/${partition}`
     if (this.reports.get(key)?.leaderEpoch === missing.leaderEpoch) return

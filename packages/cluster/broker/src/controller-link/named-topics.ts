@@ -13,7 +13,7 @@ import type { ForwardRequest } from '../types.ts'
 type Request = Pick<ForwardRequest, 'apiKey' | 'apiVersion' | 'body'>
 type Resources = readonly { readonly resourceType: number; readonly resourceName: string }[]
 
-/** Kafka's number of the resource type. */
+/** Kafka's code of the resource type. */
 const TOPIC = 2
 const topicsIn = (resources: Resources): readonly string[] =>
   resources.flatMap(({ resourceType, resourceName }) => (resourceType === TOPIC ? [resourceName] : []))
@@ -39,7 +39,7 @@ const NAMES: ReadonlyMap<number, (version: number, body: Uint8Array) => readonly
   ],
 ])
 
-/** The topics that a request changes by name, as they are when it comes. If it is sent late, other topics may have these names. */
+/** The topics that a request changes by name, as of its arrival. If it is delayed, they may be recreated in the meantime. */
 export class NamedTopics {
   private readonly ids: ReadonlyMap<string, Uuid>
 
@@ -67,7 +67,7 @@ function namesIn({ apiKey, apiVersion, body }: Request): readonly string[] {
   try {
     return NAMES.get(apiKey)?.(apiVersion, body) ?? []
   } catch (error) {
-    // The controller refuses it.
+    // The controller rejects it.
     if (error instanceof DecodeError) return []
     throw error
   }

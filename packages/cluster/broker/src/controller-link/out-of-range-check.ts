@@ -1,19 +1,19 @@
 import { type Clock, ErrorCode } from '@millrace/base'
 import type { ControllerSession } from './controller-session.ts'
 
-/** If the controller has answered a heartbeat that is no older than this, this broker still knows who leads. */
+/** If the controller has acknowledged a heartbeat that is no older than this, this broker still knows who leads. */
 const RECENT_US = 500_000
 
-/** A replica whose readers wait for the answer. */
+/** A replica whose readers wait for the response. */
 export interface CheckedReplica {
-  /** Has the readers of the replica ask again. */
+  /** Wakes the replica's waiting fetches. */
   touch(): void
 }
 
 /**
- * Decides what a consumer is told that asks for an offset above the end of the log. OFFSET_OUT_OF_RANGE makes it start over, as its
- * `auto.offset.reset` says. A leader that was replaced without knowing it lacks the records of its successor, and must not send consumers
- * away that have read them. So the controller has to confirm first that this broker still leads. Kafka doesn't check this.
+ * Decides the error for a fetch above the log end offset. OFFSET_OUT_OF_RANGE makes the consumer reset its position according to
+ * `auto.offset.reset`. A leader that was replaced without knowing it lacks the records of its successor, and must not reset consumers
+ * that have read them. So the controller has to confirm first that this broker still leads. Kafka doesn't check this.
  */
 export class OutOfRangeCheck {
   private readonly clock: Clock
@@ -26,8 +26,8 @@ export class OutOfRangeCheck {
   }
 
   /**
-   * OFFSET_OUT_OF_RANGE if the controller has confirmed the leadership just now, NOT_LEADER_OR_FOLLOWER if it can't be reached. Else NONE:
-   * the controller is being asked, and the replica is touched when it has answered.
+   * OFFSET_OUT_OF_RANGE if the controller has confirmed the leadership just now, NOT_LEADER_OR_FOLLOWER if it can't be reached. Otherwise NONE:
+   * the controller is being asked, and the replica is touched when it responds.
    */
   errorFor(replica: CheckedReplica): ErrorCode {
     const { active, confirmedUs } = this.session
@@ -38,7 +38,7 @@ export class OutOfRangeCheck {
     return ErrorCode.NONE
   }
 
-  /** The controller has answered a heartbeat, or the connection to it broke. */
+  /** The controller has acknowledged a heartbeat, or the connection to it broke. */
   recheck(): void {
     const replicas = [...this.waiting]
     this.waiting.clear()

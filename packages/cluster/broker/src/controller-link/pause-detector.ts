@@ -1,7 +1,7 @@
 import type { Clock, Logger } from '@millrace/base'
 
 /**
- * Detects that this process was paused, by the operating system or with its machine: the monotonic clock advanced by more than half a
+ * Detects that this process was paused, by the operating system or with its host: the monotonic clock advanced by more than half a
  * session timeout between two calls. Other brokers may lead the partitions of this one by now. So nothing is served until the controller
  * has confirmed the broker epoch in an exchange that began after the pause. A node that is a cluster by itself needs no confirmation.
  */
@@ -17,7 +17,7 @@ export class PauseDetector {
   /** How many pauses there were. */
   pauses = 0
 
-  // oxlint-disable-next-line max-params -- a constructor that one place calls.
+  // oxlint-disable-next-line max-params -- a constructor with one caller.
   constructor(
     clock: Clock,
     log: Logger,

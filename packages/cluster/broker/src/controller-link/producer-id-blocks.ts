@@ -6,24 +6,24 @@ import {
   type ProducerIdentity,
 } from '@millrace/transactions'
 
-/** Gives blocks of producer ids that no other broker gets. */
+/** Allocates blocks of producer ids that no other broker gets. */
 interface BlockSource {
   allocateProducerIds(done: (error: ErrorCode, first: number, count: number) => void): void
 }
 
-/** The producer ids that this broker gives to clients. It requests another block from the controller when a client needs an id and few are left. */
+/** The producer ids that this broker assigns to clients. It requests another block from the controller when a client needs an id and few are left. */
 export class ProducerIdBlocks {
   private readonly controller: BlockSource
   private readonly first: () => number
   private readonly ids = new ProducerIds()
 
-  /** `first` is the lowest id that may be given: others may be in use at a cluster from which topics were copied. */
+  /** `first` is the lowest id that may be assigned: others may be in use at a cluster from which topics were copied. */
   constructor(controller: BlockSource, first: () => number = () => 0) {
     this.controller = controller
     this.first = first
   }
 
-  /** Answers InitProducerId without a transactional id. Until the first block arrives clients get a retriable error, and each of their retries requests a block. */
+  /** Handles InitProducerId without a transactional id. Until the first block arrives clients get a retriable error, and each of their retries requests a block. */
   init(identity: ProducerIdentity): InitProducerIdAnswer {
     const answer = initIdempotentProducer(identity, { take: () => this.ids.take(this.first()) })
     if (this.ids.wanted) this.ask()

@@ -14,7 +14,7 @@ export interface ProducerIdRequestsParts {
 
 const TIMEOUT_US = 5_000_000
 
-/** Requests blocks of producer ids from the controller. If an answer is lost, its block is never used: there are enough ids. */
+/** Requests blocks of producer ids from the controller. If a response is lost, its block is never used: there are enough ids. */
 export class ProducerIdRequests {
   private readonly parts: ProducerIdRequestsParts
   private readonly pending = new Map<number, { readonly done: Done; readonly timer: Timer }>()

@@ -29,7 +29,7 @@ export class QuarantineReports {
     this.send([report])
   }
 
-  /** Calls `ignored` if `isWaiting` still holds when this broker has all that the controller decided after the reports so far. */
+  /** Calls `ignored` if `isWaiting` is still true once this broker has applied the controller's decisions on all reports so far. */
   ifIgnored(isWaiting: () => boolean, ignored: () => void): void {
     const { timers, metadata } = this.parts
     timers.after(CHECK_US, () => {

@@ -1,23 +1,24 @@
 import { errorName, MillraceError, type Uuid, type World } from '@millrace/base'
 
 export function wrongClusterError(own: Uuid, other: Uuid): MillraceError {
-  const fix = 'Name the controllers of its own cluster in controller.quorum.voters, or empty the folders of log.dirs.'
+  const fix =
+    'List the controllers of its own cluster in controller.quorum.voters, or empty the directories in log.dirs.'
   const text = `This node belongs to cluster ${own}, the controllers to ${other}.`
   return new MillraceError('DIRECTORY_FOREIGN', text, { fix })
 }
 
 export function refusedError(error: number, message: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', `The controller refuses this broker: ${message} (${errorName(error)}).`)
+  return new MillraceError('REQUEST_REFUSED', `The controller rejected this broker: ${message} (${errorName(error)}).`)
 }
 
 /**
  * Stops a broker that has applied an entry which the controllers have lost. It first looks for another controller for a session timeout: the
- * one that refuses it may be a restored node that leads alone beside the real quorum.
+ * one that rejects it may be a restored node that leads by itself, apart from the real quorum.
  */
 export class Divergence {
   private readonly world: Pick<World, 'clock' | 'fatal'>
   private readonly searchUs: number
-  /** The time of the first refusal since the last registration. */
+  /** The time of the first rejection since the last registration. */
   private sinceUs: number | null = null
 
   constructor(world: Pick<World, 'clock' | 'fatal'>, sessionTimeoutMs: number) {
@@ -35,8 +36,7 @@ export class Divergence {
     if (nowUs - this.sinceUs < this.searchUs) return
     const text =
       'This broker has metadata that the controllers lack, as after the restore of a backup, and cannot follow theirs.'
-    const fix =
-      'Start it again: it then takes the metadata of the controllers, without the changes that they have lost.'
+    const fix = 'Restart it: it then loads the metadata of the controllers, without the changes that they have lost.'
     this.world.fatal('store-failed', new MillraceError('STORE_DAMAGED', text, { fix }))
   }
 }

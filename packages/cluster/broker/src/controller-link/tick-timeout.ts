@@ -3,8 +3,8 @@ import type { Timer, Timers } from '@millrace/base'
 const TICK_US = 250_000
 
 /**
- * A timeout for an answer, counted in ticks. An answer needs several turns of the event loop, and in a starved process each of them can take
- * seconds. A late tick counts once, so the answer still gets these turns.
+ * A response timeout, counted in ticks. A response needs several turns of the event loop, and in a CPU-starved process each of them can take
+ * seconds. A late tick counts once, so the response still gets these turns.
  */
 export function afterTicks(timers: Timers, delayUs: number, run: () => void): Timer {
   const wait = (leftUs: number): Timer =>

@@ -4,8 +4,8 @@ import type { LogDirectories } from './log-directories.ts'
 const NAME = 'broker-epoch'
 
 /**
- * Writes the broker epoch into a log directory, as part of a clean stop. The next registration reports it, and so proves that this
- * broker lost no records in between. To be called before the directories are closed: only their clean markers make the file count.
+ * Writes the broker epoch into a log directory, as part of a clean shutdown. The next registration reports it, and so proves that this
+ * broker lost no records in between. To be called before the directories are closed: the file is valid only with their clean-shutdown markers.
  */
 export function writeBrokerEpoch(
   { disk, log }: Pick<World, 'disk' | 'log'>,
@@ -22,7 +22,7 @@ export function writeBrokerEpoch(
     NAME,
     content,
   )((error) => {
-    const event = `cannot write the broker epoch to ${folder}: the next start treats this stop as a crash`
+    const event = `cannot write the broker epoch to ${folder}: the next start treats this shutdown as a crash`
     if (error !== null) log.error({ directory: folder, error }, event)
     done()
   })

@@ -4,9 +4,9 @@ import type { LogDirectory } from './log-directory.ts'
 import { readNumber, writeNumber } from './number-file.ts'
 
 const NAME = 'directory-stamp'
-/** Stamps are raised no more often than this. */
+/** Stamps are advanced no more often than this. */
 const SHORTEST_INTERVAL_US = 1_000_000
-/** How often stamps are raised while records are being appended. */
+/** How often stamps are advanced while records are being appended. */
 const USUAL_INTERVAL_US = 60_000_000
 
 export interface DirectoryStampsParts {
@@ -19,7 +19,7 @@ export interface DirectoryStampsParts {
 
 /**
  * Stamps by which the controller detects that a log directory was restored from an older copy, such as a disk snapshot. A stamp is a
- * number in a file. It is raised when the directory has records that an older copy lacks: first on disk, then in a heartbeat to the
+ * number in a file. It is advanced when the directory has records that an older copy lacks: first on disk, then in a heartbeat to the
  * controller, which writes it into the metadata log. So a directory whose stamp is lower than that in the metadata log is an older copy.
  * The number is the wall clock's time, or the last stamp plus one if the clock was set back.
  */
@@ -63,7 +63,7 @@ export class DirectoryStamps {
     this.each(readOne, done)
   }
 
-  /** From now on stamps are raised. */
+  /** From now on stamps are advanced. */
   start(): void {
     this.running = true
   }
@@ -80,7 +80,7 @@ export class DirectoryStamps {
     }
   }
 
-  /** Raises the stamps of all directories: now, or a second after the last time. */
+  /** Advances the stamps of all directories: now, or a second after the last time. */
   raise(): void {
     const { clock, timers } = this.parts.world
     if (!this.running || this.timer !== null) return
@@ -92,13 +92,13 @@ export class DirectoryStamps {
     })
   }
 
-  /** Raises the stamps once a minute if records were appended since. To be called often. */
+  /** Advances the stamps once a minute if records were appended since. To be called often. */
   tick(): void {
     const due = this.parts.world.clock.monotonicUs() - this.stampedUs >= USUAL_INTERVAL_US
     if (due && this.parts.appended() !== this.stampedAppends) this.raise()
   }
 
-  /** Raises the stamps for the last time. `done` is called when they are on disk, so that the next heartbeat has them. */
+  /** Advances the stamps for the last time. `done` is called when they are on disk, so that the next heartbeat has them. */
   end(done: () => void): void {
     this.running = false
     this.timer?.cancel()

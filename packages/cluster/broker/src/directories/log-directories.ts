@@ -22,11 +22,11 @@ const NO_EVENTS: LogEvents = { durable: () => {}, failed: () => {} }
 
 const RETRY_US = 1_000_000
 
-/** Work on the folder of a partition, which is repeated while the disk is full or the process lacks resources. */
+/** An operation on a partition directory, which is retried while the disk is full or the process lacks resources. */
 interface FolderTask {
   readonly directory: LogDirectory
   readonly folder: string
-  /** False ends the repetition. */
+  /** Returning false stops the retries. */
   readonly wanted: () => boolean
   readonly isRetry?: boolean
 }
@@ -36,27 +36,27 @@ export interface LogDirectoriesParts {
   readonly config: BrokerConfig
   readonly counters: BrokerCounters
   readonly partitionLogger: PartitionLogger
-  /** Makes the observer that each log gets. */
+  /** Creates the observer that each log gets. */
   observe(): BatchObserver
 }
 
 export interface LogDirectoriesEvents {
   /** A directory failed while it was in use. */
   failed(directory: LogDirectory): void
-  /** A directory became full or stalled, or takes records again. */
+  /** A directory became full or stalled, or accepts records again. */
   roomChanged(): void
   /** A disk that did not keep up has caught up. */
   caughtUp(): void
 }
 
-/** The log directories of this broker: the logs that they hold at the start, and where new ones are created. */
+/** The log directories of this broker: the logs that they hold at startup, and where new ones are created. */
 export class LogDirectories {
   readonly list: readonly LogDirectory[]
   readonly damaged: DamagedLog[] = []
   private readonly world: World
   private readonly partitionLogger: PartitionLogger
   private readonly unclaimed = new UnclaimedLogs()
-  /** The directories with a folder that cannot be read, by `<topic>-<partition>`. */
+  /** The log directories with an unreadable partition directory, by `<topic>-<partition>`. */
   private readonly unreadable = new Map<string, string>()
   private readonly folders = new FolderQueues()
   private events: LogDirectoriesEvents | null = null
@@ -83,7 +83,7 @@ export class LogDirectories {
     )
   }
 
-  /** To be called once, before `open`: who reacts to the events is built after this. */
+  /** To be called once, before `open`: the listener is built after this. */
   connect(events: LogDirectoriesEvents): void {
     this.events = events
   }
@@ -107,14 +107,14 @@ export class LogDirectories {
           this.logOpened(directory, opened.logs.length)
         }
         if (--left > 0) return
-        // Only the metadata tells a quarantined log from a quarantined copy. A replica that claims such a log reports it then.
+        // Only the metadata distinguishes a quarantined log from a quarantined duplicate. A replica that claims such a log reports it then.
         const isDecided = (log: DamagedLog): boolean => !this.unclaimed.isQuarantinedBesideAnother(log)
         this.damaged.push(...damaged.filter(isDecided))
         done(this.usable.length > 0 ? null : (this.list[0]?.failure ?? null))
       })
   }
 
-  /** Directories whose opening waits for room on the disk give up. */
+  /** Aborts the opening of directories that wait for free disk space. */
   stopWaiting(): void {
     for (const { logs } of this.list) logs.stopWaiting()
   }
@@ -128,7 +128,7 @@ export class LogDirectories {
     return this.list.filter(({ failure }) => failure !== null)
   }
 
-  /** Else a log that seems to be missing may be in a directory that can't be read. */
+  /** Otherwise a log that seems to be missing may be in a directory that can't be read. */
   get areAllOnline(): boolean {
     return this.offline.length === 0
   }
@@ -138,7 +138,7 @@ export class LogDirectories {
     return this.usable.some((directory) => directory.directoryId === directoryId)
   }
 
-  /** Takes a directory offline until the next start, because a disk that failed once can't be trusted. Ends the node if it was the last one. */
+  /** Takes a directory offline until the next start, because a disk that failed once can't be trusted. Stops the node if it was the last one. */
   fail(directory: LogDirectory, error: IoError): void {
     if (directory.failure !== null || this.stopped) return
     directory.failure = error
@@ -147,7 +147,7 @@ export class LogDirectories {
     this.events?.failed(directory)
   }
 
-  /** Returns the log of a partition that was found at the start; if there are several, that in the directory which the metadata assigns. */
+  /** Returns the log of a partition that was found at startup; if there are several, that in the directory which the metadata assigns. */
   claim(image: PartitionImage, assigned: Uuid | null): FoundLog | null {
     const found = this.unclaimed.claim(image, assigned)
     if (found === null) return null
@@ -161,12 +161,12 @@ export class LogDirectories {
     return claimed
   }
 
-  /** The directory in which a folder with the name of this partition could not be read at the start; null if there is none. */
+  /** The log directory in which this partition's directory was unreadable at startup; null if there is none. */
   unreadableIn(image: PartitionImage): string | null {
     return this.unreadable.get(folderOf(image)) ?? null
   }
 
-  /** Where to create a log: the directory that the metadata assigns, else the one with the fewest replicas, if possible one that takes records. Null if none is usable. */
+  /** Where to create a log: the directory that the metadata assigns, else the one with the fewest replicas, if possible one that accepts records. Null if none is usable. */
   choose(assigned: Uuid | null): LogDirectory | null {
     const { usable } = this
     const fewest = (best: LogDirectory | null, each: LogDirectory): LogDirectory =>
@@ -179,7 +179,7 @@ export class LogDirectories {
   }
 
   /**
-   * Creates the log of a partition, after other work on a folder of that name. Tries again while the disk is full and `wanted` is true.
+   * Creates the log of a partition, after other operations on a directory of that name. Retries while the disk is full and `wanted` is true.
    * `done` gets null if the directory failed, or the log is no longer wanted.
    */
   create(
@@ -198,7 +198,7 @@ export class LogDirectories {
         { directory, folder: folderOf(request), wanted },
         (answer: Done<PartitionLog>) => directory.logs.create({ ...request, events: NO_EVENTS }, answer),
         (log) => {
-          // First, because it deletes the log again if nobody wants it any more. The next task needs the folder's name.
+          // First, because it deletes the log again if it is no longer wanted. The next task needs the directory's name.
           done(log === null ? null : { directory, log })
           ended()
         },
@@ -297,7 +297,7 @@ export class LogDirectories {
     }
   }
 
-  /** Repeats `call` after failures that are transient. Any other failure takes the directory offline. */
+  /** Retries `call` after transient failures. Any other failure takes the directory offline. */
   private attempt<T>(task: FolderTask, call: (answer: Done<T>) => void, done: (value: T | null) => void): void {
     const { directory, folder, wanted, isRetry = false } = task
     const { world } = this
@@ -306,7 +306,7 @@ export class LogDirectories {
       if (error === null) return done(value)
       const retries = isShortage(error)
       const fields = { directory: directory.path, folder, reason: error.message }
-      const event = `cannot create or move folder ${folder}${retries ? ': retrying every second' : ''}`
+      const event = `cannot create or move directory ${folder}${retries ? ': retrying every second' : ''}`
       // On Windows a deleted log keeps its name for a moment. The directory reports it if that lasts.
       if (!isRetry && error.code !== 'EBUSY') world.log.error(fields, event)
       if (retries) return void world.timers.after(RETRY_US, () => this.attempt({ ...task, isRetry: true }, call, done))
@@ -321,19 +321,19 @@ export class LogDirectories {
 
   private logOpened({ path, clean }: LogDirectory, logs: number): void {
     const recovered = `after a crash: ${logs} ${logs === 1 ? 'log' : 'logs'} recovered`
-    const how = clean ? 'after a clean stop' : logs === 0 ? 'for the first time' : recovered
+    const how = clean ? 'after a clean shutdown' : logs === 0 ? 'for the first time' : recovered
     this.world.log.info({ directory: path, logs, clean }, `log directory opened ${how}`)
   }
 }
 
 /**
- * Runs tasks on folders of the same name one after another. A topic that is deleted and created again uses the same folder names, so
+ * Runs tasks on directories of the same name one after another. A topic that is recreated uses the same directory names, so
  * creating, moving and replacing them must not overlap.
  */
 export class FolderQueues {
   private readonly waiting = new Map<string, (() => void)[]>()
 
-  /** Calls `task` once no other task works on the folder. The next one starts when `ended` is called. */
+  /** Calls `task` once no other task works on the partition directory. The next one starts when `ended` is called. */
   run(folder: string, task: (ended: () => void) => void): void {
     const start = (): void => task(() => this.next(folder))
     const queue = this.waiting.get(folder)
@@ -365,7 +365,7 @@ function folderOf({ topic, partition }: Pick<CreateLog, 'topic' | 'partition'>):
   return `${topic}-${partition}`
 }
 
-/** Tasks wait only for those in the same directory, because the disk of another one may hang. */
+/** Tasks wait only for those in the same log directory, because the disk of another one may hang. */
 function pathOf({ path }: LogDirectory, log: Pick<CreateLog, 'topic' | 'partition'>): string {
   return `${path}/${folderOf(log)}`
 }

@@ -8,7 +8,7 @@ export interface FoundLog {
   readonly log: PartitionLog
 }
 
-/** Why a disk that has not failed takes no records: it has no room, or does not answer. */
+/** Why a disk that has not failed accepts no records: it is full or stalled. */
 export type Obstacle = 'full' | 'stalled'
 
 /** One of this broker's log directories, and whether it can be used. */
@@ -18,14 +18,14 @@ export class LogDirectory {
   readonly directoryId: Uuid
   /** Why the directory is offline. Stays so until the next start of the broker. */
   failure: IoError | null
-  /** Why the disk takes no records, as far as the replicas of this directory know. */
+  /** Why the disk accepts no records, as far as the replicas of this directory know. */
   knownObstacle: Obstacle | null = null
   /** How many replicas have their log here. */
   replicas = 0
-  /** The last stop was clean: no log needs recovery. */
+  /** The last shutdown was clean: no log needs recovery. */
   clean = false
   private readonly timers: Timers
-  /** Each ends a wait for the disk. */
+  /** Each aborts a pending disk call. */
   private readonly waiting = new Set<() => void>()
 
   constructor(logs: LogStorage, failure: IoError | null, timers: Timers) {
@@ -54,7 +54,7 @@ export class LogDirectory {
     }
   }
 
-  /** Fails a call in a later turn, because the disk does not answer. */
+  /** Fails a call in a later turn, because the disk is stalled. */
   refuse<T>(done: Done<T>): void {
     const error = this.failure ?? new IoError('EAGAIN', this.path, 'the disk does not respond')
     this.timers.after(0, () => done(error, undefined as T))

@@ -1,8 +1,8 @@
-// A file with one number and its checksum. Without the checksum a flipped bit would give another number, which the controller believes.
+// A file with one number and its checksum. Without the checksum a flipped bit would give another number, which the controller would trust.
 import { crc32 } from 'node:zlib'
 import { type Disk, type Done, readSmallFile, replaceSmallFile } from '@millrace/base'
 
-/** Gives null if the file is missing, damaged or cannot be read. */
+/** Returns null if the file is missing, damaged or cannot be read. */
 export function readNumber(disk: Disk, path: string, done: (value: number | null) => void): void {
   readSmallFile(disk, path, (error, content) => {
     const text = error === null && content !== null ? new TextDecoder().decode(content) : ''

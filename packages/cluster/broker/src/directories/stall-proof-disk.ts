@@ -34,7 +34,7 @@ export function stallProofDisk(disk: Disk, directories: readonly LogDirectory[])
   }
 }
 
-/** Its calls are made also during a stall, so that it is closed when the disk answers again. */
+/** Its calls are made also during a stall, so that it is closed when the disk responds again. */
 function stallProofFile(file: File, directory: LogDirectory | undefined): File {
   if (directory === undefined) return file
   return {

@@ -3,7 +3,7 @@ import type { PartitionImage } from '@millrace/metadata'
 import type { DamagedLog } from '@millrace/storage'
 import type { FoundLog } from './log-directory.ts'
 
-/** Logs that were found on disk at the start, until a partition claims them. */
+/** Logs that were found on disk at startup, until a partition claims them. */
 export class UnclaimedLogs {
   /** By topic id and partition. Several where directories hold a log of the same partition. */
   private readonly logs = new Map<string, FoundLog[]>()
@@ -30,7 +30,7 @@ export class UnclaimedLogs {
     const key = keyOf(topicId, partition)
     const found = this.logs.get(key)
     if (found === undefined) return null
-    // A folder with the name of another topic has this topic id by accident: nobody knows whose records it holds.
+    // A directory named after another topic has this topic id by accident: it is unknown whose records it holds.
     const named = found.filter(({ log }) => log.topic === topic)
     const claimed = named.find(({ directory }) => directory.directoryId === assigned) ?? named[0]
     if (claimed === undefined) return null

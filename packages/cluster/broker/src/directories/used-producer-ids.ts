@@ -5,8 +5,8 @@ import { readNumber, writeNumber } from './number-file.ts'
 const NAME = 'next-producer-id'
 
 /**
- * Remembers in each log directory how far the cluster has given out producer ids. A registration reports it, so that controllers that were
- * restored from a backup do not give the same ids again: a partition would take the batches of the new producer for duplicates.
+ * Persists the highest allocated producer id in each log directory. A registration reports it, so that controllers that were
+ * restored from a backup do not allocate the same ids again: a partition would treat the batches of the new producer as duplicates.
  */
 export class UsedProducerIds {
   /** All lower ids may be in use. */
@@ -32,13 +32,13 @@ export class UsedProducerIds {
       })
   }
 
-  /** Call this with the value of the metadata whenever they change. That also repeats a write that has failed. */
+  /** Call this with the value of the metadata whenever it changes. That also retries a failed write. */
   raise(next: number): void {
     this.next = Math.max(this.next, next)
     for (const directory of this.directories) this.write(directory)
   }
 
-  /** Calls `done` when no write is under way. */
+  /** Calls `done` when no write is in progress. */
   end(done: () => void): void {
     if (this.writing.size === 0) done()
     else this.ended = done

@@ -20,38 +20,38 @@ import { LogReads } from './log-reads.ts'
 
 /** Enough for a few markers. Most searches end at the first batch. */
 const FIRST_BYTES = 1024
-/** A batch that is larger when it is decompressed counts as full of records. */
+/** A batch whose decompressed size exceeds this is assumed to have a record at every offset. */
 const MAX_INFLATED_BYTES = 4 * 1024 * 1024
 
 /** The search for the first record at or after a committed offset. */
 interface Search {
   readonly replica: BrokerReplica
-  /** Of the log, which may have other records after a truncation. */
+  /** The generation of the log, which may have other records after a truncation. */
   readonly generation: number
   /** There is no record before this offset. */
   next: number
   /** When a record was seen at `next`; null if none was. */
   foundUs: number | null
-  /** The survey in which the search began, or last asked for the disk. */
+  /** The survey in which the search began, or last requested a disk read. */
   survey: number
 }
 
 /**
  * Finds the first record that a group has not read. Markers of transactions, aborted records and what compaction has removed have offsets, but no consumer of
- * committed records gets them, so most programs never commit an offset behind them. The tail cache answers at once. The disk is read only for an offset that stays
- * for more than one survey, and the result is kept for as long as somebody asks for it, also after retention has deleted that part of the log.
+ * committed records gets them, so most applications never commit an offset past them. The tail cache is read synchronously. The disk is read only for an offset that stays
+ * for more than one survey, and the result is cached for as long as it is requested, even after retention has deleted that part of the log.
  */
 export class FirstRecords {
   private readonly world: World
   private readonly reads: LogReads
   private readonly keptUs: number
-  /** Those that were asked for since `turnedUs`, and in the period before. */
+  /** The searches that were requested since `turnedUs`, and in the period before. */
   private recent = new Map<string, Search>()
   private older = new Map<string, Search>()
   private turnedUs = Number.NEGATIVE_INFINITY
   private survey = 0
 
-  /** A search that nobody asks for is kept for at least `keptMs`. */
+  /** An unused search stays cached for at least `keptMs`. */
   constructor(world: World, keptMs: number) {
     this.world = world
     this.reads = new LogReads(world.log)

@@ -10,7 +10,7 @@ import { NO_REBALANCES } from './rebalance-tally.ts'
 import type { GroupLag, PartitionLag } from './types.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
-/** How long a topic keeps its records, in milliseconds and bytes; -1 is unlimited. */
+/** The retention of a topic, in milliseconds and bytes; -1 is unlimited. */
 export interface Retention {
   readonly ms: number
   readonly bytes: number

@@ -19,7 +19,7 @@ import { type WatchedLog, WatchedLogs } from './watched-logs.ts'
 
 /** A larger difference means that the wall clock was set. */
 const MAX_CLOCK_ERROR_MS = 60_000
-/** The times of records that one survey reads from the logs. */
+/** How many record timestamps one survey reads from the logs. */
 const MAX_TIMES = 100
 
 export interface LagServiceParts extends OffsetStreamsParts {
@@ -114,7 +114,7 @@ export class LagService implements GroupLags {
     })
   }
 
-  /** Measures a log now if this broker has it. Returns how to find its records: there, or in the last answer of its leader. */
+  /** Measures a log now if this broker has it. Returns how to find its records: there, or in the last response of its leader. */
   private lookAt(log: WatchedLog | null): LogFacts['firstRecord'] {
     const replica = log === null ? null : this.survey.lookUpHere(log)
     return (offset) => (replica === null ? (log?.skips.get(offset) ?? offset) : this.firstRecords.from(replica, offset))
@@ -149,7 +149,7 @@ export class LagService implements GroupLags {
     return this.time.nowMs()
   }
 
-  /** Ages are those of records, which have the times of their producers. After the clock was set, what was measured before is worthless. */
+  /** Ages derive from the producers' timestamps. After the wall clock was set, earlier measurements are invalid. */
   private followClock(): void {
     const { clock } = this.parts.world
     if (Math.abs(clock.wallMs() - this.nowMs) <= MAX_CLOCK_ERROR_MS) return
@@ -195,12 +195,12 @@ export class LagService implements GroupLags {
     const id = found?.id ?? null
     if (log === null || last === null) return watched.addCommit(commit, { id, logEnd: null, nowMs: this.nowMs })
     const { next } = positionOf(offset, last.logStart, firstRecord)
-    // For its status the log is shorter by the offsets that the group has nothing to read at.
+    // For the group's status, offsets without a readable record are subtracted from the log end.
     watched.addCommit(commit, { id, logEnd: last.logEnd - (next - offset), nowMs: this.nowMs })
     if (next < last.logEnd && log.history.needsTimestamp(next, 2 * this.intervalMs)) this.readTimestamp(log, next)
   }
 
-  /** Reads the time of a record, if this broker has it. */
+  /** Reads the timestamp of a record, if this broker has it. */
   private readTimestamp({ topicId, partition, history }: WatchedLog, offset: number): void {
     const replica = this.parts.replicas.local(topicId, partition)
     if (replica === null || offset >= replica.machine.highWatermark || offset < replica.log.logStart) return

@@ -10,7 +10,7 @@ import {
 import type { LogSlice } from '@millrace/storage'
 import type { BrokerReplica } from '../replicas/replica.ts'
 
-/** Of one survey, so that it doesn't keep the disks busy. The next survey reads more. */
+/** The limit per survey, so that it doesn't keep the disks busy. The next survey reads more. */
 const MAX_BYTES = 8 * 1024 * 1024
 
 interface Wanted {
@@ -32,7 +32,7 @@ export class LogReads {
     this.log = log
   }
 
-  /** A new survey begins, which may read so often. */
+  /** Begins a new survey with this limit of reads. */
   begin(reads: number): void {
     this.queue = []
     this.readsLeft = reads
@@ -75,7 +75,7 @@ export class LogReads {
 }
 
 /**
- * Estimates the time of a record from the first batch of a read, without decompressing it: records are assumed to be spread evenly between the first and the
+ * Estimates the timestamp of a record from the first batch of a read, without decompressing it: records are assumed to be spread evenly between the first and the
  * last one. Negative if it is unknown.
  */
 export function timeWithin({ parts: [batch] }: LogSlice, offset: number): number {

@@ -7,7 +7,7 @@ import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { FirstRecords } from './first-records.ts'
 import { boundsOfLeader, type LogBounds } from './log-bounds.ts'
 
-/** A leader that doesn't answer in time is asked again by the next survey. */
+/** A leader that doesn't respond in time is asked again by the next survey. */
 const TIMEOUT_US = 2_000_000
 
 export interface PartitionId {
@@ -32,12 +32,12 @@ export interface Skip {
   readonly to: number
 }
 
-/** Only another broker tells `skips`, and one of an earlier version has none. */
+/** Only a remote broker reports `skips`, and one of an earlier version does not. */
 export type BoundsFound = (id: PartitionId, bounds: LogBounds & { readonly skips?: readonly Skip[] }) => void
 
 /**
- * Asks another broker for the bounds of partitions that it leads, over a stream for this one question. Calls `found` for each answer, then
- * `done` once, also after a failure. The returned function cancels the question: then neither is called any more.
+ * Asks another broker for the bounds of partitions that it leads, over a stream for this one request. Calls `found` for each response, then
+ * `done` once, also after a failure. The returned function cancels the request: then neither is called any more.
  */
 export function askLeader(
   { world, membership }: OffsetStreamsParts,
@@ -92,7 +92,7 @@ interface AnswerParts extends OffsetStreamsParts {
   readonly firstRecords: FirstRecords
 }
 
-/** The other side: answers for those of the partitions that this broker leads. */
+/** The server side: responds for those of the partitions that this broker leads. */
 export function acceptQuestions(parts: AnswerParts, hello: Hello, stream: PeerStream): Accepted | Refusal {
   const own = parts.membership.replicationHello()
   if (own === null) return { refused: 'this broker is not registered yet' }
@@ -125,7 +125,7 @@ function answersTo(
     const replica = replicas.local(topicId, partition)
     const bounds = boundsOfLeader(replica)
     if (replica === null || bounds === null) return []
-    // A group whose offset was deleted goes on at the start of the log.
+    // A group whose offset was deleted resumes at the log start offset.
     const starts = offsets.some((offset) => offset < bounds.logStart) ? [...offsets, bounds.logStart] : offsets
     const skips = starts.map((from) => ({ from, to: firstRecords.from(replica, from) }))
     return [{ topicId, partition, ...bounds, skips: skips.filter(({ from, to }) => to > from) }]

@@ -8,9 +8,9 @@ import {
   type PartitionId,
 } from './offset-streams.ts'
 
-/** How many partitions one question may have. */
+/** The maximum number of partitions in one request. */
 const MAX_PARTITIONS = 10_000
-/** And how many offsets for each. The highest are those of groups that may have read everything. */
+/** The maximum number of offsets per partition. The highest are those of groups that may have read everything. */
 const MAX_OFFSETS = 100
 
 /** `offsets` is complete when the leaders are asked. */
@@ -23,8 +23,8 @@ export interface SurveyParts extends OffsetStreamsParts {
 }
 
 /**
- * Finds out where logs begin and end. If this broker leads the partition or is in the ISR, its own replica has the answer. Else the
- * leader is asked, with one question for all partitions that it leads.
+ * Finds out where logs begin and end. If this broker leads the partition or is in the ISR, its own replica knows the bounds. Otherwise the
+ * leader is asked, with one request for all partitions that it leads.
  */
 export class Survey {
   private readonly parts: SurveyParts
@@ -56,7 +56,7 @@ export class Survey {
     remote.set(leader, asked)
   }
 
-  /** Asks the leaders. Calls `done` when all have answered or timed out. */
+  /** Asks the leaders. Calls `done` when all have responded or timed out. */
   ask(done: () => void): void {
     let open = this.remote.size
     if (open === 0) return done()

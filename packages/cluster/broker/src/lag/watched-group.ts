@@ -2,7 +2,7 @@ import type { Uuid } from '@millrace/base'
 import { type CommittedOffset, LagWindow } from '@millrace/groups'
 import { RebalanceCount } from './rebalance-tally.ts'
 
-/** The partitions of one topic. Another topic of the same name starts anew. */
+/** The partitions of one topic. They are reset if the topic is recreated. */
 interface WatchedTopic {
   readonly id: Uuid | null
   readonly windows: Map<number, LagWindow>

@@ -9,13 +9,13 @@ export interface WatchedLog extends PartitionId {
   survey: number
   /** What groups had committed at that survey. */
   readonly offsets: Set<number>
-  /** For offsets without a record the next one that may have one, as the leader has told. */
+  /** For offsets without a record the next one that may have one, as the leader reported. */
   skips: ReadonlyMap<number, number>
 }
 
 const NO_SKIPS: ReadonlyMap<number, number> = new Map()
 
-/** The logs that groups read. A topic that was deleted and created again is a different one. */
+/** The logs that groups read. A topic that was recreated is a different one. */
 export class WatchedLogs {
   private readonly topics = new Map<string, { readonly id: string; readonly partitions: Map<number, WatchedLog> }>()
 

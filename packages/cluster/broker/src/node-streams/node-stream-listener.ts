@@ -19,11 +19,11 @@ export interface NodeConnection {
   readonly frames: PeerStream
   /** Where the other side is, `host:port`. */
   readonly remote: string
-  /** As whom its requests are served, where that matters. */
+  /** The principal of its requests, where that matters. */
   readonly user?: string | null
 }
 
-/** Takes the connections of other nodes for one purpose, as a listener takes those of clients. */
+/** Accepts the connections of other nodes for one purpose, as a listener accepts those of clients. */
 export class NodeStreamListener implements Pick<ByteStreams, 'listen'> {
   private readonly timers: Timers
   private acceptBytes: ((stream: ByteStream) => ByteHandler) | null = null

@@ -9,15 +9,15 @@ import {
 } from '@millrace/base'
 import { KafkaBytes, RpcDecodeError } from '@millrace/rpc'
 
-/** The window in production. */
+/** The flow control window in production. */
 export const WINDOW_BYTES: number = LIMITS.nodeStreamWindowBytes
 const FRAME_BYTES = 256 * 1024
-/** After this share of the window was taken in, the other side is told that it may send more. */
+/** After this fraction of the window was consumed, the peer is granted more credit. */
 const NOTICE_SHARE = 1 / 4
 
 interface Unsent {
   bytes: Uint8Array
-  /** Called when the bytes have left. Only the last part of a write has it. */
+  /** Called when the bytes have been sent. Only the last part of a write has it. */
   readonly written: (() => void) | undefined
 }
 
@@ -29,14 +29,14 @@ interface NodeStreamParts extends Pick<ByteStream, 'remote' | 'certificateSubjec
 export class NodeStream implements ByteStream {
   readonly remote: string
   readonly certificateSubject: string | undefined
-  /** What the stream of frames calls. */
+  /** The handler of the underlying frame stream. */
   readonly peer: PeerHandler
-  /** What carries the frames, once it is there. */
+  /** The underlying frame stream, once it is open. */
   frames: PeerStream | null = null
   handler: ByteHandler | null
   private readonly timers: Timers
   private unsent: Unsent[] = []
-  /** What the other side can still take in. */
+  /** The remaining send credit. */
   private window = LIMITS.nodeStreamWindowBytes
   private arrived: Uint8Array[] = []
   private arrivedBytes = 0
@@ -125,7 +125,7 @@ export class NodeStream implements ByteStream {
     const { data, taken } = decoded(frame) ?? { data: null, taken: 0 }
     if (data === null || this.arrivedBytes + data.length > LIMITS.nodeStreamWindowBytes) {
       this.frames?.close('protocol violation')
-      return this.end('the other node does not keep to the protocol')
+      return this.end('the other node violated the protocol')
     }
     this.window = Math.min(LIMITS.nodeStreamWindowBytes, this.window + taken)
     if (data.length > 0) this.arrived.push(data)
@@ -187,8 +187,8 @@ function decoded(frame: Uint8Array): KafkaBytes | null {
 }
 
 function reasonOf(why: string, detail: string): string {
-  // What nodes answer that do not know this kind of connection.
+  // The response of nodes that do not know this kind of connection.
   if (why === 'refused' && detail.includes('unknown value of Purpose'))
-    return 'this node runs an older release, which does not take this kind of connection; update it'
+    return 'this node runs an older release, which does not support this kind of connection; upgrade it'
   return why === 'refused' ? `the node refused the connection: ${detail}` : detail
 }

@@ -23,10 +23,10 @@ export type NodeConnector = Pick<ByteStreams, 'connect'>
 
 /**
  * Carries Kafka's protocol over the connections between nodes, for clients inside of nodes, such as the schema registry. They need neither the address of
- * a listener nor a login, because these connections have their own protection.
+ * a listener nor credentials, because these connections are secured separately.
  */
 export class NodeStreams implements ByteStreams {
-  /** Takes the connections that nodes open for their users. The certificate of such a connection has the name of the user. */
+  /** Accepts the connections that nodes open on behalf of users. The certificate of such a connection carries the user's name. */
   readonly ofUsers: NodeStreamListener
   /** Connects to the HTTP endpoints of nodes, which need no `http.listener` for it. */
   readonly http: NodeConnector
@@ -51,7 +51,7 @@ export class NodeStreams implements ByteStreams {
     return this.open({ to, purpose: 'kafka' }, handler)
   }
 
-  /** For clients that may do what this user may do. */
+  /** For clients that act with this user's permissions. */
   as(user: HelloUser): NodeConnector {
     return { connect: (to, handler) => this.open({ to, purpose: 'kafkaUser', user }, handler) }
   }
@@ -78,7 +78,7 @@ export class NodeStreams implements ByteStreams {
     const stream = new NodeStream({ remote: addressText(to), timers, handler })
     const hello = membership.replicationHello()
     if (hello === null)
-      timers.endOfTurn(() => stream.peer.closed('broken', 'this node is not registered at the controller'))
+      timers.endOfTurn(() => stream.peer.closed('broken', 'this node is not registered with the controller'))
     else
       stream.frames = new RoutedStream(
         { world, membership },

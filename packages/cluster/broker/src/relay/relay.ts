@@ -9,10 +9,10 @@ export interface RelayParts {
 }
 
 /**
- * Passes a stream on to the broker `hello.relayTo`, which its opener does not reach. The first frame in each direction is the hello of that end, so the
+ * Relays a stream to the broker `hello.relayTo`, which its opener cannot reach. The first frame in each direction is the hello of that end, so the
  * other broker sees an ordinary stream and may run any release. Both streams end together.
  *
- * Nothing is paused here: the protocols that use a relay have windows of their own, or wait for answers.
+ * There is no backpressure here: the protocols that use a relay have their own flow control, or wait for responses.
  */
 // oxlint-disable-next-line max-params -- the parts, and the parameters of `AcceptPeer`.
 export function acceptRelay(parts: RelayParts, hello: Hello, lane: Lane, inbound: PeerStream): Accepted | Refusal {
@@ -31,7 +31,7 @@ export function acceptRelay(parts: RelayParts, hello: Hello, lane: Lane, inbound
     opened: back,
     frame: back,
     drained: () => {},
-    closed: (_, detail) => inbound.close(`the stream from the relay to broker ${relayTo} has ended: ${detail}`),
+    closed: (_, detail) => inbound.close(`the stream from the relay to broker ${relayTo} was closed: ${detail}`),
   }
   const handler: PeerHandler = {
     opened: () => {},
@@ -40,7 +40,7 @@ export function acceptRelay(parts: RelayParts, hello: Hello, lane: Lane, inbound
       else outbound.sendParts([bytes])
     },
     drained: () => {},
-    closed: (_, detail) => outbound?.close(`the stream from broker ${nodeId} to its relay has ended: ${detail}`),
+    closed: (_, detail) => outbound?.close(`the stream from broker ${nodeId} to its relay was closed: ${detail}`),
   }
   return { hello: Hello.encode({ ...own, purpose: hello.purpose, relayTo }), handler }
 }

@@ -23,9 +23,9 @@ export interface Destination {
 type Ending = Parameters<PeerHandler['closed']>
 
 /**
- * A stream to another broker that also works while the link between the two is cut. The controller does not know of such a cut, so both keep their roles.
+ * A stream to another broker that survives a network partition between the two. The controller does not see such a partition, so both keep their roles.
  *
- * If the direct stream does not open soon, other brokers are asked to pass one on (`relay.ts`). The first route that reaches the broker carries all frames
+ * If the direct stream does not open soon, other brokers are asked to relay one (`relay.ts`). The first route that reaches the broker carries all frames
  * until the stream ends, so they keep their order. If none does, the stream ends as the direct one did.
  */
 export class RoutedStream implements PeerStream {
@@ -76,8 +76,8 @@ export class RoutedStream implements PeerStream {
       drained: () => void (this.chosen === route && this.handler.drained()),
       closed: (why, detail) => {
         this.ending = [why, detail]
-        // A refusal is the broker's own answer.
-        if (why === 'refused' && this.chosen === null) this.close('the broker has refused the stream')
+        // A rejection comes from the broker itself, so no other route can succeed.
+        if (why === 'refused' && this.chosen === null) this.close('the broker rejected the stream')
         else if (this.relayTimer !== null) this.askRelays()
         this.ended(route, this.ending)
       },
@@ -112,11 +112,11 @@ export class RoutedStream implements PeerStream {
       },
       frame: (bytes) => {
         if (this.chosen === route) return this.handler.frame(bytes)
-        // Only the stream for transactions lasts. The others would fill the log.
+        // Only the stream for transactions is long-lived. The others would flood the log.
         if (this.choose(route, bytes))
           log[hello.purpose === 'requests' ? 'warn' : 'debug'](
             ids,
-            `broker ${ids.broker} does not answer directly: calling it through broker ${ids.relay}; check the network between the two brokers`,
+            `broker ${ids.broker} does not respond directly: connecting through broker ${ids.relay}; check the network between the two brokers`,
           )
       },
       drained: () => void (this.chosen === route && this.handler.drained()),
@@ -125,7 +125,7 @@ export class RoutedStream implements PeerStream {
     this.routes.add(route)
   }
 
-  /** The broker has answered on this route. Returns false if that comes too late. */
+  /** The broker has responded on this route. Returns false if that comes too late. */
   private choose(route: PeerStream, hello: Uint8Array): boolean {
     if (this.chosen !== null || this.isClosed) return false
     this.chosen = route
@@ -155,7 +155,7 @@ export class RoutedStream implements PeerStream {
   }
 }
 
-/** Earlier releases ignore `relayTo`, and take the stream for themselves. */
+/** Earlier releases ignore `relayTo`, and handle the stream themselves. */
 function isRelay(hello: Uint8Array): boolean {
   try {
     return Hello.decode(hello).relayTo !== null

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 
-/** The answer to an append. `baseOffset`, `logStart` and `logAppendTimeMs` are -1 if they are unknown, and mostly after an error. */
+/** Receives the result of an append. `baseOffset`, `logStart` and `logAppendTimeMs` are -1 if they are unknown, and mostly after an error. */
 export type AppendAnswer = (
   error: ErrorCode,
   baseOffset: number,
@@ -19,12 +19,12 @@ interface Appended {
 interface Pending extends Appended {
   readonly error: ErrorCode
   readonly logStart: number
-  /** The reason of a refusal, if the error code doesn't say it. */
+  /** The reason of a rejection, if the error code doesn't say it. */
   readonly message?: string
 }
 
 /**
- * The answers to appends. They are given at the end of the turn, after the batches were sent to the followers, and in the order in which
+ * The responses to appends. They are delivered at the end of the turn, after the batches were sent to the followers, and in the order in which
  * they were added.
  */
 export class Answers {
@@ -43,7 +43,7 @@ export class Answers {
     this.add({ answer, error, baseOffset: -1, logStart: -1, logAppendTimeMs: -1 })
   }
 
-  /** The log has refused the batch. The producer learns where the log begins. */
+  /** The log has rejected the batch. The response includes the log start offset. */
   refuse(refusal: Required<Pick<Pending, 'answer' | 'error' | 'message' | 'logStart'>>): void {
     this.add({ ...refusal, baseOffset: -1, logAppendTimeMs: -1 })
   }

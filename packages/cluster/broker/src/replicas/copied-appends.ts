@@ -12,7 +12,7 @@ interface CopyServices {
   readonly counters: BrokerCounters
 }
 
-/** The batches that a leader copies from a topic of another cluster. They keep their offsets; followers get them as they get all others. */
+/** The batches that a leader mirrors from a topic of another cluster. They keep their offsets, and are replicated like all others. */
 export class CopiedAppends implements CopiedLog {
   private readonly replica: LeaderReplica
   private readonly services: CopyServices

@@ -90,7 +90,7 @@ export class FollowerAppends {
     return null
   }
 
-  /** Writes what is staged, unless the machine says that it does not continue this log. */
+  /** Writes what is staged, unless the state machine finds that it does not continue this log. */
   write(): void {
     const { replica, services, staged } = this
     if (this.log.held) return
@@ -99,7 +99,7 @@ export class FollowerAppends {
     const { baseOffset, lastEpoch, highWatermark, logStart, batches, bytes } = staged
     const { leader, session } = staged.from
     if (replica.machine.mayWrite(leader, { session, baseOffset, lastEpoch })) {
-      // If the disk is full, the machine has left the leader already, and doesn't need to know what was not written.
+      // If the disk is full, the state machine has left the leader already, and doesn't need to know what was not written.
       if (!this.log.append(batches, services.world.clock.wallMs())) return
       services.counters.followerAppends++
       services.counters.followerBytes += bytes
@@ -109,7 +109,7 @@ export class FollowerAppends {
     replica.step({ kind: 'fromLeader', from: leader, message })
   }
 
-  /** Removes what the leader's log does not continue. Returns false if that failed. */
+  /** Truncates the records that diverge from the leader's log. Returns false if that failed. */
   truncate(truncateTo: number | null, restartAt: number | null): boolean {
     const { services } = this
     const { log, topic, partition, machine } = this.replica
@@ -139,7 +139,7 @@ export class FollowerAppends {
   }
 }
 
-/** How a follower changed its log so that it continues that of its leader. */
+/** How a follower changed its log to match the leader's. */
 export interface Truncation {
   /** The end of the log before and after. */
   readonly from: number
@@ -151,8 +151,8 @@ export interface Truncation {
 
 /** What to log about a truncation; null if no record was removed. */
 export function truncationMessage({ from, to, restarted, wasEmpty }: Truncation): string | null {
-  if (restarted && wasEmpty) return `log begins at ${to}, like that of the leader`
-  if (restarted && to > from) return `log begins anew at ${to}: the leader no longer has the records after ${from}`
-  if (restarted) return `log begins anew at ${to}: the leader has other records`
+  if (restarted && wasEmpty) return `log starts at ${to}, the leader's log start offset`
+  if (restarted && to > from) return `log reset to ${to}: the leader no longer has the records after ${from}`
+  if (restarted) return `log reset to ${to}: the leader has different records`
   return to < from ? `log truncated to ${to}: the leader does not have the records up to ${from - 1}` : null
 }

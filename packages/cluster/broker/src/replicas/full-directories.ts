@@ -5,7 +5,7 @@ import type { LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerReplica } from './replica.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
-/** The controller considers a directory full until it has taken records for this long, so that leaderships don't move back and forth. */
+/** The controller considers a directory full until it has accepted records for this long, so that leadership does not flap. */
 const SETTLED_US = 10_000_000
 /** A disk may stall only under load. So the time doubles, up to this, for one that stalls again within this time after its return. */
 const LONGEST_SETTLED_US = 600_000_000
@@ -21,7 +21,7 @@ export interface FullDirectoriesParts {
   readonly directories: LogDirectories
   readonly replicas: ReplicaSlots
   readonly image: ClusterImage
-  /** Applies retention now, which may make room. */
+  /** Applies retention now, which may free disk space. */
   hurryRetention(): void
   /** Reports the full directories to the controller. */
   heartbeatSoon(): void
@@ -48,7 +48,7 @@ export class FullDirectories {
     if (error.code !== 'ENOSPC' && !replica.directory.stalled && this.refused.size === 0) {
       const { topic, partition } = replica
       const fields = { topic, partition, reason: error.message }
-      this.parts.world.log.error(fields, 'cannot append records for lack of resources: trying again in a second')
+      this.parts.world.log.error(fields, 'cannot append records for lack of resources: retrying in a second')
     }
     this.refused.add(replica)
     replica.setUnfit(true)
@@ -77,7 +77,7 @@ export class FullDirectories {
     this.probations.set(directory, { untilUs: now + lengthUs, lengthUs })
   }
 
-  /** The time beyond `SETTLED_US` is not spent while a partition refuses writes for lack of a replica in this directory. */
+  /** A probation is cut back to `SETTLED_US` while a partition rejects writes for lack of a replica in this directory. */
   private shortenIfNeeded(directory: LogDirectory, now: number): void {
     const { untilUs = 0, lengthUs = 0 } = this.probations.get(directory) ?? {}
     if (now >= untilUs || now < untilUs - lengthUs + SETTLED_US) return

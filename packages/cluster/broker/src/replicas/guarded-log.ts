@@ -24,7 +24,7 @@ export class GuardedLog {
   private checkpointed: number
   /** Writes of checkpoints that the next append has to wait for. */
   private holds = 0
-  /** The wall time of the last append. What a start repeats from the journal does not count. */
+  /** The wall time of the last append. Journal replay at startup does not count. */
   writtenMs: number
 
   constructor(log: PartitionLog, directory: LogDirectory, timers: Timers, owner: GuardedLogOwner) {
@@ -47,7 +47,7 @@ export class GuardedLog {
     return this.write(() => this.log.append(batches, nowMs, atOnce))
   }
 
-  /** Whether a crash of the process may cost records below `end`, whatever is written, because the last truncation is not on disk. */
+  /** Whether a crash of the process may lose records below `end`, whatever is written, because the last truncation is not on disk. */
   mayLose(end: number): boolean {
     return this.log.truncating && this.log.durableEnd < end
   }
@@ -61,7 +61,7 @@ export class GuardedLog {
     return this.attempt(run, (error) => this.owner.full(error))
   }
 
-  /** Changes the log in another way than by an append. Returns false if that failed: after a transient failure it can be tried again, else the owner was notified. */
+  /** Changes the log in another way than by an append. Returns false if that failed: after a transient failure it can be retried, otherwise the owner was notified. */
   change(run: () => void): boolean {
     return this.attempt(run, () => undefined)
   }
@@ -80,8 +80,8 @@ export class GuardedLog {
 
   /**
    * Writes the high watermark into the checkpoint, as far as the records below it are on disk. After an unclean election it may be lower
-   * than before. Then the checkpoint must be on disk before the next append: after a crash, new records below the old watermark would
-   * count as committed.
+   * than before. Then the checkpoint must be on disk before the next append: after a crash, new records below the old high watermark would
+   * be treated as committed.
    */
   checkpointWatermark(offset: number): void {
     if (offset === this.checkpointed) return
@@ -115,7 +115,7 @@ export class GuardedLog {
     else if (this.holds === 0) this.owner.released()
   }
 
-  /** Damage in one log is no failure of its directory. */
+  /** Damage in one log is not a failure of its directory. */
   private diskError(error: IoError): void {
     const { quarantined } = this.log
     if (quarantined === null) this.owner.failed(error)

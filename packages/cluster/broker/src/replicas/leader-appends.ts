@@ -7,7 +7,7 @@ import type { PendingReplicas } from './pending-replicas.ts'
 import { type BatchStamp, ProduceQueue } from './produce-queue.ts'
 import type { LeaderReplica } from './replica-state.ts'
 
-/** How long batches wait for a disk that does not keep up. By then their clients have given up, and may send them again. */
+/** How long batches wait for a disk that does not keep up. By then their clients have timed out, and may retry. */
 const LONGEST_WAIT_US = 30_000_000
 
 export interface LeaderServices {
@@ -38,17 +38,17 @@ export class LeaderAppends {
     this.queue = new ProduceQueue(services.answers)
   }
 
-  /** How many produces wait for the watermark. */
+  /** How many produce requests wait for the high watermark. */
   get parkedCount(): number {
     return this.queue.parkedCount
   }
 
-  /** Why an append would be refused now, or NONE. */
+  /** Why an append would be rejected now, or NONE. */
   refusal(acks: 0 | 1 | -1): ErrorCode {
     const { replica } = this
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return error
-    // Clients repeat their requests after this error, until the copy is promoted.
+    // This error is retriable, so clients retry until the mirror topic is promoted.
     if (replica.settings.mirror !== null) return ErrorCode.NOT_ENOUGH_REPLICAS
     if (replica.unfit || replica.directory.obstacle !== null) return ErrorCode.KAFKA_STORAGE_ERROR
     return acks === -1 && !replica.machine.enoughReplicas ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NONE
@@ -62,7 +62,7 @@ export class LeaderAppends {
       services.counters.refusedAppends++
       replica.producers.refused(batch)
       if (replica.settings.mirror === null) return services.answers.fail(answer, error)
-      const message = `topic ${replica.topic} is still copied from another cluster: try again when it was promoted`
+      const message = `topic ${replica.topic} is still being copied from another cluster: retry after it has been promoted`
       return services.answers.refuse({ answer, error, message, logStart: replica.machine.logStart })
     }
     const verdict = replica.producers.check(batch, origin)
@@ -88,11 +88,11 @@ export class LeaderAppends {
       return answers.refuse({ answer, error, message, logStart: this.replica.machine.logStart })
     }
     if (verdict.outcome === 'accepted' || acks === 0) return
-    // The same answer as the first time, with the time of the append if the topic has log-append time.
+    // The same response as the first time, with the time of the append if the topic has log-append time.
     const logAppendTimeMs = this.replica.settings.logAppendTime ? verdict.timestampMs : -1
     const { baseOffset, lastOffset } = verdict
     const { highWatermark, enoughReplicas, logStart } = this.replica.machine
-    // A repetition that cannot be acknowledged yet waits like one with acks=all.
+    // A duplicate that cannot be acknowledged yet waits like one with acks=all.
     if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {
       // If the first request had acks=all, the batch may still be in memory only.
       if (!this.log.preserve(lastOffset + 1)) return answers.fail(answer, ErrorCode.KAFKA_STORAGE_ERROR)
@@ -102,7 +102,7 @@ export class LeaderAppends {
     queue.passed(highWatermark, enoughReplicas, logStart)
   }
 
-  /** Writes what is staged, then has it sent to the followers, and answers acks=1. */
+  /** Writes what is staged, then has it sent to the followers, and acknowledges acks=1. */
   write(): void {
     const { queue, replica, services } = this
     if (queue.stagedCount === 0 || this.log.held) return
@@ -129,7 +129,7 @@ export class LeaderAppends {
     replica.appended(endOffset)
   }
 
-  /** The disk does not keep up, or a crash would cost records that are acknowledged with acks=1 now. */
+  /** The disk does not keep up, or a crash would lose records that are acknowledged with acks=1 now. */
   private get mustWait(): boolean {
     return this.replica.directory.overloaded || this.replica.log.truncating
   }
@@ -162,13 +162,13 @@ export class LeaderAppends {
     if (this.queue.stagedCount > 0) this.failStaged(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
-  /** Answers the produces below the watermark. */
+  /** Completes the produce requests below the high watermark. */
   committed(): void {
     const { highWatermark, enoughReplicas, logStart } = this.replica.machine
     this.queue.passed(highWatermark, enoughReplicas, logStart)
   }
 
-  /** Fails all produces that are staged or wait for the watermark. */
+  /** Fails all produce requests that are staged or wait for the high watermark. */
   failAll(error: ErrorCode): void {
     this.queue.failAll(error)
     this.replica.producers.abandoned()

@@ -14,14 +14,14 @@ export class LogStartWaiters {
     return this.waiters.size === 0
   }
 
-  /** The caller cancels the returned timer when its request has timed out. Else a client that sends it again and again would fill the memory. */
+  /** The caller cancels the returned timer when its request has timed out. Otherwise a client that keeps retrying would exhaust memory. */
   add(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer {
     const waiter = { offset, done }
     this.waiters.add(waiter)
     return { cancel: () => void this.waiters.delete(waiter) }
   }
 
-  /** Answers the requests that are done. */
+  /** Completes the requests up to the low watermark. */
   passed(lowWatermark: number): void {
     if (this.empty) return
     const ready = Array.from(this.waiters).filter(({ offset }) => offset <= lowWatermark)

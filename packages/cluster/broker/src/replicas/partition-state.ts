@@ -2,7 +2,7 @@ import type { Uuid } from '@millrace/base'
 import { type ClusterImage, isElectedUncleanly, neededInSync, type PartitionImage } from '@millrace/metadata'
 import type { BrokerState, PartitionState } from '@millrace/replication'
 
-/** The committed metadata of a partition in the form that its machine takes. */
+/** The committed metadata of a partition in the form that its state machine takes. */
 export function partitionState(image: PartitionImage, minInsyncReplicas: number): PartitionState {
   const { replicas, isr, elr, leader, leaderEpoch, partitionEpoch, lineEpoch, keptEpochs, doubtEpoch } = image
   const uncleanlyElected = image.leaderRecovery === 'recovering'
@@ -25,7 +25,7 @@ export function partitionState(image: PartitionImage, minInsyncReplicas: number)
   }
 }
 
-/** The brokers of the cluster in the form that the machines of leaders take: one map for all of them, updated in place. */
+/** The brokers of the cluster in the form that the state machines of leaders take: one map for all of them, updated in place. */
 export class BrokerStates {
   readonly map = new Map<number, BrokerState>()
 

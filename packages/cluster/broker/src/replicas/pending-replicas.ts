@@ -47,7 +47,7 @@ export class PendingReplicas {
     this.schedule()
   }
 
-  /** The watermark, the log start or the leadership of the replica changed. */
+  /** The high watermark, the log start or the leadership of the replica changed. */
   addChanged(replica: ChangedReplica): void {
     this.changed.add(replica)
     this.schedule()
@@ -63,7 +63,7 @@ export class PendingReplicas {
     for (const appends of produced) appends.write()
   }
 
-  /** Notifies those who watch the replicas that changed. */
+  /** Notifies the watchers of the replicas that changed. */
   notify(): void {
     if (this.changed.size === 0) return
     const { changed } = this

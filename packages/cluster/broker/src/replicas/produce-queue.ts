@@ -26,7 +26,7 @@ interface Repeat {
   readonly answer: AppendAnswer
 }
 
-/** A produce with acks=all that waits for the watermark. */
+/** A produce request with acks=all that waits for the high watermark. */
 export interface Waiter {
   readonly answer: AppendAnswer
   readonly baseOffset: number
@@ -52,14 +52,14 @@ export interface BatchStamp {
 }
 
 /**
- * The produces of one partition: staged until the end of the turn, then parked in the order of their offsets until the watermark passes
+ * The produce requests of one partition: staged until the end of the turn, then parked in the order of their offsets until the high watermark passes
  * them. All have the same leader epoch, because a change of leadership empties the queue.
  */
 export class ProduceQueue {
   private readonly answers: Answers
   private staged: Staged[] = []
   private waiters: Waiter[] = []
-  /** Waiters before this index are answered. */
+  /** Waiters before this index are completed. */
   private head = 0
 
   constructor(answers: Answers) {
@@ -78,7 +78,7 @@ export class ProduceQueue {
     this.staged.push({ batch, acks, answer, repeats: null })
   }
 
-  /** A retry of a batch that is staged: it gets the same answer. */
+  /** A retry of a batch that is staged: it gets the same response. */
   repeat(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer): void {
     const first = this.staged.findLast((staged) => isSame(staged.batch, batch))
     assert(first !== undefined, `producer ${producerId(batch, 0)} retries a batch that is not staged`)
@@ -112,7 +112,7 @@ export class ProduceQueue {
     return { batches, baseOffset: stamp.baseOffset, endOffset: next, bytes, atOnce }
   }
 
-  /** The staged batches were written. Answers acks=1; acks=all waits for the watermark. */
+  /** The staged batches were written. Acknowledges acks=1; acks=all waits for the high watermark. */
   written(stamp: BatchStamp, logStart: number): void {
     const { logAppendTimeMs } = stamp
     let baseOffset = stamp.baseOffset
@@ -131,7 +131,7 @@ export class ProduceQueue {
     else if (acks === 1) this.answers.succeed(waiter, logStart)
   }
 
-  /** Answers everything below the watermark; with NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR is smaller than `min.insync.replicas`. */
+  /** Completes everything below the high watermark; with NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR is smaller than `min.insync.replicas`. */
   passed(highWatermark: number, enoughReplicas: boolean, logStart: number): void {
     const error = enoughReplicas ? ErrorCode.NONE : ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
     for (let waiter = this.waiters[this.head]; waiter !== undefined; waiter = this.waiters[this.head]) {

@@ -42,7 +42,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   private states = new ProducerStates()
   private first = new FirstBatches()
   private readonly undecided = new UndecidedTransactions()
-  /** Where the snapshot was taken that was loaded. It does not say which transactions ended shortly before. */
+  /** The offset of the loaded snapshot. A snapshot does not record which transactions ended shortly before it. */
   private loadedAt = -1
   private expiry: Steps<number> | null = null
   /** Reused for all batches, to save allocations. */
@@ -68,7 +68,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return verdict
   }
 
-  /** A batch was refused without `check`. Later ones of its producer must not overtake it. */
+  /** A batch was rejected without `check`. Later ones of its producer must not overtake it. */
   refused(batch: Uint8Array): void {
     this.arrived(this.read(batch, 0))
   }
@@ -82,7 +82,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return this.states.checkMarker(marker)
   }
 
-  /** Whether the producer has an open transaction in its present epoch. */
+  /** Whether the producer has an open transaction in its current epoch. */
   isInTransaction(producer: ProducerIdentity): boolean {
     return this.states.isInTransaction(producer)
   }
@@ -97,7 +97,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     this.states.dropStaged()
   }
 
-  /** The watermark has reached `offset`, and the log begins at `logStart`. */
+  /** The high watermark has reached `offset`, and the log begins at `logStart`. */
   settled(offset: number, logStart: number): void {
     this.states.committedUpTo(offset)
     this.states.logStartMoved(logStart)
@@ -110,8 +110,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 
   /**
-   * The first offset of the oldest transaction whose marker is missing or not committed; Infinity when there is none. Of those that ended shortly before a start nobody knows
-   * where they began. They don't count, as in Kafka: readers would else find nothing until the other replicas are back.
+   * The first offset of the oldest transaction whose marker is missing or not committed; Infinity when there is none. For those that ended shortly before a restart
+   * it is unknown. They are ignored, as in Kafka: otherwise consumers would get nothing until the other replicas are back.
    */
   firstUnstableOffset(highWatermark: number): number {
     this.undecided.committedUpTo(highWatermark)
@@ -130,12 +130,12 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return this.states.abortedWithin(from, below)
   }
 
-  /** Forgets the producers that have written nothing for `expirationMs`, and returns their number. */
+  /** Expires the producers that have written nothing for `expirationMs`, and returns their number. */
   expire(nowMs: number, expirationMs: number): number {
     return allSteps(this.expirySteps(nowMs, expirationMs))
   }
 
-  /** Begins that, or goes on with it, for one step. Returns whether there are more. */
+  /** Runs one step of that expiration. Returns whether more steps remain. */
   expireSome(nowMs: number, expirationMs: number): boolean {
     this.expiry ??= this.expirySteps(nowMs, expirationMs)
     if (this.expiry.next().done === true) this.expiry = null
@@ -239,7 +239,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     header.transactional = isTransactional(bytes, at)
     header.control = isControl(bytes, at)
     header.baseOffset = baseOffset(bytes, at)
-    // Compaction keeps the time of a batch without records in the base timestamp.
+    // Compaction keeps the timestamp of a batch without records in the base timestamp.
     header.maxTimestamp = recordCount(bytes, at) === 0 ? baseTimestamp(bytes, at) : maxTimestamp(bytes, at)
     const marker = header.control ? markerOf(bytes, at) : NO_MARKER
     header.coordinatorEpoch = marker.coordinatorEpoch

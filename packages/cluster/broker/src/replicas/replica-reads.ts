@@ -6,7 +6,7 @@ import type { EpochAnswer, FetchState, OffsetAnswer, OffsetLimits, ReadLimits, R
 import type { ReplicaState } from './replica-state.ts'
 
 /**
- * Reads of consumers. They get no records at or above the watermark, and an error if they expect another leader epoch. With isolation `read_committed` they
+ * Reads of consumers. They get no records at or above the high watermark, and an error if they expect another leader epoch. With isolation `read_committed` they
  * get none at or above the last stable offset, where the oldest transaction begins that is open or whose marker is not committed.
  */
 export class ReplicaReads {
@@ -96,7 +96,7 @@ export class ReplicaReads {
     return { error, offset: logStart, leaderEpoch: epochAt(replica, logStart) }
   }
 
-  /** Searches the log for a record. One that the client may not read yet counts as not found. */
+  /** Searches the log for a record. One that the client may not read yet is treated as not found. */
   find(
     replica: ReplicaState,
     { currentLeaderEpoch, isolation }: OffsetLimits,
@@ -111,7 +111,7 @@ export class ReplicaReads {
       if (failure !== null) this.readFailed(replica, failure)
       if (now !== ErrorCode.NONE) return done(now, null)
       if (hit !== null && hit.offset < readableEnd(replica, isolation)) return done(now, hit)
-      // A new leader doesn't know yet whether the records above its watermark are committed.
+      // A new leader doesn't know yet whether the records above its high watermark are committed.
       done(replica.machine.latestKnown ? now : ErrorCode.OFFSET_NOT_AVAILABLE, null)
     }
     if (replica.directory.stalled) replica.directory.refuse(found)
@@ -131,7 +131,7 @@ export class ReplicaReads {
   }
 
   private readFailed(replica: ReplicaState, error: IoError): void {
-    // The stall is in the log already.
+    // The stall has been logged already.
     if (replica.directory.stalled) return
     this.world.log.error(
       { topic: replica.topic, partition: replica.partition, error },
@@ -152,7 +152,7 @@ function readError(replica: ReplicaState, currentLeaderEpoch: number, leaderOnly
 }
 
 /**
- * Only such a follower serves consumers. Another one may lack committed records, so it would call their offsets out of range, or let consumers wait for
+ * Only such a follower serves consumers. Another one may lack committed records, so it would report their offsets as out of range, or let consumers wait for
  * records that it does not get.
  */
 function followsInSync({ image, machine, unfit }: ReplicaState): boolean {
@@ -165,7 +165,7 @@ function below({ machine }: ReplicaState): FetchState {
 }
 
 /**
- * Where the readable part of the log ends: at the watermark, or with `read_committed` (1) at the last stable offset. That is never below the log start, also
+ * Where the readable part of the log ends: at the high watermark, or with `read_committed` (1) at the last stable offset. That is never below the log start, also
  * when the first records of an open transaction were deleted: a consumer that begins at the end would get OFFSET_OUT_OF_RANGE.
  */
 function readableEnd({ machine, producers }: ReplicaState, isolation: 0 | 1): number {

@@ -9,7 +9,7 @@ import type { Quarantine, ReplicaSlot } from './replica-slots.ts'
 const DIRECTORY_FAILED = 'its log directory failed'
 const EMPTY = 'its log is empty, and the partition has no leader'
 
-/** Tells the controller which replicas of this broker it must not rely on. */
+/** Reports to the controller which replicas of this broker it must not rely on. */
 export class ReplicaReports {
   private readonly nodeId: number
   private readonly directories: LogDirectories
@@ -23,7 +23,7 @@ export class ReplicaReports {
 
   /**
    * The controller removes the replicas that the metadata assigns to a failed directory from their ISRs. It doesn't know of a log that
-   * was in another directory than the assigned one, because somebody moved its folder, so that replica is reported.
+   * was in another directory than the assigned one, because an operator moved it, so that replica is reported.
    */
   misplaced(image: PartitionImage, failed: LogDirectory): void {
     // If this is the only replica in sync, the partition has to wait for the directory.
@@ -33,7 +33,7 @@ export class ReplicaReports {
 
   /**
    * Reports an empty replica in neither ISR nor ELR while the partition has no leader. If all replicas turn out to be empty, the controller
-   * can elect one. A log counts as empty only if it certainly never had records: recovery has not truncated it, and it is in the assigned
+   * can elect one. A log is treated as empty only if it certainly never had records: recovery has not truncated it, and it is in the assigned
    * directory, not in the replacement of a lost one.
    */
   ifEmpty({ image, found }: ReplicaSlot): void {

@@ -31,7 +31,7 @@ const KEPT_AFTER_UNCLEAN_ELECTION_US = 2_000_000
 const NO_FOLDER = 'its log directory does not contain it'
 const REPAIRED = 'its log was repaired, and other replicas may have the records that it lacks'
 
-/** Creates, replaces and removes the replicas of this broker, as the committed metadata says. */
+/** Creates, replaces and removes the replicas of this broker, according to the committed metadata. */
 export class ReplicaSet implements ReplicaOwner {
   private readonly nodeId: number
   private readonly slots: ReplicaSlots
@@ -93,10 +93,10 @@ export class ReplicaSet implements ReplicaOwner {
     const isOwn = (topicId: Uuid, partition: number): boolean =>
       image.partition(topicId, partition)?.replicas.includes(this.nodeId) ?? false
     for (const slot of this.slots.slots()) if (!isOwn(slot.image.topicId, slot.image.partition)) this.remove(slot)
-    // Before logs are created: a topic that was deleted and created again uses the same folder names.
+    // Before logs are created: a topic that was recreated uses the same directory names.
     this.directories.moveAsideIf(({ log }) => !isOwn(log.topicId, log.partition))
     for (const partition of image.partitionsOf(this.nodeId)) this.follow(partition)
-    // What is left are second logs of partitions whose log in another directory is used.
+    // What remains are duplicate logs of partitions whose log in another directory is used.
     this.directories.moveAsideIf(() => true)
     this.started = true
   }
@@ -124,7 +124,7 @@ export class ReplicaSet implements ReplicaOwner {
     } else if (slot.phase === 'serving' && slot.found !== null) this.serve(slot, slot.found)
   }
 
-  /** The broker has a new epoch, and machines must not continue under the old one. `imageChanged` creates new ones. */
+  /** The broker has a new epoch, and state machines must not continue under the old one. `imageChanged` creates new ones. */
   epochLost(): void {
     for (const slot of this.slots.slots()) this.endReplica(slot, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
@@ -162,7 +162,7 @@ export class ReplicaSet implements ReplicaOwner {
     this.enterQuarantine(slot, { reason, blank: false })
   }
 
-  /** Uses a repaired log: no other replica has the records that it lacks, or they were given up. */
+  /** Uses a repaired log: no other replica has the records that it lacks, or their loss was accepted. */
   private acceptRepair(slot: ReplicaSlot, found: FoundLog): void {
     const { topic, partition } = slot.image
     slot.phase = 'creating'
@@ -185,7 +185,7 @@ export class ReplicaSet implements ReplicaOwner {
     else if (this.lacksLog(image))
       this.enterQuarantine(slot, { reason: NO_FOLDER, blank: this.directories.areAllOnline && hiddenIn === null })
     else if (hiddenIn !== null && image.replicas.length === 1) this.leaveOffline(slot, hiddenIn)
-    // An empty log would displace the folder that can't be read, and count as blank. So it waits for a leader to copy from.
+    // An empty log would displace the directory that can't be read, and be treated as blank. So it waits for a leader to copy from.
     else if (!isUnassigned && hiddenIn === null) this.create(slot)
     else {
       slot.phase = 'quarantined'
@@ -193,17 +193,17 @@ export class ReplicaSet implements ReplicaOwner {
     }
   }
 
-  /** The only log of the partition may be in a folder that can't be read. An empty one would displace it. */
+  /** The only log of the partition may be in a directory that can't be read. An empty one would displace it. */
   private leaveOffline(slot: ReplicaSlot, directory: string): void {
     const { topic, partition } = slot.image
     slot.phase = 'offline'
-    const event = `replica is offline: its folder in ${directory} cannot be read; fix its permissions or move it away, and restart the node`
+    const event = `replica is offline: its partition directory in ${directory} cannot be read; fix its permissions or move it away, and restart the node`
     this.services.partitionLogger.error({ topic, partition }, event)
   }
 
   /**
-   * When the broker starts, a replica in ISR or ELR should have a log. It lacks one if the broker ended before it could create it, or if
-   * the folder was deleted, and the broker can't tell which. The replica must not lead with an empty log while others may have records, so
+   * When the broker starts, a replica in ISR or ELR should have a log. It lacks one if the broker stopped before it could create it, or if
+   * the directory was deleted, and the broker can't tell which. The replica must not lead with an empty log while others may have records, so
    * the controller decides.
    */
   private lacksLog(image: PartitionImage): boolean {
@@ -245,7 +245,7 @@ export class ReplicaSet implements ReplicaOwner {
     const { image } = slot
     slot.phase = 'serving'
     slot.quarantine = null
-    // A machine keeps its broker epoch. `imageChanged` makes one for the next.
+    // A state machine is bound to its broker epoch. `imageChanged` creates one for the next epoch.
     if (!this.services.membership.applied) return
     const replica = this.factory.create(image, found, this)
     this.slots.setReplica(slot, replica)
@@ -265,7 +265,7 @@ export class ReplicaSet implements ReplicaOwner {
     this.enterQuarantine(slot, { reason, blank: false, hasAcked })
   }
 
-  /** The machine waits for a truncation that failed because the disk is full. A new machine asks for it again. */
+  /** The state machine waits for a truncation that failed because the disk is full. A new one requests it again. */
   restartLater(replica: BrokerReplica): void {
     const slot = this.slotOf(replica)
     if (slot === null) return
@@ -344,7 +344,7 @@ export class ReplicaSet implements ReplicaOwner {
     const wanted = (): boolean => !slot.removed
     this.directories.replace(slot.found, this.factory.settingsOf(slot.image).log, wanted, (found) => {
       this.creating--
-      const event = 'quarantined replica begins anew with an empty log'
+      const event = 'quarantined replica restarts with an empty log'
       if (found !== null) this.services.partitionLogger.warn({ topic, partition }, event)
       this.created(slot, directory, found)
     })

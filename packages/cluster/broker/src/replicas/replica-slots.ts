@@ -25,7 +25,7 @@ export interface Quarantine {
   readonly leaderEpoch: number
 }
 
-/** A partition that the metadata assigns to this broker, and how far its replica is. */
+/** A partition that the metadata assigns to this broker, and the state of its replica. */
 export interface ReplicaSlot {
   image: PartitionImage
   phase: SlotPhase
@@ -39,7 +39,7 @@ export interface ReplicaSlot {
 /** The partitions that are assigned to this broker, and their replicas. */
 export class ReplicaSlots {
   private readonly topics = new Map<Uuid, (ReplicaSlot | undefined)[]>()
-  /** The replicas of all slots, for those who visit all of them often. */
+  /** The replicas of all slots, for frequent iteration. */
   private readonly replicas = new Set<BrokerReplica>()
 
   all(): Iterable<BrokerReplica> {

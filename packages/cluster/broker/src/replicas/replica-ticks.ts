@@ -17,7 +17,7 @@ export interface Ticking {
 
 /**
  * Gives replicas their ticks: each tick while something happens to them, and else one per interval. That interval is a time, not a number of ticks: on an
- * overloaded machine ticks are late, and a leader whose ticks are too far apart takes them for pauses and removes no follower from the ISR.
+ * overloaded host ticks are late, and a leader whose ticks are too far apart takes them for pauses and removes no follower from the ISR.
  */
 export class ReplicaTicks {
   /** The time between two ticks. */

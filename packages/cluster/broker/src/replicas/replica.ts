@@ -35,10 +35,10 @@ import type { ReplicaTicks } from './replica-ticks.ts'
 import type { TopicSettings } from './topic-settings.ts'
 import { TransactionalAppends, type TransactionalServices } from './transactional-appends.ts'
 
-/** For so many ticks after an event a replica gets every tick. Longer than the longest delay of its machine's retries. */
+/** A replica gets every tick for this many ticks after an event. That outlasts the maximum retry backoff of its state machine. */
 const BUSY_TICKS = 30
 const RESIGNS =
-  'this leader reaches too few followers: offering them the partition; check the network between the brokers'
+  'this leader reaches too few followers: offering them the leadership; check the network between the brokers'
 
 /** The parts of the broker that all replicas share. */
 export interface ReplicaServices extends LeaderServices, FollowerServices, TransactionalServices {
@@ -64,9 +64,9 @@ export interface FollowerSession {
   close(): void
 }
 
-/** Takes replicas out of service that can't go on with their log. */
+/** Takes replicas out of service that cannot continue with their log. */
 export interface ReplicaOwner {
-  /** The log is damaged. `hasAcked`: its leader may take it for intact. */
+  /** The log is damaged. `hasAcked`: its leader may assume that it is intact. */
   quarantine(replica: BrokerReplica, reason: string, hasAcked?: boolean): void
   /** The log could not be truncated because the disk is full. */
   restartLater(replica: BrokerReplica): void
@@ -83,8 +83,8 @@ export interface ReplicaParts {
 }
 
 /**
- * One replica on this broker: its log, its machine, and the clients that wait for it. The machine decides; the replica carries out its
- * decisions in the documented order: truncate the log, change the ISR, send, answer.
+ * One replica on this broker: its log, its state machine, and the clients that wait for it. The state machine decides; the replica applies its
+ * decisions in the documented order: truncate the log, change the ISR, send, respond.
  */
 export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, LogEvents, GuardedLogOwner {
   readonly topicId: Uuid
@@ -111,14 +111,14 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   readonly waits = (done: () => void): boolean => this.produced.waits(done)
   /** The leader whose stream this replica uses, or -1. Set by the streams. */
   followedLeader = -1
-  /** The value of the broker's counter `replicaSteps` at the machine's last input: while it stays the same, nothing about the replica has changed. */
+  /** The value of the broker's counter `replicaSteps` at the state machine's last input: while it stays the same, nothing about the replica has changed. */
   steps: number
   private readonly services: ReplicaServices
   private readonly owner: ReplicaOwner
   private readonly guardedLog: GuardedLog
   private readonly watchers = new Set<() => void>()
   private readonly logStartWaiters = new LogStartWaiters()
-  /** The number of the last `touch`, from the same counter as `steps`. What readers are told can change without an input of the machine. */
+  /** The number of the last `touch`, from the same counter as `steps`. What consumers see can change without an input of the state machine. */
   private touched = 0
   private knownWatermark: number
   private knownLogStart: number
@@ -236,7 +236,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.services.membership.serving() ? this.ended : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
-  /** Why an append would be refused now, or NONE. */
+  /** Why an append would be rejected now, or NONE. */
   appendRefusal(acks: 0 | 1 | -1): ErrorCode {
     return this.produced.refusal(acks)
   }
@@ -250,7 +250,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.act(this.machine.step(input))
   }
 
-  /** An input that the machine has had before. It changes nothing, so the replica stays idle. */
+  /** An input that the state machine has had before. It changes nothing, so the replica stays idle. */
   repeat(input: PartitionInput): void {
     if (this.ended === ErrorCode.NONE) this.act(this.machine.step(input))
   }
@@ -320,7 +320,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   fromLeader(from: number, message: FromLeader): void {
-    // Messages count in the order in which they were sent, so earlier batches are written first.
+    // Messages apply in the order in which they were sent, so earlier batches are written first.
     this.replicated.write()
     this.step({ kind: 'fromLeader', from, message })
   }
@@ -342,7 +342,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.step({ kind: 'logStart', offset: this.log.logStart })
   }
 
-  /** Forgets producers that have written nothing for `expirationMs`. Returns true if there are so many that it must be called again. */
+  /** Expires producers that have written nothing for `expirationMs`. Returns true if there are so many that it must be called again. */
   expireProducers(nowMs: number, expirationMs: number): boolean {
     return this.ended === ErrorCode.NONE && this.producers.expireSome(nowMs, expirationMs)
   }
@@ -353,7 +353,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.step({ kind: 'unfit', unfit })
   }
 
-  /** Takes this object out of service for good. Everybody who waits for it gets `error`. */
+  /** Takes this object out of service permanently. All waiting requests fail with `error`. */
   end(error: ErrorCode): void {
     if (this.ended !== ErrorCode.NONE) return
     this.ended = error
@@ -385,9 +385,9 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     for (const watcher of Array.from(this.watchers)) watcher()
   }
 
-  // Decisions of the machine.
+  // Decisions of the state machine.
 
-  /** Reads everything from `output` first: the machine's next step overwrites it. */
+  /** Reads everything from `output` first: the state machine's next step overwrites it. */
   private act(output: PartitionOutput): void {
     const { services, machine, log, guardedLog } = this
     this.steps = ++services.counters.replicaSteps
@@ -403,7 +403,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     for (const message of send) services.send(this, message)
     if (missingAtLeader !== null) services.membership.missingRecords.add(this, missingAtLeader)
     if (quarantine !== null) return this.owner.quarantine(this, quarantine)
-    // The machine learns of the truncation before anything else happens.
+    // The state machine learns of the truncation before anything else happens.
     if (truncates) this.step({ kind: 'truncated', endOffset: log.endOffset, generation: log.generation })
     if (machine.highWatermark !== this.knownWatermark || machine.logStart !== this.knownLogStart) this.offsetsMoved()
     guardedLog.checkpointWatermark(machine.durableHighWatermark)

@@ -17,7 +17,7 @@ export interface TopicSettings {
   readonly config: TopicConfig
   readonly log: LogConfig
   readonly logAppendTime: boolean
-  /** The topic of another cluster that this one copies, so that clients cannot write; null for others. */
+  /** The topic of another cluster that this one mirrors, so that clients cannot write; null for others. */
   readonly mirror: MirrorSource | null
   /** `leader.replication.throttled.replicas` and `follower.replication.throttled.replicas`; null if there are none. */
   readonly throttledLeaders: ThrottledReplicas | null
@@ -63,12 +63,12 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
       minCompactionLagMs,
       maxCompactionLagMs,
       minCleanableDirtyRatio,
-      // A promoted copy may be far larger than its source until it is compacted.
+      // A promoted mirror topic may be far larger than its source until it is compacted.
       compactsFirst: mirrorOrigin(configs) !== null,
       ...(mirror === null ? {} : KEPT_WHOLE),
     },
   }
 }
 
-/** A copy has the records that its source has: it begins where that begins, and is not compacted by itself. */
+/** A mirror topic has the same records as its source: it follows the source's log start, and is not compacted locally. */
 const KEPT_WHOLE = { retentionMs: -1, retentionBytes: -1, cleanupPolicy: ['delete'] } as const

@@ -19,13 +19,13 @@ export interface TransactionalServices {
   askCoordinator(question: PartitionQuestion): void
 }
 
-/** The question to the coordinator about the transaction of one producer, and who waits for the answer. */
+/** The pending verification of one producer's transaction with its coordinator, and the callbacks that wait for it. */
 interface Confirmation {
   readonly producer: ProducerIdentity
   readonly transaction: ProducedTransaction
   readonly leaderEpoch: number
   readonly waiting: ((error: ErrorCode) => void)[]
-  /** A marker of the producer was written in the meantime, so that the answer may be about the transaction before. */
+  /** A marker of the producer was written in the meantime, so that the response may be about the transaction before. */
   isOutdated: boolean
 }
 
@@ -48,7 +48,7 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
 
   // oxlint-disable-next-line max-params -- the parameters of an append, and the transaction.
   append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, transaction: ProducedTransaction): void {
-    // A copy refuses the batch. It must not become part of the transaction, whose marker it would refuse, too.
+    // A mirror topic rejects the batch. It must not become part of the transaction, whose marker it would reject, too.
     if (this.replica.settings.mirror !== null) return this.appends.append(batch, acks, answer)
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
     const client = transaction.isSerial === true ? 'serial' : 'client'
@@ -84,7 +84,7 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const { services, replica } = this
-    // A copy takes no marker and needs none: the transaction has written to a deleted topic of this name.
+    // A mirror topic accepts no marker and needs none: the transaction has written to a deleted topic of this name.
     if (replica.settings.mirror !== null && !replica.producers.hasOpenTransaction(marker.producerId))
       return done(replica.leaderError())
     const error = this.refusalOfEnd(marker)

@@ -35,7 +35,7 @@ interface Session extends FollowedSession {
 }
 
 /**
- * The follower's side of the stream to one leader, for all partitions that it leads. Reconnects with backoff. The machines of the partitions
+ * The follower's side of the stream to one leader, for all partitions that it leads. Reconnects with backoff. The state machines of the partitions
  * learn when the stream opens or breaks, and start new sessions.
  */
 export class FollowerStream {
@@ -92,7 +92,7 @@ export class FollowerStream {
     this.timer?.cancel()
   }
 
-  /** Sends a message of a replica's machine. Dropped if the stream is not open: the machine starts a new session when it opens. */
+  /** Sends a message of a replica's state machine. Dropped if the stream is not open: the state machine starts a new session when it opens. */
   message(replica: BrokerReplica, message: ToLeader): void {
     if (!this.isOpen) return
     if (message.kind === 'follow') this.follow(replica, message)
@@ -153,7 +153,7 @@ export class FollowerStream {
   private opened(bytes: Uint8Array): void {
     const problem = this.helloProblem(bytes)
     if (problem !== null) {
-      this.log.warn({ problem }, 'unexpected answer at the address of the leader: trying again')
+      this.log.warn({ problem }, 'unexpected response from the address of the leader: retrying')
       this.disconnect(problem)
       return this.connectLater()
     }

@@ -16,7 +16,7 @@ interface Begun {
 export class LargeBatches {
   private readonly begun = new Map<number, Begun>()
 
-  /** Returns the message with the complete batch, null if pieces are missing, or a text that says what is wrong. */
+  /** Returns the message with the complete batch, null if pieces are missing, or an error message. */
   take(message: Append): Append | string | null {
     const begun = this.begun.get(message.session)
     if (begun === undefined && !message.more) return message

@@ -128,13 +128,13 @@ export class LeaderStream implements PeerHandler, SessionStream {
     this.queue.end(session)
   }
 
-  /** The records that the follower needs next were deleted. It starts over when it learns the new log start. */
+  /** The records that the follower needs next were deleted. It resets its log when it learns the new log start. */
   private belowLog(session: SendSession): void {
     const { replica, brokerId: to } = session
     const { topic, partition, machine, log } = replica
     this.log.info(
       { topic, partition, offset: session.next, logStart: log.logStart },
-      'records that the follower needs are deleted: it starts over at the log start',
+      'records that the follower needs are deleted: it restarts at the log start offset',
     )
     this.outgoing.addMessage({
       kind: 'progress',
@@ -150,7 +150,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
   private logMissedPurge({ topic, partition, log }: BrokerReplica): void {
     this.parts.partitionLogger.warn(
       { follower: this.brokerId, topic, partition, purgedEnd: log.purgedEnd },
-      'the follower lacks tombstones or transaction markers that compaction has removed: it copies the log anew',
+      'the follower lacks tombstones or transaction markers that compaction has removed: it replicates the whole log again',
     )
   }
 
@@ -196,7 +196,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
     const replica = this.replicas.get(session)
     if (replica === undefined || replica.outOfService !== ErrorCode.NONE) return this.refuse(session)
     const sending = this.sessions.get(session)
-    // A follower that acknowledges more than it was sent is in error.
+    // A follower that acknowledges more than it was sent violates the protocol.
     if (sending !== undefined && durableEnd > sending.next) {
       const { topic, partition } = replica
       this.log.error(

@@ -53,7 +53,7 @@ export class ReplicationStreams {
     this.parts = parts
     const { world, brokerId, counters, partitionLogger, membership, replicas, schedule } = parts
     const { image } = membership
-    const disconnect = (id: number): void => this.followers.get(id)?.close('the follower acknowledges nothing')
+    const disconnect = (id: number): void => this.followers.get(id)?.close('the follower stopped acknowledging')
     this.silentFollowers = new SilentFollowers({ ...parts, disconnect })
     this.followerParts = {
       world,
@@ -101,7 +101,7 @@ export class ReplicationStreams {
     const follower = hello.nodeId
     const problem = this.helloProblem(hello, lane, own)
     if (problem !== null) {
-      world.log.warn({ follower, problem }, 'follower stream refused')
+      world.log.warn({ follower, problem }, 'follower stream rejected')
       return { refused: problem }
     }
     this.followers.get(follower)?.close('a newer stream of this follower')
@@ -136,7 +136,7 @@ export class ReplicationStreams {
     }
   }
 
-  /** Sends a message of a replica's machine. Dropped if there is no stream to that broker. */
+  /** Sends a message of a replica's state machine. Dropped if there is no stream to that broker. */
   send(replica: BrokerReplica, message: PartitionMessage): void {
     switch (message.kind) {
       case 'follow':
@@ -160,8 +160,8 @@ export class ReplicationStreams {
 
   /** Opens all streams again, because this broker has another epoch. */
   restart(): void {
-    for (const stream of this.followers.values()) stream.close('this broker registered anew')
-    for (const { stream } of this.leaders.values()) stream.reconnect('this broker registered anew')
+    for (const stream of this.followers.values()) stream.close('this broker registered again')
+    for (const { stream } of this.leaders.values()) stream.reconnect('this broker registered again')
   }
 
   end(reason: string): void {
@@ -216,7 +216,7 @@ export class ReplicationStreams {
     for (const [leader, { stream, followers }] of this.leaders) {
       if (followers > 0) continue
       this.leaders.delete(leader)
-      stream.end('nothing is followed there any more')
+      stream.end('no partition follows this leader any more')
     }
   }
 

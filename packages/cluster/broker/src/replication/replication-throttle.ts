@@ -105,7 +105,7 @@ export class ReplicationThrottle {
 
 /** Not frozen: V8 does not optimize loops over frozen arrays, and every append passes two. */
 const NONE: readonly Bucket[] = []
-/** With a rate near 0 the session tries again after this time. */
+/** With a rate near 0 the session retries after this time. */
 const LONGEST_WAIT_US = 1_000_000
 
 /** A token bucket with the bytes of one second. A batch of any size may be sent while the bucket isn't empty; the next one waits until the debt is paid. */
@@ -121,7 +121,7 @@ class Bucket {
 
   set rate(bytesPerSecond: number) {
     if (bytesPerSecond === this.bytesPerSecond) return
-    // Saved bytes or debt from another rate don't count.
+    // Tokens or debt from a previous rate are discarded.
     this.bytesPerSecond = bytesPerSecond
     this.bytes = bytesPerSecond
     this.atUs = this.clock.monotonicUs()

@@ -16,16 +16,16 @@ export const WINDOW_BYTES: number = LIMITS.replicationWindowBytes
 export const CATCH_UP_WINDOW_BYTES: number = catchUpWindowBytes()
 /**
  * A session whose batches are all acknowledged may send once more while a window is exceeded by less than this factor. So partitions on a disk of the
- * follower that hangs cannot keep the whole stream for themselves.
+ * follower that hangs cannot monopolize the stream.
  */
 const RESERVE_FACTOR = 1.5
 const READ_RETRY_US = 1_000_000
 /**
- * After a small frame, new batches wait until the follower has acknowledged it, for this time at most. So they share one frame, and many small
- * frames cost much processor time. The follower writes one group of batches after the other, so the batches would wait there instead.
+ * After a small frame, new batches wait until the follower has acknowledged it, for this time at most. They then share one frame: many small
+ * frames are expensive in CPU time. The follower writes one group of batches after the other, so the batches would wait there instead.
  */
 const GATHER_US = 1_000
-/** The longest delay of a throttled session, because its rate may change in between. */
+/** The maximum delay of a throttled session, because its rate may change in between. */
 const LONGEST_THROTTLE_US = 100_000
 
 /** Limits the rate of replication. */
@@ -68,7 +68,7 @@ export class SendQueue {
 
   constructor(parts: SendQueueParts) {
     this.parts = parts
-    // The reads that had begun when the window became full wait, and so do those that had begun when its reserve did.
+    // Buffers are held by the reads in flight when the window filled up, and by those in flight when its reserve did.
     retains('the send queue', () => {
       const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
       return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(mostReads()) }
@@ -211,7 +211,7 @@ export class SendQueue {
     return true
   }
 
-  /** Returns what the log can read at once. Else returns null, and the session is queued again when the read is done. */
+  /** Returns what the log can read at once. Otherwise returns null, and the session is queued again when the read is done. */
   private read(session: SendSession): LogSlice | null {
     const { log, directory } = session.replica
     if (session.next >= log.endOffset || session.pausedUntilUs > this.parts.clock.monotonicUs()) return null
@@ -220,7 +220,7 @@ export class SendQueue {
       return null
     }
     session.reading = true
-    // Checks the CRC: a follower would refuse damaged batches for ever.
+    // Checks the CRC: a follower would reject damaged batches forever.
     const slice = log.readProven(session.next, shareBytes(), log.endOffset, (error, late) => {
       session.reading = false
       this.reads.set(directory, this.readsOf(session) - 1)

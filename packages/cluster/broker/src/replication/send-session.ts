@@ -65,7 +65,7 @@ export class SendSession implements FollowerSession {
     this.sent.push({ endOffset, bytes, catchUp })
   }
 
-  /** Whether the follower's last ack was the same. An idle follower repeats it from time to time. */
+  /** Whether the follower's last ack was the same. An idle follower resends it from time to time. */
   isRepeated(durableEnd: number, logStart: number): boolean {
     const isSame = durableEnd === this.ackedEnd && logStart === this.ackedLogStart
     this.ackedEnd = durableEnd

@@ -13,7 +13,7 @@ export interface SilentFollowersParts {
 
 /**
  * Takes a follower out of all ISRs of this leader when writes have waited for it for a session timeout, and it has sent nothing. The controller does not
- * fence it if only the link between the two brokers is cut. `replica.lag.time.max.ms` is for followers that answer, but are slow.
+ * fence it if only the two brokers are partitioned from each other. `replica.lag.time.max.ms` is for followers that respond, but are slow.
  *
  * Time is counted in ticks, so a late tick, after a pause of this process, counts once.
  */
@@ -53,7 +53,7 @@ export class SilentFollowers {
     }
   }
 
-  /** The in-sync followers that have not acknowledged records which wait for the watermark. */
+  /** The in-sync followers that have not acknowledged records which wait for the high watermark. */
   private awaited(): ReadonlySet<number> {
     const { replicas, config } = this.parts
     const awaited = new Set<number>()

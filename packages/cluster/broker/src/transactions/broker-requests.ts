@@ -12,7 +12,7 @@ const TIMEOUT_MS = 10_000
 type Handler = (version: number, body: Uint8Array, respond: (body: Uint8Array) => void) => void
 
 interface OpenRequest {
-  /** Null: the request failed, and may have been carried out. */
+  /** Null: the request failed, and may have been executed. */
   readonly done: (body: Uint8Array | null) => void
 }
 
@@ -25,7 +25,7 @@ interface Connection {
 
 /**
  * Requests of Kafka's protocol between brokers, over one connection from each broker to each other one that it needs. A request can get lost with its
- * connection, so whoever sends one must be able to repeat it.
+ * connection, so it must be safe to retry.
  */
 export class BrokerRequests {
   private readonly world: World
@@ -139,7 +139,7 @@ export class BrokerRequests {
   }
 
   /**
-   * False for a request that a later one has overtaken, as when its relay was paused. Its sender has given it up, and a late marker could end the next
+   * False for a request that a later one has overtaken, as when its relay was paused. Its sender has abandoned it, and a late marker could end the next
    * transaction of a producer that keeps its epoch.
    */
   private admit({ nodeId, incarnationId }: Hello, requestId: number): boolean {
@@ -152,7 +152,7 @@ export class BrokerRequests {
   /** All open requests fail. */
   end(): void {
     for (const [brokerId, connection] of this.connections) {
-      connection.stream.close('this broker stops')
+      connection.stream.close('this broker is shutting down')
       this.lost(brokerId, connection)
     }
     this.failAll(this.own)

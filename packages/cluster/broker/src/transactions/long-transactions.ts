@@ -19,7 +19,7 @@ interface Oldest {
 }
 
 /**
- * Warns about transactions that hold back the readers of a partition for longer than half of `transaction.max.timeout.ms`. The coordinator ends those that it
+ * Warns about transactions that block the consumers of a partition for longer than half of `transaction.max.timeout.ms`. The coordinator aborts those that it
  * knows after their timeout, so such a transaction has a producer with a very long timeout, or hangs.
  */
 export class LongTransactions {
@@ -56,7 +56,7 @@ export class LongTransactions {
       if (txnStartOffset === firstOpenOffset)
         return this.world.log.warn(
           { topic, partition, producerId, firstOffset: firstOpenOffset, openForSeconds: Math.round(seconds) },
-          `an open transaction holds back readers of committed records: run "millrace transaction describe --topic ${topic}:${partition}", which shows whose it is, and abort it`,
+          `an open transaction blocks read_committed consumers: run "millrace transaction describe --topic ${topic}:${partition}" to find its producer, and abort it`,
         )
   }
 }

@@ -20,7 +20,7 @@ interface Ending {
   readonly missing: Map<string, Set<number>>
   /** The requests of this round without a response. */
   open: number
-  /** A request got no response. The reason may be any of its markers, so each transaction repeats its own alone. */
+  /** A request got no response. Any of its markers may be the cause, so each transaction retries separately. */
   isAlone: boolean
 }
 
@@ -39,7 +39,7 @@ type MarkerResult = WriteTxnMarkersResponse['markers'][number]
 const RETRY_US = 100_000
 
 /**
- * Sends the markers of ended transactions to the leaders of their partitions, in rounds, until all are committed. The markers of one turn travel
+ * Sends the markers of ended transactions to the leaders of their partitions, in rounds, until all are committed. The markers of one turn are sent
  * together, in one request to each leader.
  */
 export class MarkerWriter {
@@ -123,7 +123,7 @@ export class MarkerWriter {
 
   /**
    * Partitions that this broker does not know were deleted, and their transactions with them, or created a moment ago. Only the controller can tell: a marker
-   * that is left out by mistake would hold back the readers of a partition for ever.
+   * that is left out by mistake would block the read_committed consumers of a partition forever.
    */
   private checkUnknown({ missing }: Ending, done: () => void): void {
     const unknown = Array.from(missing).flatMap(([topic, partitions]) =>

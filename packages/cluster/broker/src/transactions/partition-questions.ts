@@ -8,7 +8,7 @@ import {
 import type { BrokerRequests } from './broker-requests.ts'
 import type { ProducedTransaction } from './types.ts'
 
-/** The question of a partition leader, before it writes the first batch of a transaction. */
+/** A partition leader's request to the coordinator, before it writes the first batch of a transaction. */
 export interface PartitionQuestion extends ProducedTransaction {
   readonly producerId: number
   readonly producerEpoch: number
@@ -22,7 +22,7 @@ type Transaction = AddPartitionsToTxnRequest['transactions'][number]
 type TopicResults = AddPartitionsToTxnResponse['resultsByTransaction'][number]['topicResults']
 
 /**
- * Asks transaction coordinators on behalf of this broker's partitions. The questions of one turn travel together, so that a transaction that begins in many
+ * Verifies transactions with their coordinators on behalf of this broker's partitions. The requests of one turn are batched, so that a transaction that begins in many
  * partitions at once costs one record.
  */
 export class PartitionQuestions {
@@ -55,7 +55,7 @@ export class PartitionQuestions {
     }
   }
 
-  /** Each transaction has a request of its own, because the answer may have to wait for the end of the one before. */
+  /** Each transaction has a request of its own, because the response may have to wait for the end of the one before. */
   private sendTo(coordinator: number, transaction: Transaction, answer: (results: TopicResults) => void): void {
     const request = { ...NO_SINGLE_TRANSACTION, transactions: [transaction] }
     const topics = transaction.topics.map(({ name }) => name)
@@ -72,7 +72,7 @@ const NO_SINGLE_TRANSACTION = {
   v3AndBelowTopics: [],
 }
 
-/** The questions about one transaction. */
+/** The verifications of one transaction. */
 interface Group {
   readonly transaction: Omit<Transaction, 'topics'> & { readonly topics: { name: string; partitions: number[] }[] }
   readonly questions: PartitionQuestion[]
@@ -95,7 +95,7 @@ function groupsOf(questions: readonly PartitionQuestion[]): readonly Group[] {
   return [...groups.values()]
 }
 
-/** Without a response nothing is known, and the producer must try again. */
+/** Without a response the outcome is unknown, and the producer must retry. */
 function errorOf(results: TopicResults, { topic, partition }: PartitionQuestion): ErrorCode {
   const found = results
     .find(({ name }) => name === topic)

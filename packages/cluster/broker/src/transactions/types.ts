@@ -52,12 +52,12 @@ export interface ProducedTransaction {
 /** The part of a partition's transactions that a coordinator uses, whose records can belong to them. */
 export interface CoordinatedTransactions {
   /**
-   * Asks the coordinator whether the partition belongs to the transaction, unless the producer has an open one here. Calls are answered in their order.
+   * Asks the coordinator whether the partition belongs to the transaction, unless the producer has an open one here. Calls complete in order.
    */
   confirm(producer: ProducerIdentity, transaction: ProducedTransaction, done: (error: ErrorCode) => void): void
   /** Appends the records of a group coordinator, which have no sequence numbers. The transaction must be confirmed. */
   appendOffsets(batch: Uint8Array, answer: AppendAnswer): void
-  /** Why `end` would be refused now. */
+  /** Why `end` would be rejected now. */
   refusalOfEnd(marker: TransactionMarker): ErrorCode
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void
@@ -67,14 +67,14 @@ export interface CoordinatedTransactions {
 export interface ReplicaTransactions {
   /**
    * Appends a batch of a transaction. The first one of a transaction waits until the coordinator has confirmed that the partition belongs to it; without this a
-   * late batch could open a transaction that nobody ends (KIP-890).
+   * late batch could open a hanging transaction (KIP-890).
    */
   // oxlint-disable-next-line max-params -- the parameters of an append, and the transaction.
   append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, transaction: ProducedTransaction): void
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void
   /**
-   * The aborted transactions that a reader of committed records must know for the records in `[from, below)`: it skips those of the producer from
+   * The aborted transactions that a read_committed consumer must know for the records in `[from, below)`: it skips those of the producer from
    * `firstOffset` to its next marker.
    */
   abortedWithin(from: number, below: number): readonly AbortedTransaction[]

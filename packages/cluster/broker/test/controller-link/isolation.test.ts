@@ -57,7 +57,7 @@ describe('a broker without a controller', () => {
     const cluster = await started(seed)
     fail(cluster)
     await cluster.pass(30_000)
-    expect(cluster.log.lines.filter(({ event }) => event.includes('sending'))).toEqual([])
+    expect(cluster.log.lines.filter(({ event }) => event.includes('redirecting'))).toEqual([])
     expect(cluster.broker(1).status()).toMatchObject({ controllerId: -1, isolation: 'none', serving: true })
   })
 })

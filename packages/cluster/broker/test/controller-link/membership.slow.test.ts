@@ -229,7 +229,7 @@ describe('a broker and its controller', () => {
     const epoch = membership.brokerEpoch
     controller.mute = true
     await eventually(() => expect(membership.controllerId).toBe(-1))
-    expect(log.lines.some(({ event }) => event.startsWith('controller does not answer heartbeats'))).toBe(true)
+    expect(log.lines.some(({ event }) => event.startsWith('controller does not respond to heartbeats'))).toBe(true)
     controller.mute = false
     await eventually(() => expect(membership.controllerId).toBe(100))
     expect(membership.brokerEpoch).toBe(epoch)

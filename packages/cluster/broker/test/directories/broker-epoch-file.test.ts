@@ -44,7 +44,7 @@ describe('the broker epoch of the last incarnation', () => {
     expect(log.lines).toEqual([])
     await write(123_456)
     expect(log.lines.map(({ event }) => event)).toEqual([
-      'cannot write the broker epoch to /data: the next start treats this stop as a crash',
+      'cannot write the broker epoch to /data: the next start treats this shutdown as a crash',
     ])
     expect(await read()).toBe(7)
   })

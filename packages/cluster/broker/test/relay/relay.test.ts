@@ -28,7 +28,7 @@ it.each([
   cluster.network.cut(from, to)
   expect(await producer.write(2)).toBe(ErrorCode.NONE)
   await expectCommit(cluster, producer)
-  expect(cluster.log.lines.map(({ event }) => event).join()).toContain('calling it through broker 3')
+  expect(cluster.log.lines.map(({ event }) => event).join()).toContain('connecting through broker 3')
 })
 
 it('a transaction goes on through the one broker that reaches both and can relay', async () => {

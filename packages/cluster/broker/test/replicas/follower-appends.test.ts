@@ -103,10 +103,10 @@ describe('the message about a truncated log', () => {
   it.each([
     [
       { from: 2181, to: 6259, restarted: true, wasEmpty: false },
-      'log begins anew at 6259: the leader no longer has the records after 2181',
+      'log reset to 6259: the leader no longer has the records after 2181',
     ],
-    [{ from: 0, to: 6259, restarted: true, wasEmpty: true }, 'log begins at 6259, like that of the leader'],
-    [{ from: 90, to: 0, restarted: true, wasEmpty: false }, 'log begins anew at 0: the leader has other records'],
+    [{ from: 0, to: 6259, restarted: true, wasEmpty: true }, "log starts at 6259, the leader's log start offset"],
+    [{ from: 90, to: 0, restarted: true, wasEmpty: false }, 'log reset to 0: the leader has different records'],
     [
       { from: 90, to: 70, restarted: false, wasEmpty: false },
       'log truncated to 70: the leader does not have the records up to 89',

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { BROKERS, VirtualPartition } from '../virtual-partition.ts'
 
-const COPIED_ANEW = 'it copies the log anew'
+const COPIED_ANEW = 'it replicates the whole log again'
 const CONFIGS = { 'delete.retention.ms': '100', 'min.cleanable.dirty.ratio': '0', 'segment.ms': '1000' }
 
 /** A compacted partition in which each record begins a segment. It has the key `user`. */

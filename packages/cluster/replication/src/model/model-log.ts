@@ -20,7 +20,7 @@ function emptyAt(offset: number): Content {
 }
 
 /**
- * A log that knows what a power cut would leave of it: it keeps the content of the last sync and every change since then, in order. Contents are
+ * A log that knows what a power failure would leave of it: it keeps the content of the last sync and every change since then, in order. Contents are
  * immutable, so keeping one costs a reference.
  */
 export class ModelLog implements EpochHistory {
@@ -63,7 +63,7 @@ export class ModelLog implements EpochHistory {
     return recordOf(this.content, offset)
   }
 
-  /** The record that is certainly there after a power cut. */
+  /** The record that is certainly there after a power failure. */
   syncedRecord(offset: number): ModelRecord | undefined {
     return recordOf(this.synced, offset)
   }
@@ -139,7 +139,7 @@ export class ModelLog implements EpochHistory {
     }
   }
 
-  /** The log that the next process opens: everything after a crash of the process; after a power cut the synced content and `kept` later changes. */
+  /** The log that the next process opens: everything after a crash of the process; after a power failure the synced content and `kept` later changes. */
   reopened(kept: number = Infinity): ModelLog {
     if (kept >= this.unsynced.length) return new ModelLog(this.content)
     return new ModelLog(kept <= 0 ? this.synced : this.unsynced[kept - 1])

@@ -37,7 +37,7 @@ export interface GroupMachines {
 
 const GROUP_MACHINES: GroupMachines = { createShard: createGroupShard, partitionOf: groupPartition }
 
-/** kafkajs does not repeat TxnOffsetCommit, so it waits for so long until this broker has created the replica of a new `__consumer_offsets`. */
+/** kafkajs does not retry TxnOffsetCommit, so the request waits up to this long until this broker has created the replica of a new `__consumer_offsets`. */
 const NEW_SHARD_US = 5_000_000
 const RETRY_US = 20_000
 
@@ -51,7 +51,7 @@ export class GroupCoordinator implements Groups {
   private readonly memory: MemberMemory
   /**
    * The missing partitions whose offsets are not removed from the log yet, for example because the shard is loading. Offsets of older versions have no topic id, and would
-   * else count for a new topic of that name.
+   * otherwise apply to a new topic of that name.
    */
   private readonly deleted = new WeakMap<LoadedShard, Map<string, MissingPartitions>>()
 
@@ -115,7 +115,7 @@ export class GroupCoordinator implements Groups {
     return () => drop()
   }
 
-  /** Ends the transaction of a producer in a partition of `__consumer_offsets`. Its committed offsets count from then on. */
+  /** Ends the transaction of a producer in a partition of `__consumer_offsets`. Its committed offsets then take effect. */
   endTransaction(partition: number, marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const shard = this.runtime.shardAt(partition)
     if (shard === null) done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -130,7 +130,7 @@ export class GroupCoordinator implements Groups {
     return this.runtime.homeOf(groupId)
   }
 
-  /** The present groups, even if their records are not committed yet. */
+  /** The current groups, even if their records are not committed yet. */
   list(states: readonly string[], types: readonly string[]): ListedGroups | ErrorCode {
     if (!this.runtime.isServing()) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const listed: ListedGroups[number][] = []
@@ -184,12 +184,12 @@ export class GroupCoordinator implements Groups {
     const deleted = this.deleted.get(shard) ?? new Map<string, MissingPartitions>()
     this.deleted.set(shard, deleted)
     for (const one of missing) deleted.set(`${one.topic}/${one.topicId ?? ''}`, one)
-    // A shard that is loading forgets this call, and gets the next one when it is loaded.
+    // A shard that is loading drops this call, and gets the next one when it is loaded.
     shard.schedule((machine) => {
       const { records, responses, rebalances } = machine.partitionsDeleted([...deleted.values()])
       const gone = new Map<string, MissingPartitions>()
       for (const [key, one] of deleted) {
-        // If this is not written, it is repeated after the next load. By then a new topic of that name may have offsets, but these have its id.
+        // If this is not written, it is retried after the next load. By then a new topic of that name may have offsets, but these have its id.
         const again = { topicId: ZERO_UUID, ...one }
         gone.set(key, again)
         deleted.set(key, again)

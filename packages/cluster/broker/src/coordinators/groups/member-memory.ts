@@ -1,6 +1,6 @@
 import { BUDGETS, type Clock } from '@millrace/base'
 
-/** What is smaller is always taken, so that one client cannot keep others out. */
+/** Smaller requests are always accepted, so that one client cannot lock others out. */
 const SMALL_BYTES = 16 * 1024
 const COUNT_INTERVAL_US = 1_000_000
 
@@ -14,7 +14,7 @@ export class MemberMemory {
   private countedUs = -Infinity
   private bytes = 0
 
-  /** `count` returns what is kept now. It visits every member, so it is called once in a second at most. */
+  /** `count` returns the bytes in use. It visits every member, so it is called at most once per second. */
   constructor(clock: Clock, count: () => number) {
     this.clock = clock
     this.count = count

@@ -17,7 +17,7 @@ export function groupsConfig(source: GroupSettingsSource): GroupsConfig {
   const minSessionTimeoutMs = number('group.min.session.timeout.ms')
   return {
     minSessionTimeoutMs,
-    // Files of released versions may have a smaller maximum, with which nobody could join a classic group.
+    // Files of released versions may have a smaller maximum, with which no member could join a classic group.
     maxSessionTimeoutMs: Math.max(minSessionTimeoutMs, number('group.max.session.timeout.ms')),
     initialRebalanceDelayMs: number('group.initial.rebalance.delay.ms'),
     maxSize: number('group.max.size'),

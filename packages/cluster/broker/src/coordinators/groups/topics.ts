@@ -5,7 +5,7 @@ import type { CollectedChanges } from '../../controller-link/image-changes.ts'
 
 const NO_RACKS: readonly string[] = Object.freeze([])
 
-/** The topics that groups see. Changes of leaders and in-sync replicas do not count as changes here. */
+/** The topics that groups see. Changes of leaders and in-sync replicas are ignored. */
 export class ImageTopics implements TopicsView {
   version = 1
   private readonly image: () => ClusterImage

@@ -17,10 +17,10 @@ export interface CoordinatedReplica {
   readonly settings: { readonly config: { readonly maxMessageBytes: number } }
   /** Why the replica cannot be used; NONE when it can. */
   readonly outOfService: ErrorCode
-  /** Why an append would be refused now; NONE when it would be accepted. */
+  /** Why an append would be rejected now; NONE when it would be accepted. */
   appendRefusal(acks: 0 | 1 | -1): ErrorCode
   append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer): void
   readonly transactions: CoordinatedTransactions
-  /** Calls `moved` when the high watermark rises. Returns a function that ends this. */
+  /** Calls `moved` when the high watermark rises. Returns a function that unsubscribes. */
   watch(moved: () => void): () => void
 }

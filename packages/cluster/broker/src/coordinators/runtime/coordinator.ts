@@ -8,7 +8,7 @@ import { WorkQueue } from './work-queue.ts'
 
 /** The broker that a coordinator runs in. */
 export interface CoordinatorBroker extends InternalTopicBroker {
-  /** Whether the broker is registered and was not suspended a moment ago. */
+  /** Whether the broker is registered and has not just been paused. */
   serving(): boolean
 }
 
@@ -91,7 +91,7 @@ export class Coordinator<Request, Machine extends CoordinatorMachine<Request>> i
     const isLeader = machine.role === 'leader' && replica.outOfService === ErrorCode.NONE
     const before = this.byPartition.get(partition)
     if (before?.replica === replica && isLeader && before.leaderEpoch === machine.leaderEpoch) return
-    // After the topic was recreated, the old replica may end when the new one already has a shard, which must stay.
+    // After the topic was recreated, the old replica may be closed when the new one already has a shard, which must stay.
     if (before !== undefined && (before.replica === replica || isLeader)) {
       this.byPartition.delete(partition)
       before.end()

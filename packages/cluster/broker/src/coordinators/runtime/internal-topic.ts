@@ -70,8 +70,8 @@ export class InternalTopic {
   }
 
   /**
-   * The number of replicas for the topic; 0 while more brokers are expected. Brokers that are down now count, because they will follow later. Those that
-   * take no new partitions do not, because the controller would refuse the topic, and clients would have no groups until somebody opens them again.
+   * The number of replicas for the topic; 0 while more brokers are expected. Brokers that are down now count, because they will follow later. Cordoned
+   * brokers do not, because the controller would reject the topic, and groups would be unavailable until an operator uncordons them.
    */
   private replicas(): number {
     const { image, config, world } = this.broker

@@ -16,7 +16,7 @@ interface OpenRequest {
 }
 
 /**
- * The requests of a shard without a response: those that the state machine answers later, and those whose response waits until records are
+ * The requests of a shard without a response: those that the state machine completes later, and those whose response waits until records are
  * committed. Each gets one response, unless it is dropped.
  */
 export class OpenRequests {
@@ -67,7 +67,7 @@ export class OpenRequests {
     this.timeouts.removeDone()
   }
 
-  /** Fails all requests. If UNKNOWN_SERVER_ERROR was caused by one id, requests of other ids get an error that clients retry. */
+  /** Fails all requests. If UNKNOWN_SERVER_ERROR was caused by one id, requests of other ids get a retriable error. */
   failAll(error: ErrorCode, causedBy: string | null): void {
     this.appends.clear()
     this.timeouts.clear()

@@ -2,7 +2,7 @@ import type { CoordinatorResponse } from '@millrace/base'
 
 /** The records of one decision, which are not committed yet, and the responses that wait for them. */
 export class PendingAppend {
-  /** Rises with every append of a shard. */
+  /** Increases with every append of a shard. */
   readonly sequence: number
   /** The group or transactional id that all records belong to; null when they may belong to any. */
   readonly id: string | null

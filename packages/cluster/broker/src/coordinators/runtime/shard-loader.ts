@@ -20,7 +20,7 @@ export interface LoaderParts<Machine> {
   loaded(machine: Machine): void
 }
 
-/** Loads new state machines from the log of a shard. If this fails, it is repeated with growing delays. */
+/** Loads new state machines from the log of a shard. If this fails, it is retried with exponential backoff. */
 export class ShardLoader<Machine extends CoordinatorMachine<never>> {
   private readonly parts: LoaderParts<Machine>
   private readonly backoff: Backoff
@@ -77,7 +77,7 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
     this.unwatch = null
   }
 
-  /** Uncommitted records may still be lost, so the state must not be used before. */
+  /** Uncommitted records may still be lost, so the state must not be used until they are committed. */
   private whenCommitted(end: number, run: () => void): void {
     const { replica } = this.parts
     const check = (): void => {

@@ -1,6 +1,6 @@
 import type { Timer, Timers } from '@millrace/base'
 
-/** The longest timer. The steady clock may differ a little from the clock of the timers. */
+/** The maximum delay. The steady clock may differ a little from the clock of the timers. */
 const MAX_DELAY_MS = 60 * 60 * 1000
 /** How often to check whether a blocked shard can write again. */
 const BLOCKED_RETRY_MS = 250
@@ -29,7 +29,7 @@ export class ShardTimer {
   }
 
   /**
-   * Call this when the due time may have changed. A later time does not change the timer, because every heartbeat moves it: the timer then ends
+   * Call this when the due time may have changed. A later time does not change the timer, because every heartbeat moves it: the timer then fires
    * too early and is started again.
    */
   update(): void {

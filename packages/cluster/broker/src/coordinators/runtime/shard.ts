@@ -19,7 +19,7 @@ import { ShardTimer, type TimedShard } from './shard-timer.ts'
 import type { SteadyTime } from './steady-time.ts'
 import type { WorkQueue } from './work-queue.ts'
 
-/** After this time without a failure, the next reload starts with the shortest delay again. */
+/** After this time without a failure, the reload backoff is reset. */
 const STABLE_US = 10_000_000
 
 /** A request to a coordinator, and who gets the outcome. */
@@ -37,7 +37,7 @@ export interface ShardHost<Request, Machine extends CoordinatorMachine<Request>>
   /** How long a response waits for the commit of its records. */
   readonly commitTimeoutMs: number
   createMachine(): Machine
-  /** False while the broker starts or was suspended. */
+  /** False while the broker starts or was paused. */
   isServing(): boolean
   /** Called with each result of the state machine, before its records are appended. */
   decided(decision: ReturnType<Machine['handle']>): void
@@ -45,7 +45,7 @@ export interface ShardHost<Request, Machine extends CoordinatorMachine<Request>>
   loaded(shard: Shard<Request, Machine>): void
 }
 
-/** A call of the state machine, which gets the time of timeouts and the wall clock. */
+/** A call of the state machine, which gets the steady time for timeouts, and the wall-clock time. */
 type Call<Machine> = (machine: Machine, nowMs: number, wallMs: number) => Decision
 
 /**
@@ -137,7 +137,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
 
   /** Ends the transaction of a client whose records are here. `done` is called when the marker is committed. */
   endTransaction(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
-    // A request that has waited for the loading may belong to this transaction. Behind the marker it would open one that nobody ends.
+    // A request that has waited for the load may belong to this transaction. After the marker it would open a hanging transaction.
     this.runScheduled()
     const { current, replica } = this
     if (current === null) return done(ErrorCode.NOT_LEADER_OR_FOLLOWER)

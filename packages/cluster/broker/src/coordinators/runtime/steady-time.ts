@@ -1,11 +1,11 @@
 import type { Clock } from '@millrace/base'
 
-/** The steady clock runs at most by this part faster or slower than the monotonic clock. */
+/** The maximum slew: the fraction by which the steady clock may run faster or slower than the monotonic clock. */
 const SLEW = 0.1
 
 /**
- * The time that sessions are measured by. It follows the monotonic clock and approaches the wall clock slowly, so a jump of the wall clock never
- * ends a session. It never goes back.
+ * The clock for session timeouts. It follows the monotonic clock and approaches the wall clock slowly, so a jump of the wall clock never
+ * expires a session. It never goes back.
  */
 export class SteadyTime {
   private readonly clock: Clock
@@ -18,7 +18,7 @@ export class SteadyTime {
     this.valueMs = clock.wallMs()
   }
 
-  /** Whole milliseconds since 1970. */
+  /** Milliseconds since 1970, as an integer. */
   nowMs(): number {
     const us = this.clock.monotonicUs()
     const elapsedMs = Math.max(0, us - this.lastUs) / 1000

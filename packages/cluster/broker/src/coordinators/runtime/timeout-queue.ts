@@ -2,7 +2,7 @@ import { type Clock, LIMITS, type Timer, type Timers } from '@millrace/base'
 
 /** An entry of a timeout queue. */
 export interface Waiting {
-  /** It does not wait any more. */
+  /** The entry is no longer waiting. */
   readonly isDone: boolean
   timedOut(): void
 }
@@ -55,7 +55,7 @@ export class TimeoutQueue {
     this.startTimer()
   }
 
-  /** Call this after entries are done, so that they can be freed. The timer runs on, or each request would start and cancel one. */
+  /** Call this after entries are done, so that they can be freed. The timer keeps running, or each request would start and cancel one. */
   removeDone(): void {
     while (this.entries[this.head]?.waiting.isDone === true) this.head++
     if (this.head < this.entries.length && this.head < LIMITS.queueCompactionEntries) return

@@ -19,7 +19,7 @@ export interface TransactionCoordinatorParts {
   readonly broker: CoordinatorBroker
   readonly producerIds: ProducerIdBlocks
   readonly markers: MarkerWriter
-  /** Ends transactions in the partitions that this broker leads. */
+  /** Writes transaction markers to the partitions that this broker leads. */
   readonly endTransactions: Transactions['writeMarkers']
 }
 
