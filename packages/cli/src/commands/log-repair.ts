@@ -1,7 +1,7 @@
 import { commandText } from '@millrace/base'
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
-import { lockFolder, NodeDisk } from '@millrace/runtime'
+import { lockDirectory, NodeDisk } from '@millrace/runtime'
 import { type LogRepair, repairPartitionLog } from '@millrace/server'
 import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'
@@ -23,8 +23,8 @@ export async function repairLog(given: string, { dryRun = false, json = false }:
       `${given} is not the folder of a partition.`,
       'Give the folder in log.dirs that has the name of the topic and the number of the partition, such as data/orders-0.',
     )
-  const request = { disk: new NodeDisk(), folder, dryRun, reads: showProgress }
-  const repair = await repairPartitionLog(request, lockFolder)
+  const request = { disk: new NodeDisk(), dir: folder, dryRun, reads: showProgress }
+  const repair = await repairPartitionLog(request, lockDirectory)
   if (commandProcess().stderr.isTTY) commandProcess().stderr.write('\r\u001b[K')
   if (json) return printJson({ partition: name, dryRun, ...described(repair) })
   print(sentences(name, repair, dryRun))

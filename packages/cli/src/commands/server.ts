@@ -1,5 +1,5 @@
 import { addressText, type Logger, type MemoryUsers } from '@millrace/base'
-import { lockFolder, productionWorld } from '@millrace/runtime'
+import { lockDirectory, productionWorld } from '@millrace/runtime'
 import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import { removeNodeFiles } from '../dev/node-files.ts'
 import { UsageError } from '../failure.ts'
@@ -41,7 +41,7 @@ export async function server(options: ServerOptions): Promise<void> {
   const ending = new Ending(log, orphaned)
   let node: Node | null = null
   process.on('message', (question) => void (question === SHUTDOWN || answer(node, question as Question)))
-  node = await startNode(world, config, { lock: lockFolder, isNew: options.temporary !== undefined })
+  node = await startNode(world, config, { lock: lockDirectory, isNew: options.temporary !== undefined })
   ending.started(node)
   await node.ready
   if (ending.begun) return

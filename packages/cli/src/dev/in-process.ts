@@ -1,7 +1,7 @@
 import { MillraceError, type World } from '@millrace/base'
 import {
   CryptoRandom,
-  lockFolder,
+  lockDirectory,
   type LoggerOptions,
   memoryWorld,
   processLogger,
@@ -28,7 +28,7 @@ export async function startInProcess(options: DevOptions, ports: NodePorts): Pro
   const streams = spare === undefined || isChosen ? world.streams : withNeighbours(world.streams, { port, spare })
   const node = await startNode({ ...world, streams }, config, {
     isNew: true,
-    ...(folder !== null && { lock: lockFolder }),
+    ...(folder !== null && { lock: lockDirectory }),
   })
   return { folder, persistent: folder !== null, ready: node.ready, stop: () => node.stop(), kill: () => undefined }
 }

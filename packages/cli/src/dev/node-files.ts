@@ -41,10 +41,10 @@ function hasNeverJoined(data: string): boolean {
 export async function untilNodesEnded(folder: string): Promise<void> {
   const ids = nodesWithData(folder)
   if (ids.length === 0) return
-  const { lockFolder } = await import('@millrace/runtime')
+  const { lockDirectory } = await import('@millrace/runtime')
   const isFree = async (id: number, isLast: boolean): Promise<boolean> => {
     try {
-      await (await lockFolder(nodeFiles(folder, id).data)).release()
+      await (await lockDirectory(nodeFiles(folder, id).data)).release()
       return true
     } catch (error) {
       if (isLast || !(error instanceof MillraceError) || error.code !== 'DIRECTORY_LOCKED') throw error

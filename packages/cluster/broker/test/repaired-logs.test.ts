@@ -29,7 +29,7 @@ async function damage({ disk }: TestBroker): Promise<void> {
 }
 
 async function repair({ disk }: TestBroker): Promise<void> {
-  const outcome = await promised<RepairOutcome>((done) => repairLog({ disk, folder: FOLDER, dryRun: false }, done))
+  const outcome = await promised<RepairOutcome>((done) => repairLog({ disk, dir: FOLDER, dryRun: false }, done))
   expect(outcome).toMatchObject({ kind: 'repaired', lost: [{ from: 1, to: 2 }] })
 }
 

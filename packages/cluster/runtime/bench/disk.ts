@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import type { File } from '@millrace/base'
 import { ask, NodeDisk, untilReal } from '../src/index.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 const folder = mkdtempSync(join(process.argv[2] ?? '/tmp', 'millrace-bench-'))
-const file = await ask<File>(host, (done) => new NodeDisk().open(join(folder, 'log'), 'create', done))
+const file = await ask<File>(env, (done) => new NodeDisk().open(join(folder, 'log'), 'create', done))
 
 appends()
 for (const size of [1, 16, 64, 256, 1024]) await syncs(size * 1024)

@@ -4,17 +4,17 @@ import { join } from 'node:path'
 import type { RaftStore } from '@millrace/base'
 import { ask, LevelStoreFactory, MemoryLogger, SystemClock, SystemTimers, untilReal } from '../src/index.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 const folder = mkdtempSync(join(process.argv[2] ?? '/tmp', 'millrace-bench-'))
 const stores = new LevelStoreFactory({ timers: new SystemTimers(new SystemClock()), log: new MemoryLogger() })
-const store = await ask<RaftStore>(host, (done) => stores.open(join(folder, 'raft'), done))
+const store = await ask<RaftStore>(env, (done) => stores.open(join(folder, 'raft'), done))
 let index = 0
 for (const underWay of [1, 16, 256]) await measure(underWay, 2000)
-await ask<void>(host, (done) => store.close(done))
+await ask<void>(env, (done) => store.close(done))
 const before = performance.now()
-const again = await ask<RaftStore>(host, (done) => stores.open(join(folder, 'raft'), done))
+const again = await ask<RaftStore>(env, (done) => stores.open(join(folder, 'raft'), done))
 process.stdout.write(`opening and checking ${index} entries: ${(performance.now() - before).toFixed(0)} ms\n`)
-await ask<void>(host, (done) => again.close(done))
+await ask<void>(env, (done) => again.close(done))
 rmSync(folder, { recursive: true })
 
 async function measure(underWay: number, ms: number): Promise<void> {

@@ -32,21 +32,19 @@ export function ownResources(): Resources {
 /** Reads the limits of cgroup v1 and v2. A machine can have both, each with some of the controllers. */
 export function cgroupLimits(read: Read): CgroupLimits {
   const numbers = (path: string): number[] => read(path).trim().split(' ').map(Number)
-  const unified = foldersOf('', read)
+  const unified = dirsOf('', read)
   const memory = [
     // Above memory.high the kernel throttles the process until it stalls.
-    ...unified.flatMap((folder) => [...numbers(`${folder}/memory.max`), ...numbers(`${folder}/memory.high`)]),
+    ...unified.flatMap((dir) => [...numbers(`${dir}/memory.max`), ...numbers(`${dir}/memory.high`)]),
     // This one includes the ancestor cgroups, which a container does not see.
-    ...foldersOf('memory', read).flatMap((folder) => [
-      Number(/^hierarchical_memory_limit (\d+)/m.exec(read(`${folder}/memory.stat`))?.[1]),
-      ...numbers(`${folder}/memory.limit_in_bytes`),
+    ...dirsOf('memory', read).flatMap((dir) => [
+      Number(/^hierarchical_memory_limit (\d+)/m.exec(read(`${dir}/memory.stat`))?.[1]),
+      ...numbers(`${dir}/memory.limit_in_bytes`),
     ]),
   ]
   const quotas = [
-    ...unified.map((folder) => numbers(`${folder}/cpu.max`)),
-    ...foldersOf('cpu', read).map((folder) =>
-      ['quota', 'period'].flatMap((of) => numbers(`${folder}/cpu.cfs_${of}_us`)),
-    ),
+    ...unified.map((dir) => numbers(`${dir}/cpu.max`)),
+    ...dirsOf('cpu', read).map((dir) => ['quota', 'period'].flatMap((of) => numbers(`${dir}/cpu.cfs_${of}_us`))),
   ]
   return { memoryBytes: lowest(memory), cores: lowest(quotas.map(([quota = 0, period = 0]) => quota / period)) }
 }
@@ -58,7 +56,7 @@ function lowest(values: readonly number[]): number | null {
 }
 
 /** The directories of the process's cgroup and its ancestors, for a v1 controller. The empty name stands for v2. */
-function foldersOf(controller: string, read: Read): readonly string[] {
+function dirsOf(controller: string, read: Read): readonly string[] {
   const group = read('/proc/self/cgroup')
     .split('\n')
     .map((line) => /^\d+:([^:]*):(.*)$/.exec(line))

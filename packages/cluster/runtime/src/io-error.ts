@@ -43,7 +43,7 @@ export function closedError(path: string): IoError {
 }
 
 /** Calls `done` with the result of `work`, or with the `IoError` that it throws. Other errors are thrown. */
-export function answerWith<T>(done: Done<T>, work: () => T): void {
+export function completeWith<T>(done: Done<T>, work: () => T): void {
   let value: T
   try {
     value = work()

@@ -12,7 +12,7 @@ export interface System {
   /** Whether a file or directory can be synced only through a descriptor that is open for writing. */
   readonly syncNeedsWriteAccess: boolean
   /** The errors of a file system that does not support directory syncs. Only its own journal protects names there. */
-  readonly noFolderSync: readonly string[]
+  readonly noDirectorySync: readonly string[]
   /** Whether an open file cannot be replaced, and its directory cannot be renamed. Virus scanners also open files that have just been written. */
   readonly openFilesBlockRenames: boolean
   /** Whether the default file system is case-insensitive. Nodes assume that everywhere, because any system can mount one. */
@@ -34,7 +34,7 @@ const LINUX: System = {
   name: 'linux',
   syncsOnWrite: true,
   syncNeedsWriteAccess: false,
-  noFolderSync: [],
+  noDirectorySync: [],
   openFilesBlockRenames: false,
   ignoresCase: false,
   levelFlushesDrive: true,
@@ -50,7 +50,7 @@ const WINDOWS: System = {
   syncsOnWrite: false,
   syncNeedsWriteAccess: true,
   // EISDIR is libuv's name for ERROR_INVALID_FUNCTION.
-  noFolderSync: ['EISDIR', 'EINVAL', 'ENOTSUP', 'EPERM'],
+  noDirectorySync: ['EISDIR', 'EINVAL', 'ENOTSUP', 'EPERM'],
   openFilesBlockRenames: true,
   ignoresCase: true,
   levelFlushesDrive: true,

@@ -14,7 +14,7 @@ export function holdTo(what: string, cases: readonly ContractCase[]): void {
 }
 
 /** An empty folder, and a function that deletes it. */
-export function temporaryFolder(): { readonly path: string; remove(): void } {
-  const path = mkdtempSync(join(tmpdir(), 'millrace-host-'))
+export function temporaryDirectory(): { readonly path: string; remove(): void } {
+  const path = mkdtempSync(join(tmpdir(), 'millrace-runtime-'))
   return { path, remove: () => rmSync(path, { recursive: true }) }
 }

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from 'vitest'
 import type { Listener, PeerHandler, PeerStream } from '@millrace/base'
 import { ask, DirectNetwork, untilReal } from '../src/index.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 
 class RecordingHandler implements PeerHandler {
   readonly events: string[] = []
@@ -34,7 +34,7 @@ beforeEach(async () => {
     far.stream = stream
     return { hello: Buffer.from('b'), handler: far }
   }
-  listener = await ask<Listener>(host, (done) => network.peers('b').listen({ host: 'b', port: 1 }, accept, done))
+  listener = await ask<Listener>(env, (done) => network.peers('b').listen({ host: 'b', port: 1 }, accept, done))
 })
 
 function open(from = 'a'): RecordingHandler {

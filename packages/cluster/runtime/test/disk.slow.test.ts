@@ -5,31 +5,31 @@ import { describe, expect, test } from 'vitest'
 import { IoError, type Volume } from '@millrace/base'
 import type { Disk, File } from '@millrace/base'
 import { ask, diskContract, MemoryDisk, NodeDisk, SystemClock, untilReal } from '../src/index.ts'
-import type { DiskHost, FileCalls } from '../src/index.ts'
-import { holdTo, temporaryFolder } from './contracts.ts'
+import type { DiskEnv, FileCalls } from '../src/index.ts'
+import { holdTo, temporaryDirectory } from './contracts.ts'
 
-async function nodeHost(): Promise<DiskHost> {
-  const folder = temporaryFolder()
+async function nodeEnv(): Promise<DiskEnv> {
+  const folder = temporaryDirectory()
   return { disk: new NodeDisk(), root: folder.path, until: untilReal, end: async () => folder.remove() }
 }
 
-async function memoryHost(): Promise<DiskHost> {
+async function memoryEnv(): Promise<DiskEnv> {
   const disk = new MemoryDisk({ clock: new SystemClock() })
   return { disk, root: '', until: untilReal, end: async () => {} }
 }
 
-holdTo('the disk of the machine', diskContract(nodeHost))
-holdTo('the disk in memory', diskContract(memoryHost))
+holdTo('the disk of the machine', diskContract(nodeEnv))
+holdTo('the disk in memory', diskContract(memoryEnv))
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 
 function open(disk: Disk, path: string, how: 'create' | 'append' | 'read'): Promise<File> {
-  return ask<File>(host, (done) => disk.open(path, how, done))
+  return ask<File>(env, (done) => disk.open(path, how, done))
 }
 
 describe('NodeDisk', () => {
   test('removes the bytes of an append that fails after a short write', () => {
-    const folder = temporaryFolder()
+    const folder = temporaryDirectory()
     const path = join(folder.path, 'limited')
     const program = join(import.meta.dirname, 'programs', 'fill-limited-file.ts')
     // The shell counts the limit in blocks of 512 bytes: after 4 appends of 1000 bytes there is room for 96 more.
@@ -44,7 +44,7 @@ describe('NodeDisk', () => {
   })
 
   test('continues after a short write', async () => {
-    const folder = temporaryFolder()
+    const folder = temporaryDirectory()
     let calls = 0
     const writevSync: typeof fs.writevSync = (fd, parts, position) => {
       calls++
@@ -62,7 +62,7 @@ describe('NodeDisk', () => {
     'finds the mount point of a path, also of one that does not exist',
     async () => {
       const disk = new NodeDisk()
-      const mountPoint = (path: string): Promise<string> => ask<string>(host, (done) => disk.mountPoint(path, done))
+      const mountPoint = (path: string): Promise<string> => ask<string>(env, (done) => disk.mountPoint(path, done))
       expect(
         await Promise.all(['/', '/proc', '/proc/self', '/proc/none/there', '/none/there'].map(mountPoint)),
       ).toEqual(['/', '/proc', '/proc', '/proc', '/'])
@@ -70,7 +70,7 @@ describe('NodeDisk', () => {
   )
 
   test('tells the size of a file that another program has shortened', async () => {
-    const folder = temporaryFolder()
+    const folder = temporaryDirectory()
     const file = await open(new NodeDisk(), join(folder.path, 'a'), 'create')
     file.appendNow([Buffer.from('abc')])
     fs.truncateSync(file.path, 1)
@@ -79,7 +79,7 @@ describe('NodeDisk', () => {
   })
 
   test('refuses more writes if it cannot undo a failed append', async () => {
-    const folder = temporaryFolder()
+    const folder = temporaryDirectory()
     const failing = (): never => {
       throw Object.assign(new Error('input/output error'), { code: 'EIO' })
     }
@@ -93,7 +93,7 @@ describe('NodeDisk', () => {
   })
 
   test('continues after a short durable write', async () => {
-    const folder = temporaryFolder()
+    const folder = temporaryDirectory()
     let calls = 0
     const writev = ((fd: number, parts: Uint8Array[], at: number, done: (...answer: unknown[]) => void) => {
       calls++
@@ -101,25 +101,23 @@ describe('NodeDisk', () => {
       fs.write(fd, one, 0, one.length, at, done)
     }) as unknown as typeof fs.writev
     const disk = new NodeDisk({ ...fs, writev })
-    const file = await ask<File>(host, (done) => disk.open(join(folder.path, 'a'), 'overwrite', done))
-    await ask<void>(host, (done) =>
-      file.writeAt(0, [Buffer.from('01'), Buffer.from('2345'), Buffer.from('6789')], done),
-    )
+    const file = await ask<File>(env, (done) => disk.open(join(folder.path, 'a'), 'overwrite', done))
+    await ask<void>(env, (done) => file.writeAt(0, [Buffer.from('01'), Buffer.from('2345'), Buffer.from('6789')], done))
     expect([calls, file.size]).toEqual([4, 10])
     expect(fs.readFileSync(join(folder.path, 'a'), 'utf8')).toBe('0123456789')
     folder.remove()
   })
 
   test('refuses more writes after a failed durable write, unless the disk was full', async () => {
-    const folder = temporaryFolder()
+    const folder = temporaryDirectory()
     let code: string | null = 'ENOSPC'
     const writev = ((fd: number, parts: Uint8Array[], at: number, done: (...answer: unknown[]) => void) => {
       if (code === null) fs.writev(fd, parts, at, done)
       else setImmediate(done, Object.assign(new Error('failed'), { code }), 0)
     }) as unknown as typeof fs.writev
     const disk = new NodeDisk({ ...fs, writev })
-    const file = await ask<File>(host, (done) => disk.open(join(folder.path, 'a'), 'overwrite', done))
-    const write = (): Promise<void> => ask<void>(host, (done) => file.writeAt(0, [Buffer.from('x')], done))
+    const file = await ask<File>(env, (done) => disk.open(join(folder.path, 'a'), 'overwrite', done))
+    const write = (): Promise<void> => ask<void>(env, (done) => file.writeAt(0, [Buffer.from('x')], done))
     await expect(write()).rejects.toMatchObject({ code: 'ENOSPC' })
     code = null
     await write()
@@ -127,12 +125,12 @@ describe('NodeDisk', () => {
     await expect(write()).rejects.toMatchObject({ code: 'EIO' })
     code = null
     await expect(write()).rejects.toMatchObject({ code: 'EIO' })
-    await ask<void>(host, (done) => file.close(done))
+    await ask<void>(env, (done) => file.close(done))
     folder.remove()
   })
 
   test('fails every sync after a failed one, although the kernel would report success', async () => {
-    const folder = temporaryFolder()
+    const folder = temporaryDirectory()
     let fails = true
     const fdatasync: FileCalls['fdatasync'] = (fd, done) => {
       if (fails) setImmediate(done, Object.assign(new Error('no space left'), { code: 'ENOSPC' }))
@@ -140,11 +138,11 @@ describe('NodeDisk', () => {
     }
     const file = await open(new NodeDisk({ ...fs, fdatasync }), join(folder.path, 'a'), 'create')
     file.appendNow([Buffer.from('x')])
-    await expect(ask<void>(host, (done) => file.sync(done))).rejects.toMatchObject({ code: 'ENOSPC' })
+    await expect(ask<void>(env, (done) => file.sync(done))).rejects.toMatchObject({ code: 'ENOSPC' })
     fails = false
-    await expect(ask<void>(host, (done) => file.sync(done))).rejects.toMatchObject({ code: 'ENOSPC' })
+    await expect(ask<void>(env, (done) => file.sync(done))).rejects.toMatchObject({ code: 'ENOSPC' })
     expect(() => file.appendNow([Buffer.from('y')])).toThrow(IoError)
-    await ask<void>(host, (done) => file.close(done))
+    await ask<void>(env, (done) => file.close(done))
     folder.remove()
   })
 })
@@ -159,26 +157,26 @@ describe('MemoryDisk', () => {
       expect.objectContaining({ code: 'ENOSPC' }),
     )
     expect(second.size).toBe(0)
-    expect((await ask<Volume>(host, (done) => disk.volume('', done))).freeBytes).toBe(400)
-    await ask<void>(host, (done) => disk.remove('first', done))
+    expect((await ask<Volume>(env, (done) => disk.volume('', done))).freeBytes).toBe(400)
+    await ask<void>(env, (done) => disk.remove('first', done))
     second.appendNow([new Uint8Array(1000)])
     second.truncateNow(10)
-    expect((await ask<Volume>(host, (done) => disk.volume('', done))).freeBytes).toBe(990)
-    const third = await ask<File>(host, (done) => disk.open('third', 'overwrite', done))
+    expect((await ask<Volume>(env, (done) => disk.volume('', done))).freeBytes).toBe(990)
+    const third = await ask<File>(env, (done) => disk.open('third', 'overwrite', done))
     const writeAt = (at: number, size: number): Promise<void> =>
-      ask<void>(host, (done) => third.writeAt(at, [new Uint8Array(size)], done))
+      ask<void>(env, (done) => third.writeAt(at, [new Uint8Array(size)], done))
     await writeAt(0, 900)
     await writeAt(100, 800)
     await expect(writeAt(100, 900)).rejects.toMatchObject({ code: 'ENOSPC' })
-    expect([third.size, (await ask<Volume>(host, (done) => disk.volume('', done))).freeBytes]).toEqual([900, 90])
+    expect([third.size, (await ask<Volume>(env, (done) => disk.volume('', done))).freeBytes]).toEqual([900, 90])
   })
 
   test('frees the space of a file that is replaced or emptied', async () => {
     const disk = new MemoryDisk({ clock: new SystemClock(), quotaBytes: 1000 })
     for (const name of ['a', 'b']) (await open(disk, name, 'create')).appendNow([new Uint8Array(400)])
-    await ask<void>(host, (done) => disk.rename('a', 'b', done))
-    expect((await ask<Volume>(host, (done) => disk.volume('', done))).freeBytes).toBe(600)
+    await ask<void>(env, (done) => disk.rename('a', 'b', done))
+    expect((await ask<Volume>(env, (done) => disk.volume('', done))).freeBytes).toBe(600)
     await open(disk, 'b', 'create')
-    expect((await ask<Volume>(host, (done) => disk.volume('', done))).freeBytes).toBe(1000)
+    expect((await ask<Volume>(env, (done) => disk.volume('', done))).freeBytes).toBe(1000)
   })
 })

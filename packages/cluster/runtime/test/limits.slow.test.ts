@@ -5,7 +5,7 @@ import { afterAll, afterEach, expect, test } from 'vitest'
 import { ask, GrpcPeers, MemoryLogger, NodeTls, SystemClock, untilReal } from '../src/index.ts'
 import { store, tlsSettings } from './tls/settings.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 const at = { host: '127.0.0.1', port: 0 }
 const authority = new TestAuthority()
 const node = authority.issue('/CN=node')
@@ -13,13 +13,13 @@ const sockets: Socket[] = []
 let listener: Listener | null = null
 afterEach(async () => {
   for (const socket of sockets.splice(0)) socket.destroy()
-  if (listener !== null) await ask<void>(host, (done) => (listener as Listener).close(done))
+  if (listener !== null) await ask<void>(env, (done) => (listener as Listener).close(done))
   listener = null
 })
 afterAll(() => authority.remove())
 
 async function listen(start: (done: Done<Listener>) => void): Promise<void> {
-  listener = await ask<Listener>(host, start)
+  listener = await ask<Listener>(env, start)
 }
 
 /** Opens connections that say nothing, and returns how many of them are closed. */

@@ -10,7 +10,7 @@ import { RateLimitedLog } from '@millrace/base'
 import type { Address, Listener, PeerHandler, PeerStream } from '@millrace/base'
 import { ask, GrpcPeers, MAX_FRAME_BYTES, MemoryLogger, SystemClock, untilReal } from '../src/index.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 const localhost = { host: '127.0.0.1', port: 0 }
 const METHOD = '/millrace.Peer/Control'
 
@@ -75,11 +75,11 @@ beforeEach(async () => {
     return { hello: Buffer.from('hi'), handler }
   }
   const peers = new GrpcPeers(new RateLimitedLog(log, new SystemClock()))
-  listener = await ask<Listener>(host, (done) => peers.listen(localhost, accept, done))
+  listener = await ask<Listener>(env, (done) => peers.listen(localhost, accept, done))
 })
 afterEach(async () => {
   for (const one of extra) one.destroy()
-  await ask<void>(host, (done) => listener.close(done))
+  await ask<void>(env, (done) => listener.close(done))
 })
 
 const ECHO = ['opened', 'frame still there?']

@@ -1,11 +1,11 @@
 import type { Lane, Peers } from '@millrace/base'
 import { DirectNetwork, GrpcPeers, peersContract, untilReal } from '../src/index.ts'
-import type { PeersHost } from '../src/index.ts'
+import type { PeersEnv } from '../src/index.ts'
 import { holdTo } from './contracts.ts'
 
 const at = { host: '127.0.0.1', port: 0 }
 
-async function grpcHost(): Promise<PeersHost> {
+async function grpcEnv(): Promise<PeersEnv> {
   return { acceptor: new GrpcPeers(), opener: new GrpcPeers(), at, until: untilReal, end: async () => {} }
 }
 
@@ -20,16 +20,16 @@ function withSwappedLanes(peers: Peers): Peers {
   }
 }
 
-async function swappedHost(): Promise<PeersHost> {
-  const host = await grpcHost()
-  return { ...host, acceptor: withSwappedLanes(host.acceptor), opener: withSwappedLanes(host.opener) }
+async function swappedEnv(): Promise<PeersEnv> {
+  const env = await grpcEnv()
+  return { ...env, acceptor: withSwappedLanes(env.acceptor), opener: withSwappedLanes(env.opener) }
 }
 
-async function directHost(): Promise<PeersHost> {
+async function directEnv(): Promise<PeersEnv> {
   const network = new DirectNetwork()
   return { acceptor: network.peers('a'), opener: network.peers('b'), at, until: untilReal, end: async () => {} }
 }
 
-holdTo('peers over gRPC', peersContract(grpcHost))
-holdTo('peers over gRPC with swapped lanes', peersContract(swappedHost))
-holdTo('peers of one process', peersContract(directHost))
+holdTo('peers over gRPC', peersContract(grpcEnv))
+holdTo('peers over gRPC with swapped lanes', peersContract(swappedEnv))
+holdTo('peers of one process', peersContract(directEnv))

@@ -5,17 +5,17 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { ACCEPT_DAMAGED_LOG } from '@millrace/base'
 import type { Entry, RaftStore, RaftStoreState, RaftWrite } from '@millrace/base'
 import { ask, LevelStoreFactory, MemoryLogger, SystemClock, SystemTimers, untilReal } from '../src/index.ts'
-import { temporaryFolder } from './contracts.ts'
+import { temporaryDirectory } from './contracts.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 const VOTER = { id: 1, directoryId: 'AAAAAAAAAAAAAAAAAAAAAg' }
 
-let folder: ReturnType<typeof temporaryFolder>
+let folder: ReturnType<typeof temporaryDirectory>
 let path: string
 let log: MemoryLogger
 
 beforeEach(() => {
-  folder = temporaryFolder()
+  folder = temporaryDirectory()
   path = join(folder.path, 'raft')
   log = new MemoryLogger()
 })
@@ -23,19 +23,19 @@ afterEach(() => folder.remove())
 
 function open(at = path): Promise<RaftStore> {
   const timers = new SystemTimers(new SystemClock())
-  return ask<RaftStore>(host, (done) => new LevelStoreFactory({ timers, log }).open(at, done))
+  return ask<RaftStore>(env, (done) => new LevelStoreFactory({ timers, log }).open(at, done))
 }
 
 function load(store: RaftStore): Promise<RaftStoreState> {
-  return ask<RaftStoreState>(host, (done) => store.load(done))
+  return ask<RaftStoreState>(env, (done) => store.load(done))
 }
 
 function close(store: RaftStore): Promise<void> {
-  return ask<void>(host, (done) => store.close(done))
+  return ask<void>(env, (done) => store.close(done))
 }
 
 function write(store: RaftStore, change: Omit<RaftWrite, 'token'>): Promise<void> {
-  return ask<void>(host, (done) => store.write({ token: 0, ...change }, done))
+  return ask<void>(env, (done) => store.write({ token: 0, ...change }, done))
 }
 
 function entry(index: number, bytes = 100): Entry {
@@ -73,7 +73,7 @@ function flip(file: string, at: number): void {
 }
 
 async function readAll(store: RaftStore): Promise<number[][]> {
-  const entries = await ask<readonly Entry[]>(host, (done) => store.read(1, 10, 1 << 20, done))
+  const entries = await ask<readonly Entry[]>(env, (done) => store.read(1, 10, 1 << 20, done))
   return entries.map(({ payload }) => [...payload])
 }
 
@@ -293,7 +293,7 @@ describe('a Raft store that is already open', () => {
 
 test('a killed process loses no completed write', async () => {
   const program = join(import.meta.dirname, 'programs', 'write-raft-store.ts')
-  for (let life = 0; life < 3; life++) {
+  for (let lifecycle = 0; lifecycle < 3; lifecycle++) {
     const child = spawn(process.execPath, [program, path], { stdio: ['ignore', 'pipe', 'inherit'] })
     let printed = ''
     child.stdout.on('data', (chunk: Buffer) => (printed += chunk.toString()))

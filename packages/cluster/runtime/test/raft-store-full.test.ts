@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Done, Entry, RaftStore, RaftStoreState, Timers } from '@millrace/base'
 import { expect, it, vi } from 'vitest'
 import { LevelStoreFactory, MemoryLogger, SystemClock, SystemTimers } from '../src/index.ts'
-import { temporaryFolder } from './contracts.ts'
+import { temporaryDirectory } from './contracts.ts'
 
 const ask = <T>(call: (done: Done<T>) => void): Promise<T> =>
   new Promise((resolve, reject) => call((error, value) => (error === null ? resolve(value) : reject(error))))
@@ -24,7 +24,7 @@ it.each([
   ['Too many open files', 'out of file descriptors', 'file descriptors again'],
   ['Cannot allocate memory', 'out of memory', 'memory again'],
 ])('a write waits during a shortage, and is complete after it: %s', async (problem, began, ended) => {
-  const folder = temporaryFolder()
+  const folder = temporaryDirectory()
   const log = new MemoryLogger()
   const stores = new LevelStoreFactory({ timers: withoutDelays(), log })
   const path = join(folder.path, 'raft')
@@ -48,7 +48,7 @@ it.each([
 })
 
 it('a read waits for a file handle', async () => {
-  const folder = temporaryFolder()
+  const folder = temporaryDirectory()
   const stores = new LevelStoreFactory({ timers: withoutDelays(), log: new MemoryLogger() })
   const store = await ask<RaftStore>((done) => stores.open(join(folder.path, 'raft'), done))
   await ask<void>((done) => store.write({ token: 1, append: [entry(1)] }, done))
@@ -60,7 +60,7 @@ it('a read waits for a file handle', async () => {
 })
 
 it('a store that could not be created on a full disk can be created when there is space', async () => {
-  const folder = temporaryFolder()
+  const folder = temporaryDirectory()
   const path = join(folder.path, 'raft')
   const stores = new LevelStoreFactory({ timers: new SystemTimers(new SystemClock()), log: new MemoryLogger() })
   const open = (): Promise<RaftStore> => ask((done) => stores.open(path, done))

@@ -9,11 +9,11 @@ import {
   SystemTimers,
   untilReal,
 } from '../src/index.ts'
-import type { RaftStoreHost } from '../src/index.ts'
-import { holdTo, temporaryFolder } from './contracts.ts'
+import type { RaftStoreEnv } from '../src/index.ts'
+import { holdTo, temporaryDirectory } from './contracts.ts'
 
-async function levelHost(): Promise<RaftStoreHost> {
-  const folder = temporaryFolder()
+async function levelEnv(): Promise<RaftStoreEnv> {
+  const folder = temporaryDirectory()
   const stores = new LevelStoreFactory({ timers: new SystemTimers(new SystemClock()), log: new MemoryLogger() })
   return {
     stores,
@@ -24,10 +24,10 @@ async function levelHost(): Promise<RaftStoreHost> {
   }
 }
 
-async function memoryHost(): Promise<RaftStoreHost> {
+async function memoryEnv(): Promise<RaftStoreEnv> {
   const stores = new MemoryRaftStores()
   return { stores, path: 'raft', spoil: () => stores.damage('raft', 'spoilt'), until: untilReal, end: async () => {} }
 }
 
-holdTo('the raft store in LevelDB', raftStoreContract(levelHost))
-holdTo('the raft store in memory', raftStoreContract(memoryHost))
+holdTo('the raft store in LevelDB', raftStoreContract(levelEnv))
+holdTo('the raft store in memory', raftStoreContract(memoryEnv))

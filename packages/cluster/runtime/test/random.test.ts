@@ -3,10 +3,10 @@ import { CryptoRandom, randomContract, SeededRandom, untilReal } from '../src/in
 import type { Random } from '@millrace/base'
 import { holdTo } from './contracts.ts'
 
-const host = (random: Random) => async () => ({ random, until: untilReal, end: async () => {} })
+const env = (random: Random) => async () => ({ random, until: untilReal, end: async () => {} })
 
-holdTo('chance of the machine', randomContract(host(new CryptoRandom())))
-holdTo('chance from a seed', randomContract(host(new SeededRandom('a seed'))))
+holdTo('chance of the machine', randomContract(env(new CryptoRandom())))
+holdTo('chance from a seed', randomContract(env(new SeededRandom('a seed'))))
 
 function draws(random: Random, count = 5): number[] {
   return Array.from({ length: count }, () => random.uint32())

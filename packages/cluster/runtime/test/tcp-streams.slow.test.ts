@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { ByteHandler, ByteStream, Listener } from '@millrace/base'
 import { ask, TcpStreams, untilReal } from '../src/index.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 const localhost = { host: '127.0.0.1', port: 0 }
 
 class RecordingHandler implements ByteHandler {
@@ -46,13 +46,13 @@ async function listen(streams: TcpStreams): Promise<void> {
     accepted.push(handler)
     return handler
   }
-  listener = await ask<Listener>(host, (done) => streams.listen(localhost, accept, done))
+  listener = await ask<Listener>(env, (done) => streams.listen(localhost, accept, done))
 }
 
 beforeEach(() => listen(new TcpStreams()))
 afterEach(async () => {
   for (const { stream } of accepted) stream.close()
-  await ask<void>(host, (done) => listener.close(done))
+  await ask<void>(env, (done) => listener.close(done))
 })
 
 function client(options: { allowHalfOpen?: boolean } = {}): Socket {
@@ -116,7 +116,7 @@ test('a closed stream destroys the connection after a while if the client never 
 })
 
 test('connections above the limit are closed at once, and accepted again when others have closed', async () => {
-  await ask<void>(host, (done) => listener.close(done))
+  await ask<void>(env, (done) => listener.close(done))
   await listen(new TcpStreams({ maxConnections: 3 }))
   const sockets = Array.from({ length: 6 }, () => client())
   let closed = 0

@@ -2,18 +2,18 @@ import { connect, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { SystemClock, SystemTimers, timersContract, untilReal } from '../src/index.ts'
-import type { TimersHost } from '../src/index.ts'
+import type { TimersEnv } from '../src/index.ts'
 import { holdTo } from './contracts.ts'
 
-async function host(): Promise<TimersHost> {
+async function env(): Promise<TimersEnv> {
   const clock = new SystemClock()
   return { clock, timers: new SystemTimers(clock), until: untilReal, end: async () => {} }
 }
 
-holdTo('the clock and the timers of the machine', timersContract(host))
+holdTo('the clock and the timers of the machine', timersContract(env))
 
 test('endOfTurn runs after the data of all sockets that were ready', async () => {
-  const { timers } = await host()
+  const { timers } = await env()
   const count = 20
   const sockets: Socket[] = []
   const server = createServer((socket) => sockets.push(socket))
@@ -45,7 +45,7 @@ test('endOfTurn runs after the data of all sockets that were ready', async () =>
 })
 
 test('the other callbacks of a turn run although one of them throws', async () => {
-  const { timers } = await host()
+  const { timers } = await env()
   const order: string[] = []
   const thrown: unknown[] = []
   const listeners = process.listeners('uncaughtException')

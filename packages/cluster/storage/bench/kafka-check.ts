@@ -66,11 +66,11 @@ async function writeLog(create: boolean): Promise<void> {
 }
 
 function check(): void {
-  const folder = join(path, 'bench-0')
-  const files = readdirSync(folder).filter((name) => /\.(log|index|timeindex)$/.test(name))
+  const dir = join(path, 'bench-0')
+  const files = readdirSync(dir).filter((name) => /\.(log|index|timeindex)$/.test(name))
   const logs = files.filter((name) => name.endsWith('.log'))
   const dump = (names: readonly string[], ...more: string[]): string =>
-    execFileSync(command, [...firstArguments, '--files', names.map((name) => join(folder, name)).join(','), ...more], {
+    execFileSync(command, [...firstArguments, '--files', names.map((name) => join(dir, name)).join(','), ...more], {
       encoding: 'utf8',
       maxBuffer: 1 << 28,
       stdio: ['ignore', 'pipe', 'pipe'],

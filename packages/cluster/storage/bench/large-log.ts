@@ -13,8 +13,8 @@ const EPOCHS = 20_000
 const end = FIRST + count
 const bench = await benchDirectory('disk')
 const { world, path } = bench
-const folder = `${path}/bench-0`
-const nameOf = (offset: number): string => `${folder}/${String(offset).padStart(20, '0')}`
+const dir = `${path}/bench-0`
+const nameOf = (offset: number): string => `${dir}/${String(offset).padStart(20, '0')}`
 const batchOf = (at: number): Uint8Array =>
   encodeBatch([{ timestamp: 1 + at, key: Uint8Array.of(at % 256), value: Uint8Array.of(1) }], {
     baseOffset: FIRST + at,
@@ -31,7 +31,7 @@ for (let at = 0; at < count; at++) {
   for (const [kind, content] of Object.entries(files)) writeFileSync(`${nameOf(FIRST + at)}.${kind}`, content)
 }
 const epochs = Array.from({ length: Math.min(count, EPOCHS) }, (_, epoch) => ({ epoch, startOffset: FIRST + epoch }))
-writeFileSync(`${folder}/leader-epoch-checkpoint`, encodeEpochs(epochs))
+writeFileSync(`${dir}/leader-epoch-checkpoint`, encodeEpochs(epochs))
 for (const [name, offset] of Object.entries({ 'recovery-point': end, replication: end, 'log-start': FIRST }))
   writeFileSync(`${path}/${name}-offset-checkpoint`, `0\n1\nbench 0 ${offset}\n`)
 rmSync(`${path}/log-size-checkpoint`)

@@ -68,7 +68,7 @@ export class BatchList implements BatchObserver {
 export class LargeBatchList extends BatchList implements LargeState {
   readonly large = this
 
-  get leastSnapshotBytes(): number {
+  get minSnapshotBytes(): number {
     return 40 * this.entries.length
   }
 

@@ -107,13 +107,13 @@ export class CrashDisk implements Disk {
   copy(): CrashDisk {
     const copy = new CrashDisk()
     for (const [path, node] of this.tree) {
-      if (node === 'folder') copy.addFolder(path)
+      if (node === 'folder') copy.addDir(path)
       else copy.put(path, node.content)
     }
     return copy
   }
 
-  private addFolder(path: string): void {
+  private addDir(path: string): void {
     this.tree.set(path, 'folder')
     this.durableTree.set(path, 'folder')
   }
@@ -160,9 +160,9 @@ export class CrashDisk implements Disk {
 
   /** Adds a synced file. */
   put(path: string, content: Uint8Array): void {
-    for (let folder = parent(path); folder !== '/'; folder = parent(folder)) {
-      this.tree.set(folder, 'folder')
-      this.durableTree.set(folder, 'folder')
+    for (let dir = parent(path); dir !== '/'; dir = parent(dir)) {
+      this.tree.set(dir, 'folder')
+      this.durableTree.set(dir, 'folder')
     }
     const node = new Node()
     node.resize(content.length)
@@ -231,9 +231,9 @@ export class CrashDisk implements Disk {
       this.check('mkdir', path)
       const names = path.split('/').filter((name) => name !== '')
       names.forEach((_, i) => {
-        const folder = `/${names.slice(0, i + 1).join('/')}`
-        if (this.tree.get(folder) instanceof Node) throw new IoError('EEXIST', folder, 'it is a file')
-        if (!this.tree.has(folder)) this.change({ kind: 'link', path: folder, node: 'folder' })
+        const dir = `/${names.slice(0, i + 1).join('/')}`
+        if (this.tree.get(dir) instanceof Node) throw new IoError('EEXIST', dir, 'it is a file')
+        if (!this.tree.has(dir)) this.change({ kind: 'link', path: dir, node: 'folder' })
       })
     })
   }

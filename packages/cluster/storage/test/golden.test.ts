@@ -15,10 +15,10 @@ const CONFIG = { ...DEFAULT_LOG_CONFIG, indexIntervalBytes: 200 }
 
 function kafkaWorld(seed: number, leaveOut: (name: string) => boolean = () => false): SimWorld {
   const world = new SimWorld(seed)
-  for (const folder of ['', '/golden-0'])
-    for (const entry of readdirSync(golden + folder, { withFileTypes: true })) {
+  for (const dir of ['', '/golden-0'])
+    for (const entry of readdirSync(golden + dir, { withFileTypes: true })) {
       if (!entry.isFile() || leaveOut(entry.name)) continue
-      world.disk.put(`/data${folder}/${entry.name}`, readFileSync(join(golden + folder, entry.name)))
+      world.disk.put(`/data${dir}/${entry.name}`, readFileSync(join(golden + dir, entry.name)))
     }
   return world
 }

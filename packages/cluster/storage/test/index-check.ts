@@ -19,11 +19,11 @@ const TIME_ENTRY_BYTES = 12
  * The errors that Apache Kafka's DumpLogSegments would report for the files of a closed log. It always opens both indexes of a segment, and
  * compares each offset entry with the batch at its position, and each time entry with the records of its batch.
  */
-export function complaintsAbout(disk: CrashDisk, folder: string): string[] {
+export function complaintsAbout(disk: CrashDisk, dir: string): string[] {
   const names = disk
     .paths()
-    .filter((path) => path.startsWith(`${folder}/`))
-    .map((path) => path.slice(folder.length + 1))
+    .filter((path) => path.startsWith(`${dir}/`))
+    .map((path) => path.slice(dir.length + 1))
   const complaints = names
     .filter((name) => /^\d{20}\.(index|timeindex)$/.test(name) && !names.includes(`${name.slice(0, 20)}.log`))
     .map((name) => `${name} is of no segment`)
@@ -32,7 +32,7 @@ export function complaintsAbout(disk: CrashDisk, folder: string): string[] {
     const missing = ['index', 'timeindex'].filter((kind) => !names.includes(`${base}.${kind}`))
     if (missing.length > 0) complaints.push(`${base} has no ${missing.join(' and no ')}`)
     else {
-      const content = (kind: string): Uint8Array => disk.file(`${folder}/${base}.${kind}`).content
+      const content = (kind: string): Uint8Array => disk.file(`${dir}/${base}.${kind}`).content
       complaints.push(...segmentComplaints(Number(base), content).map((text) => `${base}: ${text}`))
     }
   }

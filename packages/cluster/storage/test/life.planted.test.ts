@@ -179,7 +179,7 @@ const LARGE_APPEND_BUGS: Readonly<Record<string, () => void>> = {
     ),
 }
 
-/** The first seed whose life breaks a rule; 0 if none does. */
+/** The first seed whose life violates an invariant; 0 if none does. */
 function firstFinding(live: (seed: number) => void): number {
   for (let seed = 1; seed <= MAX_SEEDS; seed++)
     try {

@@ -114,7 +114,7 @@ export class Life {
     return { ...SMALL, ...(Object.fromEntries(drawn) as Partial<LogConfig>) }
   }
 
-  /** Runs random operations and then a crash. Throws if a durable record is missing or another rule is broken. */
+  /** Runs random operations and then a crash. Throws if a durable record is missing or another invariant is violated. */
   live(steps: number): void {
     for (let i = 0; i < steps; i++) this.step()
     this.crash()
@@ -404,10 +404,10 @@ export class Life {
     if (this.lacking || this.opened.directory.full) return
     this.epoch++
     const { world, directory } = this.opened
-    const folder = '/data/topic-0'
+    const dir = '/data/topic-0'
     directory.delete(this.log)
     // Until its files are closed the name is refused, and a broker tries again.
-    if (world.disk.openFilesBlockRenames) world.until(() => !world.disk.has(folder), 'the rename of the folder')
+    if (world.disk.openFilesBlockRenames) world.until(() => !world.disk.has(dir), 'the rename of the folder')
     const made = createLog(this.opened, this.config, this.random.below(3) * 50)
     this.log = made.log
     this.reports = made.reports

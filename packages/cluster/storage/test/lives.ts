@@ -1,4 +1,4 @@
-// Runs random lives of a log until one breaks a rule: `node packages/cluster/storage/test/lives.ts --seconds 600`, or `--seed 42` for one seed.
+// Runs random lives of a log until one violates an invariant: `node packages/cluster/storage/test/lives.ts --seconds 600`, or `--seed 42` for one seed.
 import { parseArgs } from 'node:util'
 import { overrideLimits } from '@millrace/base'
 import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'

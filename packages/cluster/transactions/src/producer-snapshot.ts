@@ -77,7 +77,7 @@ export function checksumAtOnce(bytes: Uint8Array, checksum: Checksum): RunningCh
 }
 
 /** A snapshot of these tables has at least this size, and at most six times as much. */
-export function leastSnapshotBytes({ table, aborted }: SnapshotTables): number {
+export function minSnapshotBytes({ table, aborted }: SnapshotTables): number {
   return HEADER_BYTES + table.size * ENTRY_BYTES + aborted.size * ABORTED_BYTES
 }
 

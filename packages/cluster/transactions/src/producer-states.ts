@@ -28,7 +28,7 @@ import {
   checksumAtOnce,
   decodeSnapshot,
   joinSnapshot,
-  leastSnapshotBytes,
+  minSnapshotBytes,
   type RunningChecksum,
   SnapshotEncoder,
   type SnapshotSource,
@@ -310,8 +310,8 @@ export class ProducerStates {
   }
 
   /** A snapshot has at least this size, and at most six times as much. */
-  get leastSnapshotBytes(): number {
-    return leastSnapshotBytes(this.tables)
+  get minSnapshotBytes(): number {
+    return minSnapshotBytes(this.tables)
   }
 
   /** Whether an increment can follow the snapshot that was taken at `offset`. */

@@ -14,7 +14,7 @@ import {
   type World,
   ZERO_UUID,
 } from '@millrace/base'
-import { FOLDER_LOCK, SYSTEM_FILES } from '@millrace/runtime'
+import { DIRECTORY_LOCK, SYSTEM_FILES } from '@millrace/runtime'
 import { foreign, type KnownDirectory, META, type MetaProperties, readMeta, writeMeta } from './meta-properties.ts'
 import { METADATA_LOG } from './metadata-log.ts'
 import { promised } from './promised.ts'
@@ -37,7 +37,7 @@ export type LockFolder = (path: string) => Promise<unknown>
 export type LimitWait = <T>(path: string, work: Promise<T>) => Promise<T>
 
 /** Files that a folder may have before it is formatted. `nodes` has the folders of further nodes of `millrace server --nodes`. */
-const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, FOLDER_LOCK, ...SYSTEM_FILES]
+const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, DIRECTORY_LOCK, ...SYSTEM_FILES]
 /** With these errors the sync of a folder shows that this process cannot have created anything in it. */
 const NOT_WRITABLE: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EACCES', 'EROFS', 'ENOENT'])
 /** Errors that concern the process, which has too many open files or too little memory, and not a directory. */

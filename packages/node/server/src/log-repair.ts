@@ -7,7 +7,7 @@ export type LogRepair = Exclude<RepairOutcome, { readonly kind: 'open' }>
 
 /** Repairs the damaged log of a partition whose node is stopped. Rejects if the node runs, or was not stopped cleanly. */
 export async function repairPartitionLog(request: RepairRequest, lock: LockFolder): Promise<LogRepair> {
-  const directory = parentOf(request.folder)
+  const directory = parentOf(request.dir)
   await lock(directory)
   const outcome = await promised<RepairOutcome>((done) => repairLog(request, done))
   if (outcome.kind !== 'open') return outcome

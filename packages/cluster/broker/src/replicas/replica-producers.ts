@@ -217,8 +217,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return this.states.snapshot(crc32c)
   }
 
-  get leastSnapshotBytes(): number {
-    return this.states.leastSnapshotBytes
+  get minSnapshotBytes(): number {
+    return this.states.minSnapshotBytes
   }
 
   knowsChangesSince(offset: number): boolean {

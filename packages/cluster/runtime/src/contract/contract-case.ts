@@ -11,7 +11,7 @@ export interface ContractCase {
  * What a contract needs besides the implementation. `until` waits for a condition, and rejects if it is not met in time. In a simulator it runs the
  * simulation.
  */
-export interface ContractHost {
+export interface ContractEnv {
   until(condition: () => boolean, what: string): Promise<void>
   /** Removes everything that `make` created. */
   end(): Promise<void>
@@ -29,17 +29,17 @@ export async function untilReal(condition: () => boolean, what: string, limitMs 
 }
 
 /** Turns a call with a callback into a promise. Rejects with the call's error, or if the callback runs twice or inside the call. */
-export async function ask<T>(host: ContractHost, call: (done: Done<T>) => void): Promise<T> {
+export async function ask<T>(env: ContractEnv, call: (done: Done<T>) => void): Promise<T> {
   let inside = true
-  let answer: { readonly error: Error | null; readonly value: T } | null = null
+  let result: { readonly error: Error | null; readonly value: T } | null = null
   call((error, value) => {
     if (inside) throw new Error('the callback ran inside the call')
-    if (answer !== null) throw new Error('the callback ran twice')
-    answer = { error, value }
+    if (result !== null) throw new Error('the callback ran twice')
+    result = { error, value }
   })
   inside = false
-  await host.until(() => answer !== null, 'an answer')
-  const { error, value } = answer as unknown as { readonly error: Error | null; readonly value: T }
+  await env.until(() => result !== null, 'an answer')
+  const { error, value } = result as unknown as { readonly error: Error | null; readonly value: T }
   if (error !== null) throw error
   return value
 }
@@ -49,19 +49,19 @@ export function withCode(code: string): { code: string; name: string } {
   return { code, name: 'IoError' }
 }
 
-/** Creates the cases of a contract. Each gets its own fixture, which is torn down even after a failure. */
-export function contractCases<H extends ContractHost>(
+/** Creates the cases of a contract. Each gets its own environment, which is torn down even after a failure. */
+export function contractCases<H extends ContractEnv>(
   make: () => Promise<H>,
-  rules: Readonly<Record<string, (host: H) => Promise<void>>>,
+  cases: Readonly<Record<string, (env: H) => Promise<void>>>,
 ): ContractCase[] {
-  return Object.entries(rules).map(([name, rule]) => ({
+  return Object.entries(cases).map(([name, rule]) => ({
     name,
     run: async () => {
-      const host = await make()
+      const env = await make()
       try {
-        await rule(host)
+        await rule(env)
       } finally {
-        await host.end()
+        await env.end()
       }
     },
   }))

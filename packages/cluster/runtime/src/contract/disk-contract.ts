@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict'
 import type { DirEntry, Disk, File, IoError, OpenHow, Volume } from '@millrace/base'
 import { ask, contractCases, withCode } from './contract-case.ts'
-import type { ContractCase, ContractHost } from './contract-case.ts'
+import type { ContractCase, ContractEnv } from './contract-case.ts'
 
 /** A disk under test, and a directory on it that exists and is empty. */
-export interface DiskHost extends ContractHost {
+export interface DiskEnv extends ContractEnv {
   readonly disk: Disk
   readonly root: string
 }
 
 /** The tests that every implementation of {@link Disk} must pass. */
-export function diskContract(make: () => Promise<DiskHost>): ContractCase[] {
+export function diskContract(make: () => Promise<DiskEnv>): ContractCase[] {
   return contractCases(make, {
     ...APPENDING,
     ...OVERWRITING,
@@ -18,360 +18,358 @@ export function diskContract(make: () => Promise<DiskHost>): ContractCase[] {
     ...AT_ONCE,
     ...CLOSING,
     ...NAMES,
-    ...FOLDERS,
+    ...DIRECTORIES,
   })
 }
 
-const APPENDING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'an append writes all its parts in order and counts them': async (host) => {
-    const file = await open(host, 'a', 'create')
+const APPENDING: Readonly<Record<string, (env: DiskEnv) => Promise<void>>> = {
+  'an append writes all its parts in order and counts them': async (env) => {
+    const file = await open(env, 'a', 'create')
     file.appendNow([bytes('one'), bytes(''), bytes('two')])
     file.appendNow([])
     file.appendNow([bytes('three')])
     assert.equal(file.size, 11)
-    assert.equal(await content(host, file), 'onetwothree')
+    assert.equal(await content(env, file), 'onetwothree')
   },
-  'an append of more parts than one system call takes writes them all': async (host) => {
-    const file = await open(host, 'a', 'create')
+  'an append of more parts than one system call takes writes them all': async (env) => {
+    const file = await open(env, 'a', 'create')
     const parts = Array.from({ length: 3000 }, (_, at) => bytes(String(at % 10)))
     file.appendNow(parts)
     assert.equal(file.size, 3000)
-    assert.equal(await content(host, file), parts.map((part) => Buffer.from(part).toString()).join(''))
+    assert.equal(await content(env, file), parts.map((part) => Buffer.from(part).toString()).join(''))
   },
-  'appended bytes do not change when the caller writes into its buffer afterwards': async (host) => {
-    const file = await open(host, 'a', 'create')
+  'appended bytes do not change when the caller writes into its buffer afterwards': async (env) => {
+    const file = await open(env, 'a', 'create')
     const part = bytes('before')
     file.appendNow([part])
     part.fill(0)
-    assert.equal(await content(host, file), 'before')
+    assert.equal(await content(env, file), 'before')
   },
-  'large content is read correctly from any position': async (host) => {
-    const file = await open(host, 'a', 'create')
+  'large content is read correctly from any position': async (env) => {
+    const file = await open(env, 'a', 'create')
     const whole = new Uint8Array(300_001).map((_, at) => (at * 31 + (at >> 8)) & 0xff)
     for (let from = 0; from < whole.length; from += 7919) file.appendNow([whole.subarray(from, from + 7919)])
     for (const at of [0, 1, 65_535, 65_536, 131_000, 299_990]) {
       const into = new Uint8Array(70_000)
-      const count = await ask<number>(host, (done) => file.read(at, into, done))
+      const count = await ask<number>(env, (done) => file.read(at, into, done))
       assert.equal(count, Math.min(70_000, whole.length - at))
       assert.deepEqual(into.subarray(0, count), whole.subarray(at, at + count))
     }
   },
-  'a file opened with append keeps its content and continues at the end': async (host) => {
-    const first = await open(host, 'a', 'append')
+  'a file opened with append keeps its content and continues at the end': async (env) => {
+    const first = await open(env, 'a', 'append')
     first.appendNow([bytes('old')])
-    await ask<void>(host, (done) => first.close(done))
-    const second = await open(host, 'a', 'append')
+    await ask<void>(env, (done) => first.close(done))
+    const second = await open(env, 'a', 'append')
     assert.equal(second.size, 3)
     second.appendNow([bytes('new')])
-    assert.equal(await content(host, second), 'oldnew')
+    assert.equal(await content(env, second), 'oldnew')
   },
-  'a file opened with create is empty': async (host) => {
-    await write(host, 'a', 'old')
-    const file = await open(host, 'a', 'create')
+  'a file opened with create is empty': async (env) => {
+    await write(env, 'a', 'old')
+    const file = await open(env, 'a', 'create')
     assert.equal(file.size, 0)
-    assert.equal(await content(host, file), '')
+    assert.equal(await content(env, file), '')
   },
-  'the next append after a truncation continues at the new end': async (host) => {
-    const file = await open(host, 'a', 'create')
+  'the next append after a truncation continues at the new end': async (env) => {
+    const file = await open(env, 'a', 'create')
     file.appendNow([bytes('0123456789')])
     file.truncateNow(4)
     assert.equal(file.size, 4)
     file.appendNow([bytes('x')])
-    assert.equal(await content(host, file), '0123x')
+    assert.equal(await content(env, file), '0123x')
   },
-  'a truncation to a larger size adds zeros': async (host) => {
-    const file = await open(host, 'a', 'create')
+  'a truncation to a larger size adds zeros': async (env) => {
+    const file = await open(env, 'a', 'create')
     file.appendNow([bytes('abcdef')])
     file.truncateNow(2)
     file.truncateNow(5)
-    assert.equal(await content(host, file), 'ab\0\0\0')
+    assert.equal(await content(env, file), 'ab\0\0\0')
   },
-  'a file that is open for reading rejects appends and truncations': async (host) => {
-    await write(host, 'a', 'old')
-    const file = await open(host, 'a', 'read')
+  'a file that is open for reading rejects appends and truncations': async (env) => {
+    await write(env, 'a', 'old')
+    const file = await open(env, 'a', 'read')
     assert.throws(() => file.appendNow([bytes('x')]), withCode('EACCES'))
     assert.throws(() => file.truncateNow(0), withCode('EACCES'))
-    assert.equal(await content(host, file), 'old')
+    assert.equal(await content(env, file), 'old')
   },
 }
 
-const OVERWRITING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'a durable write overwrites bytes and can extend the file': async (host) => {
-    const file = await open(host, 'a', 'overwrite')
-    await writeAt(host, file, 0, [bytes('0123'), bytes(''), bytes('456789')])
+const OVERWRITING: Readonly<Record<string, (env: DiskEnv) => Promise<void>>> = {
+  'a durable write overwrites bytes and can extend the file': async (env) => {
+    const file = await open(env, 'a', 'overwrite')
+    await writeAt(env, file, 0, [bytes('0123'), bytes(''), bytes('456789')])
     assert.equal(file.size, 10)
-    await writeAt(host, file, 3, [bytes('ab'), bytes('c')])
+    await writeAt(env, file, 3, [bytes('ab'), bytes('c')])
     assert.equal(file.size, 10)
-    await writeAt(host, file, 8, [bytes('xyz')])
+    await writeAt(env, file, 8, [bytes('xyz')])
     assert.equal(file.size, 11)
-    assert.equal(await content(host, file), '012abc67xyz')
+    assert.equal(await content(env, file), '012abc67xyz')
   },
-  'a gap before a durable write is filled with zeros': async (host) => {
-    const file = await open(host, 'a', 'overwrite')
-    await writeAt(host, file, 2, [bytes('x')])
-    assert.equal(await content(host, file), '\0\0x')
+  'a gap before a durable write is filled with zeros': async (env) => {
+    const file = await open(env, 'a', 'overwrite')
+    await writeAt(env, file, 2, [bytes('x')])
+    assert.equal(await content(env, file), '\0\0x')
   },
-  'a file opened with overwrite keeps its content, and other open files see the changes': async (host) => {
-    await write(host, 'a', 'before')
-    const reader = await open(host, 'a', 'read')
-    const file = await open(host, 'a', 'overwrite')
+  'a file opened with overwrite keeps its content, and other open files see the changes': async (env) => {
+    await write(env, 'a', 'before')
+    const reader = await open(env, 'a', 'read')
+    const file = await open(env, 'a', 'overwrite')
     assert.equal(file.size, 6)
-    await writeAt(host, file, 0, [bytes('af')])
+    await writeAt(env, file, 0, [bytes('af')])
     const into = new Uint8Array(6)
-    await ask<number>(host, (done) => reader.read(0, into, done))
+    await ask<number>(env, (done) => reader.read(0, into, done))
     assert.equal(Buffer.from(into).toString(), 'affore')
   },
-  'a durable write of more parts than one system call takes writes them all': async (host) => {
-    const file = await open(host, 'a', 'overwrite')
+  'a durable write of more parts than one system call takes writes them all': async (env) => {
+    const file = await open(env, 'a', 'overwrite')
     const parts = Array.from({ length: 3000 }, (_, at) => new Uint8Array(101).fill(at % 251))
-    await writeAt(host, file, 0, [new Uint8Array(400_000).fill(0xee)])
-    await writeAt(host, file, 1000, parts)
+    await writeAt(env, file, 0, [new Uint8Array(400_000).fill(0xee)])
+    await writeAt(env, file, 1000, parts)
     const whole = Buffer.concat([new Uint8Array(1000).fill(0xee), ...parts, new Uint8Array(96_000).fill(0xee)])
-    assert.equal(Buffer.compare(Buffer.from(await content(host, file), 'latin1'), whole), 0)
+    assert.equal(Buffer.compare(Buffer.from(await content(env, file), 'latin1'), whole), 0)
   },
-  'durable writes need a file opened with overwrite, which allows no other writes': async (host) => {
-    const file = await open(host, 'a', 'overwrite')
+  'durable writes need a file opened with overwrite, which allows no other writes': async (env) => {
+    const file = await open(env, 'a', 'overwrite')
     assert.throws(() => file.appendNow([bytes('x')]), withCode('EACCES'))
     assert.throws(() => file.truncateNow(0), withCode('EACCES'))
     for (const how of ['read', 'append', 'create'] as const) {
-      const other = await open(host, 'a', how)
-      await assert.rejects(() => writeAt(host, other, 0, [bytes('x')]), withCode('EACCES'))
+      const other = await open(env, 'a', how)
+      await assert.rejects(() => writeAt(env, other, 0, [bytes('x')]), withCode('EACCES'))
     }
-    await ask<void>(host, (done) => file.close(done))
-    await assert.rejects(() => writeAt(host, file, 0, [bytes('x')]), withCode('ECLOSED'))
+    await ask<void>(env, (done) => file.close(done))
+    await assert.rejects(() => writeAt(env, file, 0, [bytes('x')]), withCode('ECLOSED'))
   },
-  'a close waits for an earlier durable write': async (host) => {
-    const file = await open(host, 'a', 'overwrite')
+  'a close waits for an earlier durable write': async (env) => {
+    const file = await open(env, 'a', 'overwrite')
     const order: string[] = []
     file.writeAt(0, [new Uint8Array(100_000)], (error) => void order.push(error === null ? 'written' : error.code))
     file.close(() => void order.push('closed'))
-    await host.until(() => order.length === 2, 'both answers')
+    await env.until(() => order.length === 2, 'both answers')
     assert.deepEqual(order, ['written', 'closed'])
   },
 }
 
-const READING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'a read past the end returns the bytes up to the end': async (host) => {
-    const file = await open(host, 'a', 'create')
+const READING: Readonly<Record<string, (env: DiskEnv) => Promise<void>>> = {
+  'a read past the end returns the bytes up to the end': async (env) => {
+    const file = await open(env, 'a', 'create')
     file.appendNow([bytes('0123456789')])
     const into = new Uint8Array(8).fill(0xee)
-    assert.equal(await ask<number>(host, (done) => file.read(7, into, done)), 3)
+    assert.equal(await ask<number>(env, (done) => file.read(7, into, done)), 3)
     assert.deepEqual([...into], [0x37, 0x38, 0x39, 0xee, 0xee, 0xee, 0xee, 0xee])
-    assert.equal(await ask<number>(host, (done) => file.read(10, into, done)), 0)
-    assert.equal(await ask<number>(host, (done) => file.read(99, into, done)), 0)
+    assert.equal(await ask<number>(env, (done) => file.read(10, into, done)), 0)
+    assert.equal(await ask<number>(env, (done) => file.read(99, into, done)), 0)
   },
-  'a read into an empty buffer returns 0': async (host) => {
-    const file = await open(host, 'a', 'create')
+  'a read into an empty buffer returns 0': async (env) => {
+    const file = await open(env, 'a', 'create')
     file.appendNow([bytes('abc')])
-    assert.equal(await ask<number>(host, (done) => file.read(0, new Uint8Array(0), done)), 0)
+    assert.equal(await ask<number>(env, (done) => file.read(0, new Uint8Array(0), done)), 0)
   },
-  'concurrent reads return the right bytes': async (host) => {
-    const file = await open(host, 'a', 'create')
+  'concurrent reads return the right bytes': async (env) => {
+    const file = await open(env, 'a', 'create')
     file.appendNow([bytes('0123456789')])
-    const answers = await Promise.all(
+    const results = await Promise.all(
       [0, 3, 6].map(async (at) => {
         const into = new Uint8Array(3)
-        await ask<number>(host, (done) => file.read(at, into, done))
+        await ask<number>(env, (done) => file.read(at, into, done))
         return Buffer.from(into).toString()
       }),
     )
-    assert.deepEqual(answers, ['012', '345', '678'])
+    assert.deepEqual(results, ['012', '345', '678'])
   },
-  'an append is visible to other open files of the same path': async (host) => {
-    const appender = await open(host, 'a', 'create')
-    const reader = await open(host, 'a', 'read')
+  'an append is visible to other open files of the same path': async (env) => {
+    const appender = await open(env, 'a', 'create')
+    const reader = await open(env, 'a', 'read')
     appender.appendNow([bytes('fresh')])
     const into = new Uint8Array(5)
-    assert.equal(await ask<number>(host, (done) => reader.read(0, into, done)), 5)
+    assert.equal(await ask<number>(env, (done) => reader.read(0, into, done)), 5)
     assert.equal(Buffer.from(into).toString(), 'fresh')
   },
-  'a sync succeeds, also for an empty file and one opened for reading': async (host) => {
-    const file = await open(host, 'a', 'create')
-    await ask<void>(host, (done) => file.sync(done))
+  'a sync succeeds, also for an empty file and one opened for reading': async (env) => {
+    const file = await open(env, 'a', 'create')
+    await ask<void>(env, (done) => file.sync(done))
     file.appendNow([bytes('abc')])
-    await ask<void>(host, (done) => file.sync(done))
-    const reader = await open(host, 'a', 'read')
-    await ask<void>(host, (done) => reader.sync(done))
+    await ask<void>(env, (done) => file.sync(done))
+    const reader = await open(env, 'a', 'read')
+    await ask<void>(env, (done) => reader.sync(done))
   },
 }
 
-const AT_ONCE: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'a file can be opened, written, renamed and read synchronously': async (host) => {
-    const file = host.disk.openNow(`${host.root}/a`, 'create')
+const AT_ONCE: Readonly<Record<string, (env: DiskEnv) => Promise<void>>> = {
+  'a file can be opened, written, renamed and read synchronously': async (env) => {
+    const file = env.disk.openNow(`${env.root}/a`, 'create')
     file.appendNow([bytes('0123'), bytes('456789')])
     const into = new Uint8Array(8)
     assert.equal(file.readNow(7, into), 3)
     assert.equal(Buffer.from(into.subarray(0, 3)).toString(), '789')
     assert.equal(file.readNow(10, into), 0)
-    host.disk.renameNow(`${host.root}/a`, `${host.root}/b`)
-    const again = host.disk.openNow(`${host.root}/a`, 'create')
+    env.disk.renameNow(`${env.root}/a`, `${env.root}/b`)
+    const again = env.disk.openNow(`${env.root}/a`, 'create')
     again.appendNow([bytes('new')])
-    assert.equal(await content(host, host.disk.openNow(`${host.root}/b`, 'append')), '0123456789')
-    assert.equal(await content(host, host.disk.openNow(`${host.root}/a`, 'read')), 'new')
+    assert.equal(await content(env, env.disk.openNow(`${env.root}/b`, 'append')), '0123456789')
+    assert.equal(await content(env, env.disk.openNow(`${env.root}/a`, 'read')), 'new')
   },
-  'synchronous calls throw an error with the right code': async (host) => {
-    assert.throws(() => host.disk.openNow(`${host.root}/missing`, 'read'), withCode('ENOENT'))
-    assert.throws(() => host.disk.openNow(`${host.root}/no/such`, 'create'), withCode('ENOENT'))
-    assert.throws(() => host.disk.renameNow(`${host.root}/missing`, `${host.root}/to`), withCode('ENOENT'))
-    await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/folder`, done))
-    assert.throws(() => host.disk.openNow(`${host.root}/folder`, 'read'), withCode('EIO'))
-    const file = host.disk.openNow(`${host.root}/a`, 'create')
-    await ask<void>(host, (done) => file.close(done))
+  'synchronous calls throw an error with the right code': async (env) => {
+    assert.throws(() => env.disk.openNow(`${env.root}/missing`, 'read'), withCode('ENOENT'))
+    assert.throws(() => env.disk.openNow(`${env.root}/no/such`, 'create'), withCode('ENOENT'))
+    assert.throws(() => env.disk.renameNow(`${env.root}/missing`, `${env.root}/to`), withCode('ENOENT'))
+    await ask<void>(env, (done) => env.disk.mkdir(`${env.root}/dir`, done))
+    assert.throws(() => env.disk.openNow(`${env.root}/dir`, 'read'), withCode('EIO'))
+    const file = env.disk.openNow(`${env.root}/a`, 'create')
+    await ask<void>(env, (done) => file.close(done))
     assert.throws(() => file.readNow(0, new Uint8Array(1)), withCode('ECLOSED'))
   },
 }
 
-const CLOSING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'every call on a closed file is ECLOSED': async (host) => {
-    const file = await open(host, 'a', 'create')
-    await ask<void>(host, (done) => file.close(done))
+const CLOSING: Readonly<Record<string, (env: DiskEnv) => Promise<void>>> = {
+  'every call on a closed file is ECLOSED': async (env) => {
+    const file = await open(env, 'a', 'create')
+    await ask<void>(env, (done) => file.close(done))
     assert.throws(() => file.appendNow([bytes('x')]), withCode('ECLOSED'))
     assert.throws(() => file.truncateNow(0), withCode('ECLOSED'))
-    await assert.rejects(() => ask<number>(host, (done) => file.read(0, new Uint8Array(1), done)), withCode('ECLOSED'))
-    await assert.rejects(() => ask<void>(host, (done) => file.sync(done)), withCode('ECLOSED'))
-    await assert.rejects(() => ask<void>(host, (done) => file.close(done)), withCode('ECLOSED'))
+    await assert.rejects(() => ask<number>(env, (done) => file.read(0, new Uint8Array(1), done)), withCode('ECLOSED'))
+    await assert.rejects(() => ask<void>(env, (done) => file.sync(done)), withCode('ECLOSED'))
+    await assert.rejects(() => ask<void>(env, (done) => file.close(done)), withCode('ECLOSED'))
   },
-  'a close waits for earlier reads': async (host) => {
-    const file = await open(host, 'a', 'create')
+  'a close waits for earlier reads': async (env) => {
+    const file = await open(env, 'a', 'create')
     file.appendNow([bytes('abc')])
     const order: string[] = []
     const into = new Uint8Array(3)
     file.read(0, into, (error, count) => void order.push(error === null ? `read ${count}` : error.code))
     file.close(() => void order.push('closed'))
-    await host.until(() => order.length === 2, 'both answers')
+    await env.until(() => order.length === 2, 'both answers')
     assert.deepEqual(order, ['read 3', 'closed'])
     assert.equal(Buffer.from(into).toString(), 'abc')
   },
 }
 
-const NAMES: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'opening a missing file for reading, or a file in a missing directory, is ENOENT': async (host) => {
-    await assert.rejects(() => open(host, 'missing', 'read'), withCode('ENOENT'))
-    await assert.rejects(() => open(host, 'no/such/file', 'create'), withCode('ENOENT'))
-    await write(host, 'file', 'x')
-    await assert.rejects(() => open(host, 'file/inner', 'append'), withCode('ENOENT'))
+const NAMES: Readonly<Record<string, (env: DiskEnv) => Promise<void>>> = {
+  'opening a missing file for reading, or a file in a missing directory, is ENOENT': async (env) => {
+    await assert.rejects(() => open(env, 'missing', 'read'), withCode('ENOENT'))
+    await assert.rejects(() => open(env, 'no/such/file', 'create'), withCode('ENOENT'))
+    await write(env, 'file', 'x')
+    await assert.rejects(() => open(env, 'file/inner', 'append'), withCode('ENOENT'))
   },
-  'a directory cannot be opened as a file': async (host) => {
-    await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/folder`, done))
-    await assert.rejects(() => open(host, 'folder', 'read'), withCode('EIO'))
+  'a directory cannot be opened as a file': async (env) => {
+    await ask<void>(env, (done) => env.disk.mkdir(`${env.root}/dir`, done))
+    await assert.rejects(() => open(env, 'dir', 'read'), withCode('EIO'))
   },
-  'a rename replaces an existing file, and open files keep their content': async (host) => {
-    await write(host, 'target', 'old')
-    const file = await open(host, 'source', 'create')
+  'a rename replaces an existing file, and open files keep their content': async (env) => {
+    await write(env, 'target', 'old')
+    const file = await open(env, 'source', 'create')
     file.appendNow([bytes('new')])
-    await ask<void>(host, (done) => host.disk.rename(`${host.root}/source`, `${host.root}/target`, done))
+    await ask<void>(env, (done) => env.disk.rename(`${env.root}/source`, `${env.root}/target`, done))
     file.appendNow([bytes('er')])
-    assert.equal(await content(host, await open(host, 'target', 'read')), 'newer')
-    await assert.rejects(() => open(host, 'source', 'read'), withCode('ENOENT'))
+    assert.equal(await content(env, await open(env, 'target', 'read')), 'newer')
+    await assert.rejects(() => open(env, 'source', 'read'), withCode('ENOENT'))
   },
-  'a rename of a missing file is ENOENT': async (host) => {
-    const call = ask<void>(host, (done) => host.disk.rename(`${host.root}/missing`, `${host.root}/to`, done))
+  'a rename of a missing file is ENOENT': async (env) => {
+    const call = ask<void>(env, (done) => env.disk.rename(`${env.root}/missing`, `${env.root}/to`, done))
     await assert.rejects(() => call, withCode('ENOENT'))
   },
-  'a directory is renamed with its content, but not to a directory that is not empty': async (host) => {
-    await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/from/deep`, done))
-    await write(host, 'from/deep/file', 'x')
-    await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/full/inner`, done))
-    const onto = ask<void>(host, (done) => host.disk.rename(`${host.root}/from`, `${host.root}/full`, done))
+  'a directory is renamed with its content, but not to a directory that is not empty': async (env) => {
+    await ask<void>(env, (done) => env.disk.mkdir(`${env.root}/from/deep`, done))
+    await write(env, 'from/deep/file', 'x')
+    await ask<void>(env, (done) => env.disk.mkdir(`${env.root}/full/inner`, done))
+    const onto = ask<void>(env, (done) => env.disk.rename(`${env.root}/from`, `${env.root}/full`, done))
     await assert.rejects(() => onto, withCode('EEXIST'))
-    await ask<void>(host, (done) => host.disk.rename(`${host.root}/from`, `${host.root}/to`, done))
-    assert.equal(await content(host, await open(host, 'to/deep/file', 'read')), 'x')
+    await ask<void>(env, (done) => env.disk.rename(`${env.root}/from`, `${env.root}/to`, done))
+    assert.equal(await content(env, await open(env, 'to/deep/file', 'read')), 'x')
   },
   'a rename that an open file prevents is EBUSY, changes nothing, and succeeds when the file is closed': async (
-    host,
+    env,
   ) => {
-    await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/folder`, done))
-    await write(host, 'new', 'new')
+    await ask<void>(env, (done) => env.disk.mkdir(`${env.root}/dir`, done))
+    await write(env, 'new', 'new')
     for (const [from, to] of [
-      ['new', 'folder/file'],
-      ['folder', 'moved'],
+      ['new', 'dir/file'],
+      ['dir', 'moved'],
     ] as const) {
-      const file = await open(host, 'folder/file', 'append')
-      const rename = (): void => host.disk.renameNow(`${host.root}/${from}`, `${host.root}/${to}`)
-      const refusal = await Promise.resolve()
+      const file = await open(env, 'dir/file', 'append')
+      const rename = (): void => env.disk.renameNow(`${env.root}/${from}`, `${env.root}/${to}`)
+      const failure = await Promise.resolve()
         .then(rename)
         .catch((error: IoError) => error)
-      await ask<void>(host, (done) => file.close(done))
-      if (refusal === undefined) continue
-      assert.equal(refusal.code, 'EBUSY')
+      await ask<void>(env, (done) => file.close(done))
+      if (failure === undefined) continue
+      assert.equal(failure.code, 'EBUSY')
       rename()
     }
-    assert.equal(await content(host, await open(host, 'moved/file', 'read')), 'new')
+    assert.equal(await content(env, await open(env, 'moved/file', 'read')), 'new')
   },
-  'a deleted file can still be read where it is open': async (host) => {
-    const file = await open(host, 'a', 'create')
+  'a deleted file can still be read where it is open': async (env) => {
+    const file = await open(env, 'a', 'create')
     file.appendNow([bytes('still')])
-    await ask<void>(host, (done) => host.disk.remove(`${host.root}/a`, done))
-    await assert.rejects(() => open(host, 'a', 'read'), withCode('ENOENT'))
-    assert.equal(await content(host, file), 'still')
-    await assert.rejects(() => ask<void>(host, (done) => host.disk.remove(`${host.root}/a`, done)), withCode('ENOENT'))
+    await ask<void>(env, (done) => env.disk.remove(`${env.root}/a`, done))
+    await assert.rejects(() => open(env, 'a', 'read'), withCode('ENOENT'))
+    assert.equal(await content(env, file), 'still')
+    await assert.rejects(() => ask<void>(env, (done) => env.disk.remove(`${env.root}/a`, done)), withCode('ENOENT'))
   },
 }
 
-const FOLDERS: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'mkdir creates parents and accepts an existing directory, but not an existing file': async (host) => {
-    for (let time = 0; time < 2; time++) await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/a/b/c`, done))
-    await write(host, 'a/b/c/file', 'x')
-    const onto = ask<void>(host, (done) => host.disk.mkdir(`${host.root}/a/b/c/file`, done))
+const DIRECTORIES: Readonly<Record<string, (env: DiskEnv) => Promise<void>>> = {
+  'mkdir creates parents and accepts an existing directory, but not an existing file': async (env) => {
+    for (let time = 0; time < 2; time++) await ask<void>(env, (done) => env.disk.mkdir(`${env.root}/a/b/c`, done))
+    await write(env, 'a/b/c/file', 'x')
+    const onto = ask<void>(env, (done) => env.disk.mkdir(`${env.root}/a/b/c/file`, done))
     await assert.rejects(() => onto, withCode('EEXIST'))
   },
-  'a listing has every entry with its kind and size, sorted by name': async (host) => {
-    await write(host, 'b', 'four')
-    await write(host, 'a', '')
-    await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/c/inner`, done))
-    const entries = await ask<readonly DirEntry[]>(host, (done) => host.disk.list(host.root, done))
+  'a listing has every entry with its kind and size, sorted by name': async (env) => {
+    await write(env, 'b', 'four')
+    await write(env, 'a', '')
+    await ask<void>(env, (done) => env.disk.mkdir(`${env.root}/c/inner`, done))
+    const entries = await ask<readonly DirEntry[]>(env, (done) => env.disk.list(env.root, done))
     const seen = entries.map(({ name, kind, size }) => `${name} ${kind} ${size}`)
     assert.deepEqual(seen, ['a file 0', 'b file 4', 'c directory 0'])
     assert.ok(entries.every(({ modifiedMs }) => Number.isSafeInteger(modifiedMs) && modifiedMs >= 0))
   },
-  'a listing is complete for many entries, empty for an empty directory, and ENOENT for a missing one': async (
-    host,
-  ) => {
-    assert.deepEqual(await ask<readonly DirEntry[]>(host, (done) => host.disk.list(host.root, done)), [])
-    for (let at = 0; at < 40; at++) await write(host, `file-${String(at).padStart(2, '0')}`, 'x')
-    const entries = await ask<readonly DirEntry[]>(host, (done) => host.disk.list(host.root, done))
+  'a listing is complete for many entries, empty for an empty directory, and ENOENT for a missing one': async (env) => {
+    assert.deepEqual(await ask<readonly DirEntry[]>(env, (done) => env.disk.list(env.root, done)), [])
+    for (let at = 0; at < 40; at++) await write(env, `file-${String(at).padStart(2, '0')}`, 'x')
+    const entries = await ask<readonly DirEntry[]>(env, (done) => env.disk.list(env.root, done))
     assert.equal(entries.length, 40)
     assert.equal(entries[39]?.name, 'file-39')
-    const missing = ask<readonly DirEntry[]>(host, (done) => host.disk.list(`${host.root}/missing`, done))
+    const missing = ask<readonly DirEntry[]>(env, (done) => env.disk.list(`${env.root}/missing`, done))
     await assert.rejects(() => missing, withCode('ENOENT'))
   },
-  'removing a directory removes its content': async (host) => {
-    await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/a/b`, done))
-    await write(host, 'a/b/file', 'x')
-    await ask<void>(host, (done) => host.disk.remove(`${host.root}/a`, done))
-    assert.deepEqual(await ask<readonly DirEntry[]>(host, (done) => host.disk.list(host.root, done)), [])
+  'removing a directory removes its content': async (env) => {
+    await ask<void>(env, (done) => env.disk.mkdir(`${env.root}/a/b`, done))
+    await write(env, 'a/b/file', 'x')
+    await ask<void>(env, (done) => env.disk.remove(`${env.root}/a`, done))
+    assert.deepEqual(await ask<readonly DirEntry[]>(env, (done) => env.disk.list(env.root, done)), [])
   },
-  'a directory can be synced, a missing one cannot': async (host) => {
-    await ask<void>(host, (done) => host.disk.syncDir(host.root, done))
-    const missing = ask<void>(host, (done) => host.disk.syncDir(`${host.root}/missing`, done))
+  'a directory can be synced, a missing one cannot': async (env) => {
+    await ask<void>(env, (done) => env.disk.syncDir(env.root, done))
+    const missing = ask<void>(env, (done) => env.disk.syncDir(`${env.root}/missing`, done))
     await assert.rejects(() => missing, withCode('ENOENT'))
   },
-  'the free space is a part of the whole': async (host) => {
-    const { freeBytes, totalBytes } = await ask<Volume>(host, (done) => host.disk.volume(host.root, done))
+  'the free space is a part of the whole': async (env) => {
+    const { freeBytes, totalBytes } = await ask<Volume>(env, (done) => env.disk.volume(env.root, done))
     assert.ok(Number.isSafeInteger(freeBytes) && Number.isSafeInteger(totalBytes))
     assert.ok(freeBytes > 0 && freeBytes <= totalBytes)
-    const missing = ask<Volume>(host, (done) => host.disk.volume(`${host.root}/missing`, done))
+    const missing = ask<Volume>(env, (done) => env.disk.volume(`${env.root}/missing`, done))
     await assert.rejects(() => missing, withCode('ENOENT'))
   },
 }
 
-function open(host: DiskHost, name: string, how: OpenHow): Promise<File> {
-  return ask(host, (done) => host.disk.open(`${host.root}/${name}`, how, done))
+function open(env: DiskEnv, name: string, how: OpenHow): Promise<File> {
+  return ask(env, (done) => env.disk.open(`${env.root}/${name}`, how, done))
 }
 
-function writeAt(host: DiskHost, file: File, at: number, parts: readonly Uint8Array[]): Promise<void> {
-  return ask<void>(host, (done) => file.writeAt(at, parts, done))
+function writeAt(env: DiskEnv, file: File, at: number, parts: readonly Uint8Array[]): Promise<void> {
+  return ask<void>(env, (done) => file.writeAt(at, parts, done))
 }
 
-async function write(host: DiskHost, name: string, text: string): Promise<void> {
-  const file = await open(host, name, 'create')
+async function write(env: DiskEnv, name: string, text: string): Promise<void> {
+  const file = await open(env, name, 'create')
   file.appendNow([bytes(text)])
-  await ask<void>(host, (done) => file.close(done))
+  await ask<void>(env, (done) => file.close(done))
 }
 
-async function content(host: ContractHost, file: File): Promise<string> {
+async function content(env: ContractEnv, file: File): Promise<string> {
   const into = new Uint8Array(file.size)
-  const count = await ask<number>(host, (done) => file.read(0, into, done))
+  const count = await ask<number>(env, (done) => file.read(0, into, done))
   return Buffer.from(into.subarray(0, count)).toString('latin1')
 }
 

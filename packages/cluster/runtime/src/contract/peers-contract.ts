@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import type { Accepted, Address, Lane, Listener, PeerHandler, Peers, PeerStream, Refusal } from '@millrace/base'
 import { ask, contractCases, withCode } from './contract-case.ts'
-import type { ContractCase, ContractHost } from './contract-case.ts'
+import type { ContractCase, ContractEnv } from './contract-case.ts'
 
 /** Two nodes that can reach each other. */
-export interface PeersHost extends ContractHost {
+export interface PeersEnv extends ContractEnv {
   /** The node that listens, and its address. Port 0 means any free port. */
   readonly acceptor: Peers
   readonly at: Address
@@ -12,91 +12,91 @@ export interface PeersHost extends ContractHost {
 }
 
 /** The tests that every implementation of {@link Peers} must pass. */
-export function peersContract(make: () => Promise<PeersHost>): ContractCase[] {
+export function peersContract(make: () => Promise<PeersEnv>): ContractCase[] {
   return contractCases(async () => tracked(await make()), { ...OPENING, ...SENDING, ...PLACES, ...CLOSING, ...PORTS })
 }
 
-const OPENING: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = {
-  'both sides receive the hello of the other one, and the acceptor the lane': async (host) => {
+const OPENING: Readonly<Record<string, (env: TrackedEnv) => Promise<void>>> = {
+  'both sides receive the hello of the other one, and the acceptor the lane': async (env) => {
     for (const lane of ['control', 'replication', 'bulk'] as const) {
-      const { near, far } = await pair(host, lane)
+      const { near, far } = await pair(env, lane)
       assert.deepEqual(near.events, ['opened welcome'])
       assert.deepEqual(far.events, [])
       assert.equal(far.lane, lane)
       assert.equal(far.hello, 'it is me')
     }
   },
-  'the opener receives a rejection with its reason, and nothing after it': async (host) => {
+  'the opener receives a rejection with its reason, and nothing after it': async (env) => {
     const hellos: string[] = []
-    const listener = await listen(host, (hello) => {
+    const listener = await listen(env, (hello) => {
       hellos.push(Buffer.from(hello).toString())
       return { refused: 'wrong cluster: “ä” %41' }
     })
     const near = new Recorder()
-    near.stream = host.opener.open(listener.address, 'control', bytes('hello'), near)
+    near.stream = env.opener.open(listener.address, 'control', bytes('hello'), near)
     near.stream.send(bytes('too early'))
-    await host.until(() => near.closedWhy !== null, 'the refusal')
+    await env.until(() => near.closedWhy !== null, 'the refusal')
     assert.deepEqual(hellos, ['hello'], 'the frame after the hello is not a hello')
     assert.deepEqual(near.events, ['closed refused wrong cluster: “ä” %41'])
   },
-  'opening to an address without a listener fails quickly, in a later turn': async (host) => {
-    const listener = await listen(host, () => ({ refused: 'never asked' }))
-    await ask<void>(host, (done) => listener.close(done))
+  'opening to an address without a listener fails quickly, in a later turn': async (env) => {
+    const listener = await listen(env, () => ({ refused: 'never asked' }))
+    await ask<void>(env, (done) => listener.close(done))
     const near = new Recorder()
-    near.stream = host.opener.open(listener.address, 'control', bytes('hello'), near)
+    near.stream = env.opener.open(listener.address, 'control', bytes('hello'), near)
     assert.deepEqual(near.events, [], 'nothing inside the call')
-    await host.until(() => near.closedWhy !== null, 'the end')
+    await env.until(() => near.closedWhy !== null, 'the end')
     assert.equal(near.closedWhy, 'broken')
     assert.equal(near.events.length, 1)
   },
-  'a node that listens again is reached by the next attempt': async (host) => {
-    const first = await listen(host, () => ({ refused: 'never asked' }))
-    await ask<void>(host, (done) => first.close(done))
+  'a node that listens again is reached by the next attempt': async (env) => {
+    const first = await listen(env, () => ({ refused: 'never asked' }))
+    await ask<void>(env, (done) => first.close(done))
     const failed = new Recorder()
-    failed.stream = host.opener.open(first.address, 'control', bytes('hello'), failed)
-    await host.until(() => failed.closedWhy !== null, 'the end')
-    const { near } = await pair(host, 'control', first.address)
+    failed.stream = env.opener.open(first.address, 'control', bytes('hello'), failed)
+    await env.until(() => failed.closedWhy !== null, 'the end')
+    const { near } = await pair(env, 'control', first.address)
     assert.deepEqual(near.events, ['opened welcome'])
   },
-  'frames sent before the stream is open arrive in order after the hello': async (host) => {
+  'frames sent before the stream is open arrive in order after the hello': async (env) => {
     const far = new Recorder()
-    const listener = await listen(host, (hello, lane, stream) => far.accept(hello, lane, stream))
+    const listener = await listen(env, (hello, lane, stream) => far.accept(hello, lane, stream))
     const near = new Recorder()
-    near.stream = host.opener.open(listener.address, 'control', bytes('it is me'), near)
+    near.stream = env.opener.open(listener.address, 'control', bytes('it is me'), near)
     for (const text of ['one', 'two', 'three']) near.stream.send(bytes(text))
-    await host.until(() => far.events.length === 3, 'three frames')
+    await env.until(() => far.events.length === 3, 'three frames')
     assert.deepEqual(far.events, ['frame one', 'frame two', 'frame three'])
     assert.equal(far.hello, 'it is me')
   },
-  'frames that the acceptor sends while it accepts arrive after its hello': async (host) => {
+  'frames that the acceptor sends while it accepts arrive after its hello': async (env) => {
     const far = new Recorder()
-    const listener = await listen(host, (hello, lane, stream) => {
+    const listener = await listen(env, (hello, lane, stream) => {
       stream.send(bytes('early'))
       return far.accept(hello, lane, stream)
     })
     const near = new Recorder()
-    near.stream = host.opener.open(listener.address, 'control', bytes('it is me'), near)
-    await host.until(() => near.events.length === 2, 'hello and frame')
+    near.stream = env.opener.open(listener.address, 'control', bytes('it is me'), near)
+    await env.until(() => near.events.length === 2, 'hello and frame')
     assert.deepEqual(near.events, ['opened welcome', 'frame early'])
   },
 }
 
-const SENDING: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = {
-  'frames of all sizes arrive in order in both directions': async (host) => {
-    const { near, far } = await pair(host, 'replication')
+const SENDING: Readonly<Record<string, (env: TrackedEnv) => Promise<void>>> = {
+  'frames of all sizes arrive in order in both directions': async (env) => {
+    const { near, far } = await pair(env, 'replication')
     const sizes = [1, 5, 16_379, 16_384, 100_000, 1_000_000, 3, 5_000_000]
     near.keepSums = far.keepSums = true
     for (const size of sizes) {
       near.stream?.send(pattern(size))
       far.stream?.send(pattern(size))
     }
-    await host.until(() => near.sums.length === sizes.length && far.sums.length === sizes.length, 'all frames')
+    await env.until(() => near.sums.length === sizes.length && far.sums.length === sizes.length, 'all frames')
     const expected = sizes.map((size) => sum(pattern(size)))
     assert.deepEqual(near.sums, expected)
     assert.deepEqual(far.sums, expected)
   },
-  'a frame sent in parts arrives whole and in order, and its memory can be reused at once': async (host) => {
-    const { near, far } = await pair(host, 'replication')
+  'a frame sent in parts arrives whole and in order, and its memory can be reused at once': async (env) => {
+    const { near, far } = await pair(env, 'replication')
     near.keepSums = far.keepSums = true
     const expected: number[] = []
     for (let at = 0; at < 40; at++) {
@@ -111,46 +111,46 @@ const SENDING: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = 
         }
       }
     }
-    await host.until(() => near.sums.length === 40 && far.sums.length === 40, 'all frames')
+    await env.until(() => near.sums.length === 40 && far.sums.length === 40, 'all frames')
     assert.deepEqual(near.sums, expected)
     assert.deepEqual(far.sums, expected)
   },
-  'frames that the acceptor sends in parts while it accepts arrive after its hello': async (host) => {
+  'frames that the acceptor sends in parts while it accepts arrive after its hello': async (env) => {
     const far = new Recorder()
-    const listener = await listen(host, (hello, lane, stream) => {
+    const listener = await listen(env, (hello, lane, stream) => {
       const lent = bytes('early')
       stream.sendParts([lent.subarray(0, 2), lent.subarray(2)])
       lent.fill(0xdd)
       return far.accept(hello, lane, stream)
     })
     const near = new Recorder()
-    near.stream = host.opener.open(listener.address, 'control', bytes('hello'), near)
-    await host.until(() => near.events.length === 2, 'hello and frame')
+    near.stream = env.opener.open(listener.address, 'control', bytes('hello'), near)
+    await env.until(() => near.events.length === 2, 'hello and frame')
     assert.deepEqual(near.events, ['opened welcome', 'frame early'])
     near.stream.close('done')
     assert.equal(near.stream.sendParts([bytes('too late')]), false)
   },
-  'both sides can send more than the buffers between them hold': async (host) => {
-    const { near, far } = await pair(host, 'replication')
+  'both sides can send more than the buffers between them hold': async (env) => {
+    const { near, far } = await pair(env, 'replication')
     near.keepSums = far.keepSums = true
     for (let at = 0; at < 24; at++) {
       near.stream?.send(pattern(1_000_000))
       far.stream?.send(pattern(1_000_000))
     }
-    await host.until(() => near.sums.length === 24 && far.sums.length === 24, 'all frames')
+    await env.until(() => near.sums.length === 24 && far.sums.length === 24, 'all frames')
   },
-  'the receiver can overwrite a frame without side effects': async (host) => {
-    const { near, far } = await pair(host, 'control')
+  'the receiver can overwrite a frame without side effects': async (env) => {
+    const { near, far } = await pair(env, 'control')
     far.onFrame = (frame) => frame.fill(0x2a)
     const sent = bytes('mine')
     near.stream?.send(sent)
     near.stream?.send(bytes('next'))
-    await host.until(() => far.events.length === 2, 'two frames')
+    await env.until(() => far.events.length === 2, 'two frames')
     assert.deepEqual(far.events, ['frame mine', 'frame next'])
     assert.equal(text(sent), 'mine')
   },
-  'nothing is delivered inside a send': async (host) => {
-    const { near, far } = await pair(host, 'control')
+  'nothing is delivered inside a send': async (env) => {
+    const { near, far } = await pair(env, 'control')
     let inside = false
     let delivered = 0
     far.onFrame = () => {
@@ -162,10 +162,10 @@ const SENDING: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = 
       near.stream?.send(bytes(`frame ${at}`))
       inside = false
     }
-    await host.until(() => delivered === 20, 'twenty frames')
+    await env.until(() => delivered === 20, 'twenty frames')
   },
-  'send returns false when too much is queued, and drained follows': async (host) => {
-    const { near, far } = await pair(host, 'bulk')
+  'send returns false when too much is queued, and drained follows': async (env) => {
+    const { near, far } = await pair(env, 'bulk')
     far.keepSums = true
     let count = 0
     let goOn = true
@@ -175,24 +175,24 @@ const SENDING: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = 
     }
     assert.ok(count > 1 && count < 2000, `stopped after ${count} frames`)
     assert.ok((near.stream?.queuedBytes ?? 0) >= 100_000)
-    await host.until(() => near.events.includes('drained'), 'drained')
-    await host.until(() => far.sums.length === count, 'all frames')
-    await host.until(() => near.stream?.queuedBytes === 0, 'an empty queue')
+    await env.until(() => near.events.includes('drained'), 'drained')
+    await env.until(() => far.sums.length === count, 'all frames')
+    await env.until(() => near.stream?.queuedBytes === 0, 'an empty queue')
     assert.equal(near.events.filter((event) => event === 'drained').length, 1)
   },
-  'a busy lane does not delay another one': async (host) => {
-    const bulk = await pair(host, 'bulk')
-    const control = await pair(host, 'control')
+  'a busy lane does not delay another one': async (env) => {
+    const bulk = await pair(env, 'bulk')
+    const control = await pair(env, 'control')
     bulk.far.keepSums = true
     for (let at = 0; at < 20; at++) bulk.near.stream?.send(pattern(1_000_000))
     control.near.stream?.send(bytes('heartbeat'))
-    await host.until(() => control.far.events.length === 1, 'the heartbeat')
-    await host.until(() => bulk.far.sums.length === 20, 'the bulk')
+    await env.until(() => control.far.events.length === 1, 'the heartbeat')
+    await env.until(() => bulk.far.sums.length === 20, 'the bulk')
   },
 }
 
-const PLACES: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = {
-  'an invalid address fails in a later turn, and a probe reports unknown': async (host) => {
+const PLACES: Readonly<Record<string, (env: TrackedEnv) => Promise<void>>> = {
+  'an invalid address fails in a later turn, and a probe reports unknown': async (env) => {
     for (const address of [
       { host: '', port: 9092 },
       { host: 'a\0b', port: 9092 },
@@ -201,98 +201,98 @@ const PLACES: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = {
       { host: '127.0.0.1', port: -1 },
     ]) {
       const near = new Recorder()
-      near.stream = host.opener.open(address, 'control', bytes('hello'), near)
+      near.stream = env.opener.open(address, 'control', bytes('hello'), near)
       assert.deepEqual(near.events, [])
-      await host.until(() => near.closedWhy !== null, 'the end')
+      await env.until(() => near.closedWhy !== null, 'the end')
       assert.equal(near.closedWhy, 'broken')
-      assert.equal(await probe(host, address), 'unknown')
+      assert.equal(await probe(env, address), 'unknown')
     }
   },
 }
 
-const CLOSING: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = {
-  'when the opener closes, both sides receive closed once, as the last event': async (host) => {
-    const { near, far } = await pair(host, 'control')
+const CLOSING: Readonly<Record<string, (env: TrackedEnv) => Promise<void>>> = {
+  'when the opener closes, both sides receive closed once, as the last event': async (env) => {
+    const { near, far } = await pair(env, 'control')
     near.stream?.send(bytes('last words'))
     near.stream?.close('done here')
     assert.equal(near.closedWhy, null, 'not inside the call')
     near.stream?.close('again')
     assert.equal(near.stream?.send(bytes('too late')), false)
-    await host.until(() => near.closedWhy !== null && far.closedWhy !== null, 'both ends')
+    await env.until(() => near.closedWhy !== null && far.closedWhy !== null, 'both ends')
     assert.deepEqual(near.events, ['opened welcome', 'closed local done here'])
     assert.equal(far.events[0], 'frame last words')
     assert.deepEqual([far.closedWhy, far.events.length], ['remote', 2])
   },
-  'when the acceptor closes, the opener receives the earlier frames, then the reason': async (host) => {
-    const { near, far } = await pair(host, 'control')
+  'when the acceptor closes, the opener receives the earlier frames, then the reason': async (env) => {
+    const { near, far } = await pair(env, 'control')
     far.stream?.send(bytes('last words'))
     far.stream?.close('done here')
-    await host.until(() => near.closedWhy !== null && far.closedWhy !== null, 'both ends')
+    await env.until(() => near.closedWhy !== null && far.closedWhy !== null, 'both ends')
     assert.deepEqual(near.events, ['opened welcome', 'frame last words', 'closed remote done here'])
     assert.deepEqual(far.events, ['closed local done here'])
   },
-  'a stream that is closed before it is open never opens': async (host) => {
+  'a stream that is closed before it is open never opens': async (env) => {
     const far = new Recorder()
-    const listener = await listen(host, (hello, lane, stream) => far.accept(hello, lane, stream))
+    const listener = await listen(env, (hello, lane, stream) => far.accept(hello, lane, stream))
     const near = new Recorder()
-    near.stream = host.opener.open(listener.address, 'control', bytes('hello'), near)
+    near.stream = env.opener.open(listener.address, 'control', bytes('hello'), near)
     near.stream.close('changed my mind')
-    await host.until(() => near.closedWhy !== null, 'the end')
+    await env.until(() => near.closedWhy !== null, 'the end')
     assert.deepEqual(near.events, ['closed local changed my mind'])
   },
-  'the acceptor can close the stream while it accepts it': async (host) => {
+  'the acceptor can close the stream while it accepts it': async (env) => {
     const far = new Recorder()
-    const listener = await listen(host, (hello, lane, stream) => {
+    const listener = await listen(env, (hello, lane, stream) => {
       const accepted = far.accept(hello, lane, stream)
       stream.close('on second thought')
       return accepted
     })
     const near = new Recorder()
-    near.stream = host.opener.open(listener.address, 'control', bytes('hello'), near)
-    await host.until(() => near.closedWhy !== null && far.closedWhy !== null, 'both ends')
+    near.stream = env.opener.open(listener.address, 'control', bytes('hello'), near)
+    await env.until(() => near.closedWhy !== null && far.closedWhy !== null, 'both ends')
     assert.equal(near.closedWhy, 'remote')
     assert.equal(far.closedWhy, 'local')
   },
 }
 
-const PORTS: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = {
-  'a probe reports whether a node listens': async (host) => {
-    const listener = await listen(host, () => ({ refused: 'never asked' }))
-    assert.equal(await probe(host, listener.address), 'alive')
-    await ask<void>(host, (done) => listener.close(done))
-    assert.equal(await probe(host, listener.address), 'refused')
+const PORTS: Readonly<Record<string, (env: TrackedEnv) => Promise<void>>> = {
+  'a probe reports whether a node listens': async (env) => {
+    const listener = await listen(env, () => ({ refused: 'never asked' }))
+    assert.equal(await probe(env, listener.address), 'alive')
+    await ask<void>(env, (done) => listener.close(done))
+    assert.equal(await probe(env, listener.address), 'refused')
   },
-  'a port in use is EADDRINUSE, and free again when its listener is closed': async (host) => {
-    const listener = await listen(host, () => ({ refused: 'no' }))
-    const again = ask<Listener>(host, (done) => host.acceptor.listen(listener.address, () => ({ refused: 'no' }), done))
+  'a port in use is EADDRINUSE, and free again when its listener is closed': async (env) => {
+    const listener = await listen(env, () => ({ refused: 'no' }))
+    const again = ask<Listener>(env, (done) => env.acceptor.listen(listener.address, () => ({ refused: 'no' }), done))
     await assert.rejects(() => again, withCode('EADDRINUSE'))
-    await ask<void>(host, (done) => listener.close(done))
-    await listen(host, () => ({ refused: 'no' }), listener.address)
+    await ask<void>(env, (done) => listener.close(done))
+    await listen(env, () => ({ refused: 'no' }), listener.address)
   },
-  'open streams stay open when their listener is closed': async (host) => {
-    const { near, far, listener } = await pair(host, 'control')
-    await ask<void>(host, (done) => listener.close(done))
+  'open streams stay open when their listener is closed': async (env) => {
+    const { near, far, listener } = await pair(env, 'control')
+    await ask<void>(env, (done) => listener.close(done))
     near.stream?.send(bytes('still here'))
-    await host.until(() => far.events.length === 1, 'the frame')
+    await env.until(() => far.events.length === 1, 'the frame')
     assert.deepEqual(far.events, ['frame still here'])
   },
 }
 
-interface TrackedHost extends PeersHost {
+interface TrackedEnv extends PeersEnv {
   readonly streams: PeerStream[]
   readonly listeners: Listener[]
 }
 
 /** Closes what a case left open before teardown. */
-function tracked(host: PeersHost): TrackedHost {
+function tracked(env: PeersEnv): TrackedEnv {
   const streams: PeerStream[] = []
   const listeners: Listener[] = []
   const end = async (): Promise<void> => {
     for (const stream of streams) stream.close('the case is over')
-    for (const listener of listeners) await ask<void>(host, (done) => listener.close(done))
-    await host.end()
+    for (const listener of listeners) await ask<void>(env, (done) => listener.close(done))
+    await env.end()
   }
-  return { ...host, streams, listeners, end }
+  return { ...env, streams, listeners, end }
 }
 
 /** A handler that records its events. */
@@ -340,34 +340,34 @@ class Recorder implements PeerHandler {
 }
 
 async function listen(
-  host: TrackedHost,
+  env: TrackedEnv,
   accept: (hello: Uint8Array, lane: Lane, stream: PeerStream) => Accepted | Refusal,
-  at = host.at,
+  at = env.at,
 ): Promise<Listener> {
-  const listener = await ask<Listener>(host, (done) => host.acceptor.listen(at, accept, done))
-  host.listeners.push(listener)
+  const listener = await ask<Listener>(env, (done) => env.acceptor.listen(at, accept, done))
+  env.listeners.push(listener)
   return listener
 }
 
 async function pair(
-  host: TrackedHost,
+  env: TrackedEnv,
   lane: Lane,
-  at = host.at,
+  at = env.at,
 ): Promise<{ near: Recorder; far: Recorder; listener: Listener }> {
   const far = new Recorder()
-  const listener = await listen(host, (hello, lane, stream) => far.accept(hello, lane, stream), at)
+  const listener = await listen(env, (hello, lane, stream) => far.accept(hello, lane, stream), at)
   const near = new Recorder()
-  near.stream = host.opener.open(listener.address, lane, bytes('it is me'), near)
-  host.streams.push(near.stream)
-  await host.until(() => near.events.length > 0, 'the stream to open')
+  near.stream = env.opener.open(listener.address, lane, bytes('it is me'), near)
+  env.streams.push(near.stream)
+  await env.until(() => near.events.length > 0, 'the stream to open')
   return { near, far, listener }
 }
 
-async function probe(host: TrackedHost, to: Address): Promise<string> {
+async function probe(env: TrackedEnv, to: Address): Promise<string> {
   let seen: string | null = null
-  host.opener.probe(to, (answer) => void (seen = answer))
+  env.opener.probe(to, (answer) => void (seen = answer))
   assert.equal(seen, null, 'not inside the call')
-  await host.until(() => seen !== null, 'the probe')
+  await env.until(() => seen !== null, 'the probe')
   return seen as unknown as string
 }
 

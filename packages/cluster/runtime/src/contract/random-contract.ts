@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict'
 import type { Random } from '@millrace/base'
 import { contractCases } from './contract-case.ts'
-import type { ContractCase, ContractHost } from './contract-case.ts'
+import type { ContractCase, ContractEnv } from './contract-case.ts'
 
 /** The implementation under test. */
-export interface RandomHost extends ContractHost {
+export interface RandomEnv extends ContractEnv {
   readonly random: Random
 }
 
 /** The tests that every implementation of {@link Random} must pass. A good generator fails them less than once in a billion runs. */
-export function randomContract(make: () => Promise<RandomHost>): ContractCase[] {
-  return contractCases(make, RULES)
+export function randomContract(make: () => Promise<RandomEnv>): ContractCase[] {
+  return contractCases(make, CASES)
 }
 
-const RULES: Readonly<Record<string, (host: RandomHost) => Promise<void>>> = {
+const CASES: Readonly<Record<string, (env: RandomEnv) => Promise<void>>> = {
   'numbers fill all 32 bits': async ({ random }) => {
     const counts = Array.from({ length: 32 }, () => 0)
     for (let draw = 0; draw < 4000; draw++) {

@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict'
 import type { Clock, Timers } from '@millrace/base'
 import { contractCases } from './contract-case.ts'
-import type { ContractCase, ContractHost } from './contract-case.ts'
+import type { ContractCase, ContractEnv } from './contract-case.ts'
 
 /** The implementation under test: a clock and timers that use it. */
-export interface TimersHost extends ContractHost {
+export interface TimersEnv extends ContractEnv {
   readonly clock: Clock
   readonly timers: Timers
 }
 
 /** The tests that every implementation of {@link Clock} and {@link Timers} must pass. */
-export function timersContract(make: () => Promise<TimersHost>): ContractCase[] {
+export function timersContract(make: () => Promise<TimersEnv>): ContractCase[] {
   return contractCases(make, { ...CLOCK, ...DELAYS, ...TURNS })
 }
 
-const CLOCK: Readonly<Record<string, (host: TimersHost) => Promise<void>>> = {
+const CLOCK: Readonly<Record<string, (env: TimersEnv) => Promise<void>>> = {
   'the monotonic clock returns integer microseconds and never goes back': async ({ clock, timers, until }) => {
     let last = clock.monotonicUs()
     let turns = 0
@@ -32,7 +32,7 @@ const CLOCK: Readonly<Record<string, (host: TimersHost) => Promise<void>>> = {
   },
 }
 
-const DELAYS: Readonly<Record<string, (host: TimersHost) => Promise<void>>> = {
+const DELAYS: Readonly<Record<string, (env: TimersEnv) => Promise<void>>> = {
   'a timer never runs early by the monotonic clock': async ({ clock, timers, until }) => {
     const early: string[] = []
     const delays = [1, 500, 999, 1000, 1001, 2500, 7777, 20_000]
@@ -95,7 +95,7 @@ const DELAYS: Readonly<Record<string, (host: TimersHost) => Promise<void>>> = {
   },
 }
 
-const TURNS: Readonly<Record<string, (host: TimersHost) => Promise<void>>> = {
+const TURNS: Readonly<Record<string, (env: TimersEnv) => Promise<void>>> = {
   'callbacks of endOfTurn run once, in order, and never inside the call': async ({ timers, until }) => {
     const order: number[] = []
     for (let at = 0; at < 5; at++) timers.endOfTurn(() => void order.push(at))
@@ -129,7 +129,7 @@ const TURNS: Readonly<Record<string, (host: TimersHost) => Promise<void>>> = {
 }
 
 /** Waits for some turns, to see that nothing more happens in them. */
-async function turnsPass(timers: Timers, until: ContractHost['until']): Promise<void> {
+async function turnsPass(timers: Timers, until: ContractEnv['until']): Promise<void> {
   for (let turn = 0; turn < 5; turn++) {
     let done = false
     timers.endOfTurn(() => void (done = true))

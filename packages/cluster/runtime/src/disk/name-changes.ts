@@ -22,7 +22,7 @@ export class NameChanges {
 
   rename(from: string, to: string, done: Done<void>, attempt = 0): void {
     this.calls.rename(from, to, (cause) => {
-      const error = cause === null ? null : this.refusal(from, to, cause)
+      const error = cause === null ? null : this.errorOf(from, to, cause)
       const pauseMs = PAUSES_MS[attempt]
       if (error?.code !== 'EBUSY' || pauseMs === undefined) done(error)
       else setTimeout(() => this.rename(from, to, done, attempt + 1), pauseMs)
@@ -33,35 +33,35 @@ export class NameChanges {
     try {
       this.calls.renameSync(from, to)
     } catch (cause) {
-      const error = this.refusal(from, to, cause as NodeJS.ErrnoException)
+      const error = this.errorOf(from, to, cause as NodeJS.ErrnoException)
       const pauseMs = SHORT_PAUSES_MS[attempt]
       // The files in a directory are closed in later turns, so waiting would not help.
-      if (error.code !== 'EBUSY' || pauseMs === undefined || isFolder(from)) throw error
+      if (error.code !== 'EBUSY' || pauseMs === undefined || isDirectory(from)) throw error
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs)
       this.renameNow(from, to, attempt + 1)
     }
   }
 
-  sync(folder: string, done: Done<void>): void {
+  sync(dir: string, done: Done<void>): void {
     const { calls, system } = this
     const ended = (error: NodeJS.ErrnoException | null): void =>
-      done(error === null || system.noFolderSync.includes(error.code ?? '') ? null : ioError(folder, error))
-    calls.open(folder, system.syncNeedsWriteAccess ? constants.O_RDWR : constants.O_RDONLY, 0o644, (error, fd) => {
+      done(error === null || system.noDirectorySync.includes(error.code ?? '') ? null : ioError(dir, error))
+    calls.open(dir, system.syncNeedsWriteAccess ? constants.O_RDWR : constants.O_RDONLY, 0o644, (error, fd) => {
       // A permission error is unrelated to the file system.
-      if (error?.code === 'EPERM') done(ioError(folder, error))
+      if (error?.code === 'EPERM') done(ioError(dir, error))
       else if (error !== null) ended(error)
       else calls.fsync(fd, (failed) => calls.close(fd, (unclosed) => ended(failed ?? unclosed)))
     })
   }
 
   /** Windows has one error for a file that is open, a directory that exists, and a missing permission. */
-  private refusal(from: string, to: string, cause: NodeJS.ErrnoException): IoError {
+  private errorOf(from: string, to: string, cause: NodeJS.ErrnoException): IoError {
     if (!this.system.openFilesBlockRenames || cause.code !== 'EPERM') return ioError(from, cause)
-    return new IoError(isFolder(to) ? 'EEXIST' : 'EBUSY', from, cause.message, cause)
+    return new IoError(isDirectory(to) ? 'EEXIST' : 'EBUSY', from, cause.message, cause)
   }
 }
 
-function isFolder(path: string): boolean {
+function isDirectory(path: string): boolean {
   try {
     return statSync(path).isDirectory()
   } catch {

@@ -2,7 +2,7 @@ import nodeFs from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { type DirEntry, type Disk, type Done, type File, IoError, type OpenHow, type Volume } from '@millrace/base'
-import { answer } from '../answer.ts'
+import { callbackify } from '../callbackify.ts'
 import { ioError } from '../io-error.ts'
 import { type System, thisSystem } from '../system.ts'
 import type { FileCalls } from './file-calls.ts'
@@ -128,7 +128,7 @@ export class NodeDisk implements Disk {
   }
 
   mountPoint(path: string, done: Done<string>): void {
-    answer(mountPointOf(resolve(path)), path, done)
+    callbackify(mountPointOf(resolve(path)), path, done)
   }
 }
 
@@ -164,7 +164,7 @@ class Listing {
   private readonly progressed: (() => void) | undefined
   private readonly entries: (DirEntry | null)[] = []
   private asked = 0
-  private answered = 0
+  private completed = 0
   private failed: unknown = null
 
   // oxlint-disable-next-line max-params -- the arguments of `list`, and the names.
@@ -189,10 +189,10 @@ class Listing {
         const kind = stats.isDirectory() ? 'directory' : 'file'
         this.entries[at] = { name, kind, size: kind === 'file' ? stats.size : 0, modifiedMs: Math.floor(stats.mtimeMs) }
       } else if (error.code !== 'ENOENT') this.failed = error
-      this.answered++
+      this.completed++
       this.progressed?.()
       if (this.asked < this.found.length) this.askNext()
-      else if (this.answered === this.found.length) this.finish()
+      else if (this.completed === this.found.length) this.finish()
     })
   }
 

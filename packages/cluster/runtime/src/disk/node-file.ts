@@ -66,8 +66,8 @@ export class NodeFile implements File {
   }
 
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
-    const refusal = this.overwriteRefusal()
-    if (refusal !== null) return void setImmediate(() => done(refusal))
+    const rejection = this.overwriteProblem()
+    if (rejection !== null) return void setImmediate(() => done(rejection))
     this.inFlight++
     const ended: Done<void> = (error) => {
       this.writeEnded(error)
@@ -111,8 +111,8 @@ export class NodeFile implements File {
   }
 
   sync(done: Done<void>): void {
-    const refusal = this.closing !== null ? closedError(this.path) : this.poison
-    if (refusal !== null) return void setImmediate(() => done(refusal))
+    const rejection = this.closing !== null ? closedError(this.path) : this.poison
+    if (rejection !== null) return void setImmediate(() => done(rejection))
     this.inFlight++
     this.calls.fdatasync(this.fd, (error) => {
       // After a failed sync the kernel marks the pages as clean, so a later sync would succeed although they are not on disk.
@@ -138,7 +138,7 @@ export class NodeFile implements File {
     }
   }
 
-  private overwriteRefusal(): IoError | null {
+  private overwriteProblem(): IoError | null {
     if (this.closing !== null) return closedError(this.path)
     return this.how === 'overwrite' ? this.poison : notOverwritable(this.path)
   }

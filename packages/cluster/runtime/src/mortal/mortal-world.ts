@@ -1,5 +1,5 @@
 import type { Disk, File, RaftStore, RaftStoreFactory, Timer, Timers, Tls, World } from '@millrace/base'
-import { Entrance, Life, Path } from './life.ts'
+import { CallbackGate, Lifecycle, Path } from './lifecycle.ts'
 import { mortalPeers, mortalStreams } from './mortal-network.ts'
 
 /** A world that can be killed like a process: its sockets and timers are closed, and operations in progress never complete. */
@@ -29,18 +29,18 @@ export function mortalWorld(
   inner: World,
   { network, disk }: Paths = { network: new Path(), disk: new Path() },
 ): MortalWorld {
-  const life = new Life()
-  const fromNetwork = new Entrance(network, life)
-  const fromDisk = new Entrance(disk, life)
-  const atOnce = new Entrance(new Path(), life)
+  const lifecycle = new Lifecycle()
+  const fromNetwork = new CallbackGate(network, lifecycle)
+  const fromDisk = new CallbackGate(disk, lifecycle)
+  const atOnce = new CallbackGate(new Path(), lifecycle)
   const world: World = {
     ...inner,
-    timers: mortalTimers(inner.timers, life),
-    disk: mortalDisk(inner.disk, fromDisk, life),
-    raftStore: mortalStores(inner.raftStore, fromDisk, life),
-    streams: mortalStreams(inner.streams, fromNetwork, life),
+    timers: mortalTimers(inner.timers, lifecycle),
+    disk: mortalDisk(inner.disk, fromDisk, lifecycle),
+    raftStore: mortalStores(inner.raftStore, fromDisk, lifecycle),
+    streams: mortalStreams(inner.streams, fromNetwork, lifecycle),
     peers: mortalPeers(inner.peers, fromNetwork),
-    ...(inner.tls !== undefined && { tls: mortalTls(inner, inner.tls, fromNetwork, life) }),
+    ...(inner.tls !== undefined && { tls: mortalTls(inner, inner.tls, fromNetwork, lifecycle) }),
     compute: {
       inflate: (codec, bytes, limit, done) => inner.compute.inflate(codec, bytes, limit, atOnce.done(done)),
       compress: (codec, bytes, done) => inner.compute.compress(codec, bytes, atOnce.done(done)),
@@ -48,20 +48,20 @@ export function mortalWorld(
   }
   return {
     world,
-    die: () => life.end(),
-    atEnd: (run) => life.atEnd(run),
-    pause: () => life.pause(),
-    resume: () => life.resume(),
+    die: () => lifecycle.end(),
+    atEnd: (run) => lifecycle.atEnd(run),
+    pause: () => lifecycle.pause(),
+    resume: () => lifecycle.resume(),
   }
 }
 
-function mortalTls({ streams }: World, tls: Tls, entrance: Entrance, life: Life): Tls {
+function mortalTls({ streams }: World, tls: Tls, gate: CallbackGate, lifecycle: Lifecycle): Tls {
   return {
     streams: async (settings) =>
       mortalStreams(
         { connect: (to, handler) => streams.connect(to, handler), ...(await tls.streams(settings)) },
-        entrance,
-        life,
+        gate,
+        lifecycle,
       ),
     peers: (settings, nodes) => tls.peers(settings, nodes),
     certificates: () => tls.certificates(),
@@ -69,17 +69,17 @@ function mortalTls({ streams }: World, tls: Tls, entrance: Entrance, life: Life)
 }
 
 /** Cancels the remaining timers on exit, because each would keep the process running. */
-function mortalTimers(inner: Timers, life: Life): Timers {
+function mortalTimers(inner: Timers, lifecycle: Lifecycle): Timers {
   const waiting = new Set<Timer>()
-  life.atEnd(() => {
+  lifecycle.atEnd(() => {
     for (const timer of waiting) timer.cancel()
     waiting.clear()
   })
   return {
     after: (delayUs, run) => {
-      if (life.over) return { cancel: () => undefined }
+      if (lifecycle.over) return { cancel: () => undefined }
       // A timer that expired during a pause can still be cancelled until its callback runs.
-      const ended = life.run(() => {
+      const ended = lifecycle.run(() => {
         if (waiting.delete(timer)) run()
       })
       const timer = inner.after(delayUs, ended)
@@ -91,11 +91,11 @@ function mortalTimers(inner: Timers, life: Life): Timers {
         },
       }
     },
-    endOfTurn: (run) => inner.endOfTurn(life.run(run)),
+    endOfTurn: (run) => inner.endOfTurn(lifecycle.run(run)),
   }
 }
 
-function mortalFile(inner: File, entrance: Entrance): File {
+function mortalFile(inner: File, gate: CallbackGate): File {
   return {
     get path() {
       return inner.path
@@ -104,51 +104,51 @@ function mortalFile(inner: File, entrance: Entrance): File {
       return inner.size
     },
     appendNow: (parts) => inner.appendNow(parts),
-    writeAt: (at, parts, done) => inner.writeAt(at, parts, entrance.done(done)),
+    writeAt: (at, parts, done) => inner.writeAt(at, parts, gate.done(done)),
     readNow: (at, into) => inner.readNow(at, into),
-    read: (at, into, done) => inner.read(at, into, entrance.done(done)),
+    read: (at, into, done) => inner.read(at, into, gate.done(done)),
     truncateNow: (size) => inner.truncateNow(size),
-    sync: (done) => inner.sync(entrance.done(done)),
-    close: (done) => inner.close(entrance.done(done)),
+    sync: (done) => inner.sync(gate.done(done)),
+    close: (done) => inner.close(gate.done(done)),
   }
 }
 
-function mortalDisk(inner: Disk, entrance: Entrance, life: Life): Disk {
+function mortalDisk(inner: Disk, gate: CallbackGate, lifecycle: Lifecycle): Disk {
   return {
     open: (path, how, done) =>
       inner.open(path, how, (error, file) =>
-        entrance.enter(() => {
-          if (life.over) return error === null ? file.close(() => undefined) : undefined
-          done(error, error === null ? mortalFile(file, entrance) : file)
+        gate.enter(() => {
+          if (lifecycle.over) return error === null ? file.close(() => undefined) : undefined
+          done(error, error === null ? mortalFile(file, gate) : file)
         }),
       ),
-    openNow: (path, how) => mortalFile(inner.openNow(path, how), entrance),
+    openNow: (path, how) => mortalFile(inner.openNow(path, how), gate),
     renameNow: (from, to) => inner.renameNow(from, to),
-    list: (path, done) => inner.list(path, entrance.done(done)),
-    mkdir: (path, done) => inner.mkdir(path, entrance.done(done)),
-    rename: (from, to, done) => inner.rename(from, to, entrance.done(done)),
-    remove: (path, done) => inner.remove(path, entrance.done(done)),
-    syncDir: (path, done) => inner.syncDir(path, entrance.done(done)),
-    volume: (path, done) => inner.volume(path, entrance.done(done)),
+    list: (path, done) => inner.list(path, gate.done(done)),
+    mkdir: (path, done) => inner.mkdir(path, gate.done(done)),
+    rename: (from, to, done) => inner.rename(from, to, gate.done(done)),
+    remove: (path, done) => inner.remove(path, gate.done(done)),
+    syncDir: (path, done) => inner.syncDir(path, gate.done(done)),
+    volume: (path, done) => inner.volume(path, gate.done(done)),
   }
 }
 
-function mortalStores(inner: RaftStoreFactory, entrance: Entrance, life: Life): RaftStoreFactory {
+function mortalStores(inner: RaftStoreFactory, gate: CallbackGate, lifecycle: Lifecycle): RaftStoreFactory {
   const wrap = (store: RaftStore): RaftStore => ({
     get waitsForRoom() {
       return store.waitsForRoom
     },
-    load: (done) => store.load(entrance.done(done)),
-    write: (change, done) => store.write(change, entrance.done(done)),
-    read: (from, to, maxBytes, done) => store.read(from, to, maxBytes, entrance.done(done)),
-    close: (done) => store.close(entrance.done(done)),
+    load: (done) => store.load(gate.done(done)),
+    write: (change, done) => store.write(change, gate.done(done)),
+    read: (from, to, maxBytes, done) => store.read(from, to, maxBytes, gate.done(done)),
+    close: (done) => store.close(gate.done(done)),
   })
   return {
     open: (path, done) =>
       inner.open(path, (error, store) => {
-        if (error !== null) return entrance.done(done)(error, store)
-        life.atEnd(() => store.close(() => undefined))
-        entrance.done(done)(null, wrap(store))
+        if (error !== null) return gate.done(done)(error, store)
+        lifecycle.atEnd(() => store.close(() => undefined))
+        gate.done(done)(null, wrap(store))
       }),
   }
 }

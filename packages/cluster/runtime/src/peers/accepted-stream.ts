@@ -77,11 +77,11 @@ export class AcceptedStream implements PeerStream {
 
   private handleHello(hello: Uint8Array): void {
     clearTimeout(this.timeout)
-    const answer = this.accept(hello, this.lane, this)
-    if ('refused' in answer) return this.end(status.FAILED_PRECONDITION, answer.refused)
-    this.handler = answer.handler
+    const result = this.accept(hello, this.lane, this)
+    if ('refused' in result) return this.end(status.FAILED_PRECONDITION, result.refused)
+    this.handler = result.handler
     if (this.over) return
-    this.queue.send(answer.hello)
+    this.queue.send(result.hello)
     if (this.stream !== null) this.queue.useStream(this.stream)
     for (const frame of this.early ?? []) this.queue.send(frame)
     this.early = null

@@ -100,10 +100,10 @@ export class DirectConnection implements EndTurns {
   private greet(hello: Uint8Array): void {
     const listening = this.link.acceptor()
     if (listening === undefined) return this.break(NOT_LISTENING)
-    const answer = listening.accept(hello, this.lane, this.far)
-    if ('refused' in answer) return this.endBoth({ why: 'refused', detail: answer.refused })
-    this.far.handler = answer.handler
-    this.far.greet(answer.hello)
+    const result = listening.accept(hello, this.lane, this.far)
+    if ('refused' in result) return this.endBoth({ why: 'refused', detail: result.refused })
+    this.far.handler = result.handler
+    this.far.greet(result.hello)
   }
 
   private endBoth(ending: Ending): void {

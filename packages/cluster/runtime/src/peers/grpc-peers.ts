@@ -52,17 +52,17 @@ export class GrpcPeers implements Peers {
   probe(to: Address, done: (seen: 'refused' | 'alive' | 'unknown') => void): void {
     if (addressProblem(to) !== null) return void setImmediate(done, 'unknown')
     const socket = connect({ host: to.host, port: to.port })
-    let answered = false
-    const answer = (seen: 'refused' | 'alive' | 'unknown'): void => {
-      if (answered) return
-      answered = true
+    let reported = false
+    const report = (seen: 'refused' | 'alive' | 'unknown'): void => {
+      if (reported) return
+      reported = true
       clearTimeout(timeout)
       socket.destroy()
       done(seen)
     }
-    const timeout = setTimeout(answer, PROBE_TIMEOUT_MS, 'unknown')
-    socket.on('connect', () => answer('alive'))
-    socket.on('error', (error) => answer(isRefusal(error) ? 'refused' : 'unknown'))
+    const timeout = setTimeout(report, PROBE_TIMEOUT_MS, 'unknown')
+    socket.on('connect', () => report('alive'))
+    socket.on('error', (error) => report(isRefusal(error) ? 'refused' : 'unknown'))
   }
 }
 

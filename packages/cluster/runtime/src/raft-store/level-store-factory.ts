@@ -2,12 +2,12 @@ import { copyFile, mkdir, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ACCEPT_DAMAGED_LOG } from '@millrace/base'
 import type { Done, HardState, Logger, RaftStore, RaftStoreFactory, Timers } from '@millrace/base'
-import { answer } from '../answer.ts'
+import { callbackify } from '../callbackify.ts'
 import { LevelLog, LogDamaged, STATE_KEY } from './level-log.ts'
 import { LevelStore } from './level-store.ts'
 import type { OpenedStore } from './level-store.ts'
 import { LogExtent } from './log-extent.ts'
-import { QuorumStateFile, readQuorumState, rename, syncFolder } from './quorum-state.ts'
+import { QuorumStateFile, readQuorumState, rename, syncDirectory } from './quorum-state.ts'
 import { encodeState, sameState } from './stored-state.ts'
 import type { StoredState } from './stored-state.ts'
 
@@ -37,7 +37,7 @@ export class LevelStoreFactory implements RaftStoreFactory {
   }
 
   open(path: string, done: Done<RaftStore>): void {
-    answer(new Opening(path, this.options).run(), path, done)
+    callbackify(new Opening(path, this.options).run(), path, done)
   }
 }
 
@@ -54,7 +54,7 @@ class Opening {
 
   async run(): Promise<RaftStore> {
     await mkdir(this.path, { recursive: true })
-    await syncFolder(dirname(this.path))
+    await syncDirectory(dirname(this.path))
     if ((await readdir(this.path)).includes(ACCEPT_DAMAGED_LOG)) await this.acceptDamaged()
     const recorded = await readQuorumState(this.quorumPath)
     if (recorded !== 'missing' && recorded !== 'corrupt') return this.openLog(recorded)
@@ -77,7 +77,7 @@ class Opening {
       )
     }
     await rm(join(path, ACCEPT_DAMAGED_LOG))
-    await syncFolder(path)
+    await syncDirectory(path)
   }
 
   /** Returns false for a log that only replaced a damaged one. The highest known term and vote stay. */
@@ -170,8 +170,8 @@ class Opening {
     let file: QuorumStateFile | null = null
     try {
       await log.batch([{ type: 'put', key: STATE_KEY, value: encodeState(state) }])
-      await syncFolder(path)
-      await syncFolder(this.path)
+      await syncDirectory(path)
+      await syncDirectory(this.path)
       file = await QuorumStateFile.create(this.quorumPath, state)
       await this.renameOldLogs(state.generation)
       return new LevelStore(this.opened(log, file, state, new LogExtent()))

@@ -1,6 +1,6 @@
 import { assert, IoError, type IoErrorCode, isShortage } from '@millrace/base'
 import type { Done, Entry, HardState, Logger, RaftStore, RaftStoreState, RaftWrite, Timers } from '@millrace/base'
-import { answer } from '../answer.ts'
+import { callbackify } from '../callbackify.ts'
 import { closedError } from '../io-error.ts'
 import { LogDamaged, STATE_KEY, writeFailure } from './level-log.ts'
 import type { LevelLog, LevelStep, ReadEnd } from './level-log.ts'
@@ -124,7 +124,7 @@ export class LevelStore implements RaftStore {
       if (isAbsent()) return finish(absent(this.path, from), [])
       const reading = this.log.read(from, end, maxBytes)
       this.reading.add(reading)
-      answer(reading, this.path, (failure, entries) => {
+      callbackify(reading, this.path, (failure, entries) => {
         this.reading.delete(reading)
         // LevelDB may have to open a file.
         if (failure !== null && this.waitsAfter(writeFailure(this.path, failure)))
@@ -186,7 +186,7 @@ export class LevelStore implements RaftStore {
       await this.clearTrimmed()
     } while (this.waiting.length > 0 || this.trimmed)
     this.running = false
-    if (this.closing !== null) answer(this.closeBoth(), this.path, this.closing)
+    if (this.closing !== null) callbackify(this.closeBoth(), this.path, this.closing)
   }
 
   private async round(): Promise<void> {

@@ -1,6 +1,6 @@
 import { assert, IoError } from '@millrace/base'
 import type { Damage, Done, Entry, RaftStore, RaftStoreFactory, RaftStoreState, RaftWrite } from '@millrace/base'
-import { answerWith, closedError } from '../io-error.ts'
+import { completeWith, closedError } from '../io-error.ts'
 import { LaterTurns } from '../turns.ts'
 import { LogExtent } from './log-extent.ts'
 
@@ -79,7 +79,7 @@ class MemoryRaftStore implements RaftStore {
 
   private later<T>(done: Done<T>, work: () => T): void {
     if (this.closed) return this.turns.later(() => done(closedError(this.path), undefined as T))
-    this.turns.later(() => answerWith(done, work))
+    this.turns.later(() => completeWith(done, work))
   }
 
   private check(change: RaftWrite): void {

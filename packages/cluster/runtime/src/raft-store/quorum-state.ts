@@ -31,7 +31,7 @@ export class QuorumStateFile {
       await writeSlot(handle, Buffer.alloc(SLOT_BYTES, ' '), slotAt(state.sequence + 1))
       await handle.sync()
       await rename(temporary, path)
-      await syncFolder(dirname(path))
+      await syncDirectory(dirname(path))
     } catch (error) {
       await handle.close()
       throw error
@@ -73,7 +73,7 @@ export async function readQuorumState(path: string): Promise<StoredState | 'miss
 }
 
 /** Syncs a directory, so that the names of its files are on disk. */
-export function syncFolder(path: string): Promise<void> {
+export function syncDirectory(path: string): Promise<void> {
   return onDisk((disk, done) => disk.syncDir(path, done))
 }
 

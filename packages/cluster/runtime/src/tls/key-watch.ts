@@ -33,7 +33,7 @@ export class KeyWatch {
   private readonly nodes: NodeCertificates | null
   private seen: string
   /** Why the files cannot be used; null if they are in use. */
-  private refusal: string | null = null
+  private rejection: string | null = null
   private checksSinceReading = 0
   private timer: NodeJS.Timeout | null = null
   private warnedMs = 0
@@ -96,7 +96,7 @@ export class KeyWatch {
     if (performance.now() - this.warnedMs > DAY_MS) this.warnBeforeEnd()
     const seen = await signatureOf(this.settings)
     const isChanged = seen !== this.seen
-    const isRetry = this.refusal !== null && ++this.checksSinceReading >= CHECKS_UNTIL_RETRY
+    const isRetry = this.rejection !== null && ++this.checksSinceReading >= CHECKS_UNTIL_RETRY
     if ((!isChanged && !isRetry) || this.timer === null) return
     this.seen = seen
     this.checksSinceReading = 0
@@ -105,16 +105,16 @@ export class KeyWatch {
       const material = await this.renewed()
       this.context = createSecureContext(material.options)
       this.current = material
-      this.refusal = null
+      this.rejection = null
       for (const changed of this.users) changed()
     } catch (error) {
       const { message } = error as Error
-      if (isChanged || message !== this.refusal)
+      if (isChanged || message !== this.rejection)
         this.log.error(
           { listener, error },
           `listener ${listener} keeps its certificate, because the new one cannot be used`,
         )
-      this.refusal = message
+      this.rejection = message
       return
     }
     const { validTo } = this.current.certificate

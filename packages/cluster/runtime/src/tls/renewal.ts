@@ -63,12 +63,12 @@ function hostProblem(present: X509Certificate, next: X509Certificate, nodes: Nod
 async function nodeProblem({ certificate, options }: KeyMaterial, nodes: NodeCertificates): Promise<string | null> {
   const subject = subjectOf(certificate)
   if (!nodes.isNode(subject)) return `it is for ${subject}, which is not in peer.principals`
-  const refusal = await refusalByItself(options)
-  return refusal === null ? null : `other nodes would reject it: ${refusal}`
+  const rejection = await loopbackHandshakeProblem(options)
+  return rejection === null ? null : `other nodes would reject it: ${rejection}`
 }
 
 /** Runs an in-memory handshake with these keys on both sides, because all nodes trust the same CAs. Returns why one side rejects the other. */
-function refusalByItself(options: KeyMaterial['options']): Promise<string | null> {
+function loopbackHandshakeProblem(options: KeyMaterial['options']): Promise<string | null> {
   const [near, far] = duplexPair()
   return new Promise((resolve) => {
     const failed = (error: Error): void => resolve(error.message)

@@ -46,7 +46,7 @@ export class PlayedSystem {
 
   private openNow(path: string, flags: number, mode: number): number {
     // Windows opens a folder for writing, too.
-    const fd = fs.openSync(path, this.name === 'windows' && isFolder(path) ? O_RDONLY : flags, mode)
+    const fd = fs.openSync(path, this.name === 'windows' && isDirectory(path) ? O_RDONLY : flags, mode)
     this.open.set(fd, { path, flags })
     return fd
   }
@@ -60,17 +60,17 @@ export class PlayedSystem {
   private sync(fd: number): void {
     const { path, flags } = this.open.get(fd) as { path: string; flags: number }
     if (this.name === 'windows' && (flags & O_RDWR) === 0) throw failure('EPERM')
-    this.durable.set(path, isFolder(path) ? fs.readdirSync(path).join() : fs.readFileSync(path, 'latin1'))
+    this.durable.set(path, isDirectory(path) ? fs.readdirSync(path).join() : fs.readFileSync(path, 'latin1'))
   }
 
   private rename(from: string, to: string): void {
     const isOpen = [...this.open.values()].some(({ path }) => path === to || path.startsWith(`${from}/`))
-    if (this.name === 'windows' && (isOpen || isFolder(to))) throw failure('EPERM')
+    if (this.name === 'windows' && (isOpen || isDirectory(to))) throw failure('EPERM')
     fs.renameSync(from, to)
     for (const file of this.open.values()) if (file.path === from) file.path = to
   }
 }
 
-function isFolder(path: string): boolean {
+function isDirectory(path: string): boolean {
   return fs.existsSync(path) && fs.statSync(path).isDirectory()
 }

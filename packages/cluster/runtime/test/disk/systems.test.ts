@@ -2,13 +2,13 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Done, File } from '@millrace/base'
 import { ask, diskContract, type FileCalls, NodeDisk, type System, SYSTEMS, untilReal } from '../../src/index.ts'
-import { holdTo, temporaryFolder } from '../contracts.ts'
+import { holdTo, temporaryDirectory } from '../contracts.ts'
 import { PlayedSystem } from './played-system.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 
 function machine(system: System, changes: (calls: FileCalls) => Partial<FileCalls> = () => ({})) {
-  const folder = temporaryFolder()
+  const folder = temporaryDirectory()
   onTestFinished(folder.remove)
   const { calls, durable } = new PlayedSystem(system.name)
   return { disk: new NodeDisk({ ...calls, ...changes(calls) }, system), durable, root: folder.path }
@@ -19,28 +19,28 @@ function failing(code: string): (fd: number, done: (error: Error) => void) => vo
 }
 
 function write(file: File, text: string): Promise<void> {
-  return ask<void>(host, (done) => file.writeAt(0, [Buffer.from(text)], done))
+  return ask<void>(env, (done) => file.writeAt(0, [Buffer.from(text)], done))
 }
 
 describe.each(Object.values(SYSTEMS))('NodeDisk with the calls of $name', (system) => {
   holdTo(
     'a disk',
-    diskContract(async () => ({ ...host, ...machine(system) })),
+    diskContract(async () => ({ ...env, ...machine(system) })),
   )
 
   test('answers a durable write or a sync only when a power cut would leave it', async () => {
     const { disk, durable, root } = machine(system)
     await write(disk.openNow(`${root}/journal`, 'overwrite'), 'record')
     writeFileSync(`${root}/left`, 'by a killed process')
-    const left = await ask<File>(host, (done) => disk.open(`${root}/left`, 'read', done))
-    await ask<void>(host, (done) => left.sync(done))
-    await ask<void>(host, (done) => disk.syncDir(root, done))
+    const left = await ask<File>(env, (done) => disk.open(`${root}/left`, 'read', done))
+    await ask<void>(env, (done) => left.sync(done))
+    await ask<void>(env, (done) => disk.syncDir(root, done))
     expect([...durable.values()]).toEqual(['record', 'by a killed process', 'journal,left'])
   })
 
   test('reports a folder that cannot be synced because its disk fails', async () => {
     const { disk, root } = machine(system, () => ({ fsync: failing('EIO') }))
-    await expect(ask<void>(host, (done) => disk.syncDir(root, done))).rejects.toMatchObject({ code: 'EIO' })
+    await expect(ask<void>(env, (done) => disk.syncDir(root, done))).rejects.toMatchObject({ code: 'EIO' })
   })
 })
 
@@ -66,7 +66,7 @@ test('a durable write on Linux is one call', async () => {
 describe('NodeDisk on Windows', () => {
   test('goes on where the file system has no sync of folders', async () => {
     const { disk, root } = machine(SYSTEMS.windows, () => ({ fsync: failing('EPERM') }))
-    await expect(ask<void>(host, (done) => disk.syncDir(root, done))).resolves.toBeUndefined()
+    await expect(ask<void>(env, (done) => disk.syncDir(root, done))).resolves.toBeUndefined()
   })
 
   test('reads a file that it may not write, and does not claim to have synced it', async () => {
@@ -79,14 +79,14 @@ describe('NodeDisk on Windows', () => {
     writeFileSync(`${root}/a`, 'text')
     const file = disk.openNow(`${root}/a`, 'read')
     expect(file.readNow(0, new Uint8Array(9))).toBe(4)
-    await expect(ask<void>(host, (done) => file.sync(done))).rejects.toMatchObject({ code: 'EACCES' })
+    await expect(ask<void>(env, (done) => file.sync(done))).rejects.toMatchObject({ code: 'EACCES' })
   })
 
   test('replaces a file as soon as it is closed', async () => {
     const { disk, root } = machine(SYSTEMS.windows)
     writeFileSync(`${root}/a.tmp`, 'new')
     const old = disk.openNow(`${root}/a`, 'create')
-    await ask(host, (done: Done<void>) => {
+    await ask(env, (done: Done<void>) => {
       disk.rename(`${root}/a.tmp`, `${root}/a`, done)
       old.close(() => undefined)
     })

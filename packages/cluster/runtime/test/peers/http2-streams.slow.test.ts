@@ -11,7 +11,7 @@ import { afterAll, afterEach, describe, expect, test } from 'vitest'
 import { ask, GrpcPeers, MemoryLogger, NodeTls, SeededRandom, SystemClock, untilReal } from '../../src/index.ts'
 import { store, tlsSettings } from '../tls/settings.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 const PATH = '/millrace.Peer/Replication'
 const same = (bytes: Buffer): Buffer => bytes
 const HELLO = Buffer.from('hi')
@@ -85,7 +85,7 @@ class Recorder implements PeerHandler {
 /** A node that sends every frame back. */
 async function echoingNode(peers: Peers): Promise<{ port: number; far: Recorder }> {
   const far = new Recorder()
-  const listener = await ask<Listener>(host, (done) =>
+  const listener = await ask<Listener>(env, (done) =>
     peers.listen(
       { host: '127.0.0.1', port: 0 },
       (hello, _lane, stream) => {
@@ -101,7 +101,7 @@ async function echoingNode(peers: Peers): Promise<{ port: number; far: Recorder 
       done,
     ),
   )
-  cleanUps.push(() => ask<void>(host, (done) => listener.close(done)))
+  cleanUps.push(() => ask<void>(env, (done) => listener.close(done)))
   return { port: listener.address.port, far }
 }
 

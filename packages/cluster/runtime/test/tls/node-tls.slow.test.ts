@@ -31,7 +31,7 @@ import { TcpStream } from '../../src/streams/tcp-stream.ts'
 import { holdTo } from '../contracts.ts'
 import { store, tlsSettings } from './settings.ts'
 
-const host = { until: untilReal, end: async () => {} }
+const env = { until: untilReal, end: async () => {} }
 const localhost = { host: '127.0.0.1', port: 0 }
 const [authority, stranger] = [new TestAuthority(), new TestAuthority()]
 const node = authority.issue('/O=Example/CN=node')
@@ -75,7 +75,7 @@ holdTo(
     const { listen } = await tls()
       .streams(settingsOf(node))
       .then((streams) => ({ listen: streams.listen.bind(streams) }))
-    return { acceptor: { ...connector, listen }, connector, at: localhost, ...host }
+    return { acceptor: { ...connector, listen }, connector, at: localhost, ...env }
   }).filter(({ name }) => !DRAINS_LATER.test(name)),
 )
 
@@ -86,7 +86,7 @@ holdTo(
       tls().peers(settingsOf(node), nodes),
       tls().peers(settingsOf(node), nodes),
     ])
-    return { acceptor, opener, at: localhost, ...host }
+    return { acceptor, opener, at: localhost, ...env }
   }),
 )
 
@@ -97,7 +97,7 @@ beforeEach(() => {
 })
 afterEach(async () => {
   for (const one of extra.splice(0)) one.destroy()
-  if (listener !== null) await ask<void>(host, (done) => (listener as Listener).close(done))
+  if (listener !== null) await ask<void>(env, (done) => (listener as Listener).close(done))
   listener = null
 })
 
@@ -125,7 +125,7 @@ describe('a listener with TLS', () => {
         closed: (why: string) => void (one.end = why),
       }
     }
-    listener = await ask<Listener>(host, (done) => streams.listen(localhost, accept, done))
+    listener = await ask<Listener>(env, (done) => streams.listen(localhost, accept, done))
   }
 
   /** Connects, and returns the subject of the node's certificate, or the error. */
@@ -177,7 +177,7 @@ describe('a listener with TLS', () => {
     expect(stream.unsentBytes).toBeGreaterThan(0)
   })
 
-  test('refuses a client without a certificate, or with one of another authority, before the connection is opened', async () => {
+  test('refuses a client without a certificate, or with one of another CA, before the connection is opened', async () => {
     await listen(settingsOf(node))
     await greet()
     await greet({ cert: unknown.certificate, key: unknown.key })
@@ -311,7 +311,7 @@ describe('the port for nodes', () => {
   async function listen(certificate = node, accepted = everybody): Promise<void> {
     const peers = await tls().peers(settingsOf(certificate), accepted)
     const handler: PeerHandler = { opened: () => {}, frame: () => {}, drained: () => {}, closed: () => {} }
-    listener = await ask<Listener>(host, (done) =>
+    listener = await ask<Listener>(env, (done) =>
       peers.listen(localhost, () => ({ hello: Buffer.from('hi'), handler }), done),
     )
   }
@@ -329,7 +329,7 @@ describe('the port for nodes', () => {
     return seen
   }
 
-  test('accepts a node, but not a client with a certificate of the same authority', async () => {
+  test('accepts a node, but not a client with a certificate of the same CA', async () => {
     await listen(node, nodes)
     expect(await open(await tls().peers(settingsOf(node), nodes))).toBe('opened')
     expect(await open(await tls().peers(settingsOf(alice), everybody))).toMatch(/^broken/)
@@ -344,7 +344,7 @@ describe('the port for nodes', () => {
   })
 
   test.each([
-    ['of another authority', unknown, /certificate/],
+    ['of another CA', unknown, /certificate/],
     ['for another host', elsewhere, /altnames/],
     ['of a client', alice, /not a node/],
   ])('is not used by a node if its certificate is %s', async (_what, certificate, reason) => {

@@ -78,7 +78,7 @@ describe.each([
 describe('the port for nodes keeps its certificate when the new one', () => {
   test.each([
     ['is that of a client', () => pem(issue({ name: 'alice' })), /CN=alice, which is not in peer.principals/],
-    ['comes from an authority that nodes do not trust', () => pem(issue({}, stranger)), /other nodes would reject it/],
+    ['comes from a CA that nodes do not trust', () => pem(issue({}, stranger)), /other nodes would reject it/],
   ])('%s', async (_what, content, reason) => {
     using renewed = await replace(content(), nodes)
     expect(await renewed.event(/keeps its certificate/)).toMatch(reason)
@@ -95,7 +95,7 @@ test.each(['TLSv1.2', 'TLSv1.3'] as const)(
   },
 )
 
-test('a certificate of a new authority is used as soon as this authority is trusted', async () => {
+test('a certificate of a new CA is used as soon as this CA is trusted', async () => {
   using renewed = await replace(pem(issue({}, stranger)), nodes)
   await renewed.event(/keeps its certificate/)
   writeFileSync(renewed.trust, authority.certificate + stranger.certificate)

@@ -88,7 +88,7 @@ export class KeyIndexing implements BatchVisitor {
 }
 
 /** The retention criteria of a compaction pass, and the callbacks that receive its batches. */
-export interface CleaningRules {
+export interface CleaningOptions {
   readonly map: OffsetMap
   /** Milliseconds. */
   readonly nowMs: number
@@ -113,24 +113,24 @@ export class Cleaning implements BatchVisitor {
   hasUnread: boolean
   /** The offset after the last tombstone or transaction marker that was removed; 0 if none was. */
   purgedEnd = 0
-  private readonly rules: CleaningRules
+  private readonly options: CleaningOptions
   /** Whether the current batch was repaired, so that it differs from the file even if all of it is retained. */
-  private mended = false
+  private repaired = false
 
-  constructor(rules: CleaningRules) {
-    this.rules = rules
-    this.hasUnread = rules.hasUnread
+  constructor(options: CleaningOptions) {
+    this.options = options
+    this.hasUnread = options.hasUnread
   }
 
   get transactions(): CompactedTransactions {
-    return this.rules.transactions
+    return this.options.transactions
   }
 
   header(batch: Uint8Array): boolean {
-    const { rules } = this
-    const isDone = baseOffset(batch, 0) > rules.map.latest
-    this.mended = mendCompacted(batch, 0)
-    if (isGap(batch, 0)) rules.removed(batch)
+    const { options } = this
+    const isDone = baseOffset(batch, 0) > options.map.latest
+    this.repaired = mendCompacted(batch, 0)
+    if (isGap(batch, 0)) options.removed(batch)
     else if (isControl(batch, 0)) this.marker(batch, isDone)
     else if (recordCount(batch, 0) === 0) this.emptied(batch, false)
     else if (isDone) this.keep(batch, false)
@@ -139,15 +139,16 @@ export class Cleaning implements BatchVisitor {
   }
 
   private marker(batch: Uint8Array, isDone: boolean): void {
-    const { rules } = this
+    const { options } = this
     const offset = baseOffset(batch, 0)
-    if (isDone || rules.transactions.keepsMarker(batch) || offset >= rules.purgeLimit()) return rules.kept(batch, false)
+    if (isDone || options.transactions.keepsMarker(batch) || offset >= options.purgeLimit())
+      return options.kept(batch, false)
     this.purgedEnd = offset + 1
-    rules.removed(batch)
+    options.removed(batch)
   }
 
   private needsRecords(batch: Uint8Array): boolean {
-    const outcome = this.rules.transactions.outcomeOf(batch)
+    const outcome = this.options.transactions.outcomeOf(batch)
     if (outcome === 'aborted') this.emptied(batch, true)
     if (outcome === 'unknown') this.keepUnread(batch)
     return outcome === 'committed'
@@ -159,8 +160,8 @@ export class Cleaning implements BatchVisitor {
   }
 
   private keep(batch: Uint8Array, changed: boolean): void {
-    this.rules.transactions.kept(batch)
-    this.rules.kept(batch, changed || this.mended)
+    this.options.transactions.kept(batch)
+    this.options.kept(batch, changed || this.repaired)
   }
 
   records(batch: Uint8Array, section: Uint8Array | null): BatchWork {
@@ -173,7 +174,7 @@ export class Cleaning implements BatchVisitor {
     return {
       advance: (records) => {
         const ended = unlessInvalid(() => {
-          work ??= new RecordCleaning(this.rules, batch, section, this.hasUnread)
+          work ??= new RecordCleaning(this.options, batch, section, this.hasUnread)
           return work.advance(records)
         })
         if (ended === null) return keepWhole()
@@ -192,10 +193,10 @@ export class Cleaning implements BatchVisitor {
 
   /** Handles a batch without remaining records. Its header is retained if it is the last batch of a producer. */
   private emptied(batch: Uint8Array, now: boolean): void {
-    const { rules } = this
+    const { options } = this
     const producer = producerId(batch, 0)
-    if (producer < 0 || !rules.keepsProducer(producer, lastOffset(batch, 0))) return rules.removed(batch)
-    rules.kept(now ? withoutRecords(batch) : batch, now || this.mended)
+    if (producer < 0 || !options.keepsProducer(producer, lastOffset(batch, 0))) return options.removed(batch)
+    options.kept(now ? withoutRecords(batch) : batch, now || this.repaired)
   }
 }
 
@@ -203,7 +204,7 @@ export class Cleaning implements BatchVisitor {
 export class RecordCleaning {
   /** The offset after the last expired tombstone; 0 if there is none. */
   purgedEnd = 0
-  private readonly rules: CleaningRules
+  private readonly options: CleaningOptions
   private readonly batch: Uint8Array
   private readonly filter: RecordFilter
   private readonly tombstonesGo: boolean
@@ -212,16 +213,16 @@ export class RecordCleaning {
   private tombstones = 0
 
   // oxlint-disable-next-line max-params -- a constructor that one place calls.
-  constructor(rules: CleaningRules, batch: Uint8Array, section: Uint8Array, hasUnread: boolean) {
-    this.rules = rules
+  constructor(options: CleaningOptions, batch: Uint8Array, section: Uint8Array, hasUnread: boolean) {
+    this.options = options
     this.batch = batch
     this.filter = new RecordFilter(batch, section)
     const marked = hasDeleteHorizon(batch, 0)
-    const isExpired = marked && baseTimestamp(batch, 0) <= rules.nowMs
-    this.tombstonesGo = isExpired && !hasUnread && lastOffset(batch, 0) < rules.purgeLimit()
+    const isExpired = marked && baseTimestamp(batch, 0) <= options.nowMs
+    this.tombstonesGo = isExpired && !hasUnread && lastOffset(batch, 0) < options.purgeLimit()
     // If the map ends inside the batch, older records with the keys of its tombstones may remain.
-    const mayEnd = !marked && !hasUnread && lastOffset(batch, 0) <= rules.map.latest
-    this.horizon = mayEnd ? this.horizonFrom(rules.nowMs + rules.deleteRetentionMs) : null
+    const mayEnd = !marked && !hasUnread && lastOffset(batch, 0) <= options.map.latest
+    this.horizon = mayEnd ? this.horizonFrom(options.nowMs + options.deleteRetentionMs) : null
   }
 
   private horizonFrom(timeMs: number): number | null {
@@ -240,7 +241,7 @@ export class RecordCleaning {
   }
 
   private stays({ offset, key, value }: RecordReader): boolean {
-    const { map } = this.rules
+    const { map } = this.options
     if (offset > map.latest) return true
     if (key === null || map.get(key) > offset) return false
     if (value !== null || !this.tombstonesGo) return true

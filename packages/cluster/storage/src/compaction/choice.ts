@@ -38,8 +38,8 @@ export function compactionPlans(logs: Iterable<SegmentedLog>, nowMs: number): re
 /** Returns null if the log is not a compacted one, or its dirty part is too small. */
 function planOf(log: SegmentedLog, nowMs: number): CompactionPlan | null {
   const { config } = log
-  const resting = log.closed || log.quarantined !== null || log.truncation.isDelayed
-  if (!config.cleanupPolicy.includes('compact') || resting) return null
+  const isUnavailable = log.closed || log.quarantined !== null || log.truncation.isDelayed
+  if (!config.cleanupPolicy.includes('compact') || isUnavailable) return null
   const dirtyFrom = dirtyStart(log)
   const count = cleanable(log, dirtyFrom, nowMs)
   const segments = log.segments.slice(0, count)

@@ -17,7 +17,7 @@ export class Compactor {
   /** Logs whose compaction failed since the last call of `run`. The next call retries them. */
   private failed = new Set<SegmentedLog>()
   private ended = false
-  private resting: (() => void) | null = null
+  private onStopped: (() => void) | null = null
 
   constructor(services: LogServices, logs: () => Iterable<SegmentedLog>) {
     this.services = services
@@ -36,7 +36,7 @@ export class Compactor {
   end(done: () => void): void {
     this.ended = true
     if (this.turns === null) return void this.services.world.timers.after(0, done)
-    this.resting = done
+    this.onStopped = done
     this.turns.end()
   }
 
@@ -79,14 +79,14 @@ export class Compactor {
 
   private rest(): void {
     this.turns = null
-    const done = this.resting
-    this.resting = null
+    const done = this.onStopped
+    this.onStopped = null
     done?.()
   }
 
   private passed(log: SegmentedLog, did: Compacted, us: number): void {
     const { world } = this.services
-    const { folder: path, cleanedEnd } = log
+    const { dir: path, cleanedEnd } = log
     this.counts.passed(log, did, world.clock.wallMs())
     world.log.info({ path, cleanedEnd, ...did, ms: Math.round(us / 1000) }, 'log compacted')
   }
@@ -99,14 +99,11 @@ export class Compactor {
     if (error instanceof LogDamage) log.damaged(error)
     else if (error.code === 'ENOSPC')
       this.services.world.log.warn(
-        { path: log.folder, reason: error.message },
+        { path: log.dir, reason: error.message },
         'cannot compact the log: the disk has too little free space',
       )
     else
-      this.services.world.log.warn(
-        { path: log.folder, error },
-        'cannot compact the log; the next compaction will retry',
-      )
+      this.services.world.log.warn({ path: log.dir, error }, 'cannot compact the log; the next compaction will retry')
   }
 }
 

@@ -67,7 +67,7 @@ export class CompactionPass {
     ]
     inOrder(steps, (error) => {
       if (error === null && this.alive() && this.map.latest >= 0) this.plan.log.cleanedEnd = this.map.latest + 1
-      done(error ?? (this.alive() ? null : abandoned(this.plan.log.folder)))
+      done(error ?? (this.alive() ? null : abandoned(this.plan.log.dir)))
     })
   }
 
@@ -108,14 +108,14 @@ export class CompactionPass {
   private readonly rewrite = (group: readonly Segment[], done: Done<void>): void => {
     const { log } = this.plan
     const sources = group.filter(({ removed }) => !removed)
-    if (!this.alive()) return done(abandoned(log.folder))
+    if (!this.alive()) return done(abandoned(log.dir))
     const [first] = sources
     if (first === undefined) return done(null)
     const bytes = sizeOf(sources)
     // The old segments are removed after the new one is complete, so the disk needs space for both.
     if (!log.services.space.hasRoomFor(bytes))
-      return done(new IoError('ENOSPC', log.folder, `the compacted segment may need ${bytes} bytes`))
-    const fresh = Segment.empty(log.folder, first.baseOffset, Math.max(...sources.map(({ modifiedMs }) => modifiedMs)))
+      return done(new IoError('ENOSPC', log.dir, `the compacted segment may need ${bytes} bytes`))
+    const fresh = Segment.empty(log.dir, first.baseOffset, Math.max(...sources.map(({ modifiedMs }) => modifiedMs)))
     log.services.world.disk.open(fresh.logPath + CLEANED_FILE, 'create', (error, file) => {
       if (error !== null) return done(error)
       const output = new CompactedFile(fresh, file, log.config.indexIntervalBytes, (count) => this.turns.spent(count))

@@ -5,7 +5,7 @@ import type { FileRemover } from '../disk/file-remover.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
 import { DiskStalled } from '../disk/watched-disk.ts'
 import { walkBatches, type WalkEnd } from '../segment/batch-walk.ts'
-import type { FolderListing } from '../segment/folder-listing.ts'
+import type { DirListing } from '../segment/dir-listing.ts'
 import { Segment } from '../segment/segment.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { syncIndexes } from '../log/sync.ts'
@@ -41,16 +41,16 @@ export interface Swap {
 export function swapIn(swap: Swap, done: Done<boolean>): void {
   const { log, fresh } = swap
   const { disk } = log.services.world
-  const { folder } = log
+  const { dir } = log
   const name = swapMarkName(fresh.baseOffset)
   replaceSmallFile(
     disk,
-    folder,
+    dir,
     name,
     new TextEncoder().encode(`${fresh.size}\n`),
   )((unmarked) => {
     // The swap cannot stop halfway, and a stalled disk would reject its renames.
-    const error = unmarked ?? (log.services.stalled ? new DiskStalled(folder) : null)
+    const error = unmarked ?? (log.services.stalled ? new DiskStalled(dir) : null)
     const given = error !== null || !swap.alive()
     if (given) return giveUp(swap, (failed) => done(error ?? failed, false))
     const settled: Done<void> = (failed) => {
@@ -64,8 +64,8 @@ export function swapIn(swap: Swap, done: Done<boolean>): void {
       // Some files may be renamed and others not, so the log is invalid.
       return settled(cause as IoError)
     }
-    const steps = [(ended: Done<void>) => syncIndexes(disk, fresh, ended), syncing(disk, folder)]
-    const ending = [...steps, removing(disk, `${folder}/${name}`), syncing(disk, folder)]
+    const steps = [(ended: Done<void>) => syncIndexes(disk, fresh, ended), syncing(disk, dir)]
+    const ending = [...steps, removing(disk, `${dir}/${name}`), syncing(disk, dir)]
     inOrder(
       ending.map((step) => log.services.untilRoom(step)),
       settled,
@@ -76,8 +76,8 @@ export function swapIn(swap: Swap, done: Done<boolean>): void {
 /** Removes the files of a cancelled swap. */
 export function giveUp({ log, fresh }: Pick<Swap, 'log' | 'fresh'>, done: Done<void>): void {
   const { disk } = log.services.world
-  const mark = `${log.folder}/${swapMarkName(fresh.baseOffset)}`
-  const steps = [removing(disk, fresh.logPath + CLEANED_FILE), removing(disk, mark), syncing(disk, log.folder)]
+  const mark = `${log.dir}/${swapMarkName(fresh.baseOffset)}`
+  const steps = [removing(disk, fresh.logPath + CLEANED_FILE), removing(disk, mark), syncing(disk, log.dir)]
   // Ignore errors of a closed log, whose directory may be removed.
   inOrder(steps, (error) => done(log.closed ? null : error))
 }
@@ -95,8 +95,8 @@ function exchange({ log, sources, fresh, purgedEnd }: Swap): void {
   if (purgedEnd > 0) log.events.purged?.(purgedEnd)
 }
 
-function syncing(disk: Disk, folder: string): (done: Done<void>) => void {
-  return (done) => disk.syncDir(folder, done)
+function syncing(disk: Disk, dir: string): (done: Done<void>) => void {
+  return (done) => disk.syncDir(dir, done)
 }
 
 /** Removes a file if it exists. */
@@ -105,37 +105,37 @@ function removing(disk: Disk, path: string): (done: Done<void>) => void {
 }
 
 /** A partition directory with interrupted swaps. */
-export interface SwapFolder {
+export interface SwapDir {
   readonly disk: Disk
   readonly remover: FileRemover
-  readonly folder: string
-  readonly listing: FolderListing
+  readonly dir: string
+  readonly listing: DirListing
 }
 
 /** Finishes the swaps that a crash interrupted, and syncs the result. The caller must list the directory again. */
-export function completeSwaps(where: SwapFolder, done: Done<void>): void {
+export function completeSwaps(where: SwapDir, done: Done<void>): void {
   eachLimited(where.listing.swaps, 1, (base, ended) => new SwapCompletion(where, base).run(ended), done)
 }
 
 class SwapCompletion {
-  private readonly where: SwapFolder
+  private readonly where: SwapDir
   private readonly base: number
   private readonly mark: string
   private segment: Segment
 
-  constructor(where: SwapFolder, base: number) {
+  constructor(where: SwapDir, base: number) {
     this.where = where
     this.base = base
-    this.mark = `${where.folder}/${swapMarkName(base)}`
-    this.segment = Segment.empty(where.folder, base, 0)
+    this.mark = `${where.dir}/${swapMarkName(base)}`
+    this.segment = Segment.empty(where.dir, base, 0)
   }
 
   run(done: Done<void>): void {
-    const { disk, folder } = this.where
+    const { disk, dir } = this.where
     readSmallFile(disk, this.mark, (error, bytes) => {
       if (error !== null) return done(error)
       const size = Number(new TextDecoder().decode(bytes ?? new Uint8Array(0)))
-      inOrder([(ended) => this.complete(size, ended), removing(disk, this.mark), syncing(disk, folder)], done)
+      inOrder([(ended) => this.complete(size, ended), removing(disk, this.mark), syncing(disk, dir)], done)
     })
   }
 
@@ -160,7 +160,7 @@ class SwapCompletion {
   private completeNamed(done: Done<void>): void {
     const size = this.where.listing.segments.find(({ baseOffset }) => baseOffset === this.base)?.size ?? 0
     if (size === 0) return done(null)
-    this.segment = Segment.empty(this.where.folder, this.base, 0)
+    this.segment = Segment.empty(this.where.dir, this.base, 0)
     this.walk(this.segment.logPath, { to: size, checkCrc: false }, (error) => {
       if (error !== null) return done(error)
       this.replace(false, done)
@@ -185,12 +185,12 @@ class SwapCompletion {
 
   /** Removes the old segments inside the compacted one, and writes its indexes. */
   private replace(cleaned: boolean, done: Done<void>): void {
-    const { disk, folder, listing } = this.where
+    const { disk, dir, listing } = this.where
     const { segment } = this
     try {
       for (const { baseOffset } of listing.segments)
         if (baseOffset > this.base && baseOffset < this.end)
-          this.away(new Segment({ ...NO_FILES, folder, baseOffset }).paths)
+          this.away(new Segment({ ...NO_FILES, dir, baseOffset }).paths)
       this.away(cleaned ? segment.paths : segment.paths.slice(1))
       if (cleaned) disk.renameNow(segment.logPath + CLEANED_FILE, segment.logPath)
       segment.index.finish()
@@ -198,7 +198,7 @@ class SwapCompletion {
     } catch (error) {
       return done(error as IoError)
     }
-    inOrder([(ended) => syncIndexes(disk, segment, ended), syncing(disk, folder)], done)
+    inOrder([(ended) => syncIndexes(disk, segment, ended), syncing(disk, dir)], done)
   }
 
   private away(paths: readonly string[]): void {

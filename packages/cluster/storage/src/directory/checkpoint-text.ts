@@ -1,7 +1,7 @@
 // Kafka's text formats for checkpoints. Every parser returns null for incomplete or damaged text.
 import { isUuid, type Uuid } from '@millrace/base'
 import type { EpochStart } from '../types.ts'
-import { folderName } from '../disk/file-names.ts'
+import { dirName } from '../disk/file-names.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
@@ -10,9 +10,9 @@ const VERSION = '0'
 /** `version, count, then <topic> <partition> <offset>` a line. The key is the name of the partition directory. */
 export function encodeOffsets(offsets: ReadonlyMap<string, number>): Uint8Array {
   const lines: string[] = []
-  for (const [folder, offset] of offsets) {
-    const at = folder.lastIndexOf('-')
-    lines.push(`${folder.slice(0, at)} ${folder.slice(at + 1)} ${offset}`)
+  for (const [dir, offset] of offsets) {
+    const at = dir.lastIndexOf('-')
+    lines.push(`${dir.slice(0, at)} ${dir.slice(at + 1)} ${offset}`)
   }
   return encodeLines(lines)
 }
@@ -26,7 +26,7 @@ export function parseOffsets(bytes: Uint8Array): Map<string, number> | null {
     const [topic, partition, offset] = line.split(' ')
     const value = wholeNumber(offset)
     if (topic === undefined || wholeNumber(partition) === null || value === null) return null
-    offsets.set(folderName(topic, Number(partition)), value)
+    offsets.set(dirName(topic, Number(partition)), value)
   }
   return offsets
 }

@@ -163,7 +163,7 @@ export class DirectoryCheckpoints {
     if (log.closed) return done(null)
     replaceSmallFile(
       this.world.disk,
-      log.folder,
+      log.dir,
       LEADER_EPOCHS,
       encodeEpochs(epochs),
     )((error: IoError | null) => {

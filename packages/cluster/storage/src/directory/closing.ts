@@ -6,7 +6,7 @@ import type { LogServices } from '../log/services.ts'
 import type { Compactor } from '../compaction/compactor.ts'
 import { encodeCleanShutdown } from './checkpoint-text.ts'
 import type { DirectoryCheckpoints } from './checkpoints.ts'
-import type { LogFolders } from './log-folders.ts'
+import type { PartitionDirs } from './partition-dirs.ts'
 
 /** How many writes may fail for lack of a resource before `close` gives up. Startup does not require these files. */
 export const CLOSING_TRIES = 4
@@ -16,7 +16,7 @@ export const TRUNCATION_POLL_US = 10_000
 /** The parts of a log directory that shutdown uses. */
 export interface ClosingDirectory extends LogServices {
   readonly path: string
-  readonly folders: LogFolders
+  readonly dirs: PartitionDirs
   readonly compactor: Compactor
   readonly checkpoints: DirectoryCheckpoints
   /** Whether a truncation waits for the journal, or to be applied to the files. */
@@ -55,7 +55,7 @@ export function closeCleanly(directory: ClosingDirectory, done: Done<void>): voi
 
 /** Rejects further appends, and takes the last snapshots. */
 function stopLogs(directory: ClosingDirectory, done: Done<void>): void {
-  const logs = [...directory.folders.logs()]
+  const logs = [...directory.dirs.logs()]
   for (const log of logs) log.stop()
   const take = ({ snapshots }: (typeof logs)[number], ended: Done<void>): void =>
     snapshots === null ? ended(null) : snapshots.takeLast(() => ended(null))
@@ -66,12 +66,12 @@ function stopLogs(directory: ClosingDirectory, done: Done<void>): void {
 function drain(directory: ClosingDirectory, done: Done<void>): void {
   const { journal, scheduler } = directory
   const sync = (error: IoError | null): void => {
-    const refused = error ?? directory.delayedLogs?.writeOut() ?? null
-    if (refused !== null) return done(refused)
-    for (const log of directory.folders.logs()) log.settle()
+    const rejected = error ?? directory.delayedLogs?.writeOut() ?? null
+    if (rejected !== null) return done(rejected)
+    for (const log of directory.dirs.logs()) log.settle()
     scheduler.drain((unsynced) => {
-      const refusal = unsynced ?? directory.failed
-      if (refusal !== null) done(refusal)
+      const rejection = unsynced ?? directory.failed
+      if (rejection !== null) done(rejection)
       else if (journal?.idle === false) drain(directory, done)
       // The files still have the truncated records. The pending retry removes them, or fails the directory.
       else if (directory.isTruncating) directory.world.timers.after(TRUNCATION_POLL_US, () => drain(directory, done))

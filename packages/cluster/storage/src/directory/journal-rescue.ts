@@ -10,10 +10,10 @@ import { readPiece } from './journal-replay.ts'
  * journal may have the only copy of acknowledged records. The file has plain batches, and its name indicates what a truncation has removed.
  */
 // oxlint-disable-next-line max-params -- a directory, its changes and a callback.
-export function rescueChanges(disk: Disk, folder: string, changes: LogChanges, done: Done<void>): void {
+export function rescueChanges(disk: Disk, dir: string, changes: LogChanges, done: Done<void>): void {
   const baseOffset = changes.pieces[0]?.from ?? changes.end
   if (baseOffset === null) return done(null)
-  const path = `${folder}/${rescuedFileName({ baseOffset, tailEpoch: changes.removedEpoch + 1 })}`
+  const path = `${dir}/${rescuedFileName({ baseOffset, tailEpoch: changes.removedEpoch + 1 })}`
   disk.open(`${path}.tmp`, 'create', (error, file) => {
     if (error !== null) return done(error)
     const copy = (piece: JournalPiece, ended: Done<void>): void =>

@@ -1,12 +1,6 @@
 import { type Disk, type Done, type File, type IoError, replaceSmallFile, type Uuid } from '@millrace/base'
 import type { BatchObserver, CreateLog } from '../types.ts'
-import {
-  folderName,
-  PARTITION_METADATA,
-  partitionOfMarkedFolder,
-  segmentFileName,
-  TOPIC_NAME,
-} from '../disk/file-names.ts'
+import { dirName, PARTITION_METADATA, partitionOfMarkedDir, segmentFileName, TOPIC_NAME } from '../disk/file-names.ts'
 import { attempted, eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import { Segment } from '../segment/segment.ts'
 import { journalKey } from '../journal/format.ts'
@@ -15,7 +9,7 @@ import { SegmentedLog } from '../log/partition-log.ts'
 import { ProducerSnapshots } from '../log/producer-snapshots.ts'
 import type { LogServices } from '../log/services.ts'
 import { encodePartitionMetadata } from './checkpoint-text.ts'
-import type { FolderClaims } from './folder-claims.ts'
+import type { PartitionDirClaims } from './dir-claims.ts'
 
 /** The value passed with an error; callers check the error first. */
 export const NO_LOG = null as unknown as SegmentedLog
@@ -29,7 +23,7 @@ export interface CreationServices extends LogServices {
 
 /** What creating a log needs from the other partitions of its log directory. */
 export interface Siblings {
-  readonly claims: FolderClaims
+  readonly claims: PartitionDirClaims
   /** Syncs the log directory. */
   readonly syncNames: Step
 }
@@ -46,8 +40,8 @@ export function createLog(
   const { journal } = services
   const claim: Done<void> = (unwritten) => {
     if (unwritten !== null) return done(unwritten, NO_LOG)
-    siblings.claims.claim(topic, partition, (error, folder) =>
-      error === null ? fillFolder(services, siblings, { ...request, folder }, done) : done(error, NO_LOG),
+    siblings.claims.claim(topic, partition, (error, dir) =>
+      error === null ? fillDir(services, siblings, { ...request, dir }, done) : done(error, NO_LOG),
     )
   }
   // Begin with the journal. Otherwise a replay could add records of an earlier log of the same partition.
@@ -56,33 +50,33 @@ export function createLog(
 }
 
 // oxlint-disable-next-line max-params -- the second half of `createLog`.
-function fillFolder(
+function fillDir(
   services: CreationServices,
   { claims, syncNames }: Siblings,
-  request: CreateLog & { readonly folder: string },
+  request: CreateLog & { readonly dir: string },
   done: Done<SegmentedLog>,
 ): void {
-  const { topic, topicId, partition, startOffset, folder } = request
+  const { topic, topicId, partition, startOffset, dir } = request
   const { files, world } = services
-  const isShortened = partitionOfMarkedFolder(folder.slice(services.path.length + 1))?.isShortened === true
-  const segment = Segment.empty(folder, startOffset, world.clock.wallMs())
+  const isShortened = partitionOfMarkedDir(dir.slice(services.path.length + 1))?.isShortened === true
+  const segment = Segment.empty(dir, startOffset, world.clock.wallMs())
   segment.writable = true
   const makeSegment = (): void => {
-    files.keep(segment, world.disk.openNow(`${folder}/${segmentFileName(startOffset, 'log')}`, 'create'))
+    files.keep(segment, world.disk.openNow(`${dir}/${segmentFileName(startOffset, 'log')}`, 'create'))
     segment.index.spill(world.disk)
   }
-  const syncFolder: Step = (ended) => world.disk.syncDir(folder, ended)
+  const syncDir: Step = (ended) => world.disk.syncDir(dir, ended)
   const steps = [
-    ...(isShortened ? [replaceSmallFile(world.disk, folder, TOPIC_NAME, new TextEncoder().encode(topic))] : []),
+    ...(isShortened ? [replaceSmallFile(world.disk, dir, TOPIC_NAME, new TextEncoder().encode(topic))] : []),
     (ended: Done<void>) => ended(attempted(makeSegment)),
-    (ended: Done<void>) => writeMetadata(world.disk, folder, topicId, ended),
-    (ended: Done<void>) => eachLimited([syncFolder, syncNames], 2, (sync, synced) => sync(synced), ended),
+    (ended: Done<void>) => writeMetadata(world.disk, dir, topicId, ended),
+    (ended: Done<void>) => eachLimited([syncDir, syncNames], 2, (sync, synced) => sync(synced), ended),
   ]
   inOrder(steps, (error) => {
     if (error === null) return done(null, newLog(services, request, segment))
     files.close(segment)
     // The caller may never retry. A directory without metadata would stay until the next startup, which moves it aside if it can't be removed now.
-    claims.abandon(folderName(topic, partition), folder, () => done(error, NO_LOG))
+    claims.abandon(dirName(topic, partition), dir, () => done(error, NO_LOG))
   })
 }
 
@@ -91,8 +85,8 @@ function fillFolder(
  * node would need minutes for a hundred logs.
  */
 // oxlint-disable-next-line max-params -- a directory, its topic and a callback.
-function writeMetadata(disk: Disk, folder: string, topicId: Uuid, done: Done<void>): void {
-  const path = `${folder}/${PARTITION_METADATA}`
+function writeMetadata(disk: Disk, dir: string, topicId: Uuid, done: Done<void>): void {
+  const path = `${dir}/${PARTITION_METADATA}`
   let file: File
   try {
     file = disk.openNow(`${path}.tmp`, 'create')
@@ -104,9 +98,9 @@ function writeMetadata(disk: Disk, folder: string, topicId: Uuid, done: Done<voi
     file.close(() => undefined)
     done(error ?? attempted(() => disk.renameNow(file.path, path)))
   }
-  const refused = attempted(() => file.appendNow([encodePartitionMetadata(topicId)]))
-  if (refused === null) file.sync(end)
-  else end(refused)
+  const rejected = attempted(() => file.appendNow([encodePartitionMetadata(topicId)]))
+  if (rejected === null) file.sync(end)
+  else end(rejected)
 }
 
 function newLog(services: CreationServices, request: CreateLog, segment: Segment): SegmentedLog {
@@ -115,7 +109,7 @@ function newLog(services: CreationServices, request: CreateLog, segment: Segment
     topic,
     topicId,
     partition,
-    folder: segment.folder,
+    dir: segment.dir,
     segments: [segment],
     epochs: new EpochHistory(),
     logStart: startOffset,

@@ -31,12 +31,12 @@ import { NewestRecords } from '../log/newest-records.ts'
 import { Compactor } from '../compaction/compactor.ts'
 import { DirectoryCheckpoints } from './checkpoints.ts'
 import { closeCleanly, CLOSING_TRIES, type ClosingDirectory, TRUNCATION_POLL_US } from './closing.ts'
-import { type FolderServices, LogFolders } from './log-folders.ts'
+import { type PartitionDirServices, PartitionDirs } from './partition-dirs.ts'
 import { DirectoryOpening, type OpeningDirectory } from './opening.ts'
 import { SettledLogs } from './settled-logs.ts'
 
 /** How long startup waits for file descriptors or memory. Then it fails, so that a node with too low limits does not hang. */
-const OPENING_PATIENCE_US = 30_000_000
+const OPENING_TIMEOUT_US = 30_000_000
 
 /**
  * Opens a log directory on the world's disk. Call `open` first, and wait for it before any other call. The caller makes sure that no other
@@ -46,7 +46,7 @@ export function openLogDirectory(world: World, options: LogDirectoryOptions): Lo
   return new FileLogDirectory(world, options)
 }
 
-class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory, ClosingDirectory {
+class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDirectory, ClosingDirectory {
   readonly path: string
   readonly directoryId: Uuid
   readonly world: World
@@ -71,17 +71,17 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   closing = false
   private readonly options: LogDirectoryOptions
   readonly checkpoints: DirectoryCheckpoints
-  readonly folders: LogFolders
+  readonly dirs: PartitionDirs
   readonly compactor: Compactor
 
-  constructor(host: World, options: LogDirectoryOptions) {
+  constructor(base: World, options: LogDirectoryOptions) {
     const { path, stallTimeoutMs: timeoutMs } = options
-    const events = { changed: () => options.roomChanged?.(), hopeless: (error: IoError) => this.giveUp(error) }
-    this.watch = timeoutMs === undefined ? null : new StallWatch({ world: host, path, timeoutMs, ...events })
+    const events = { changed: () => options.roomChanged?.(), timedOut: (error: IoError) => this.giveUp(error) }
+    this.watch = timeoutMs === undefined ? null : new StallWatch({ world: base, path, timeoutMs, ...events })
     // The creation of a log waits for the sync of its topic id.
     const isSyncAwaited = (file: string): boolean => this.flushMode === 'pagecache' || file.includes(PARTITION_METADATA)
-    this.disk = this.watch === null ? host.disk : new WatchedDisk(host.disk, this.watch, isSyncAwaited)
-    const world = Object.create(host, { disk: { value: this.disk } }) as World
+    this.disk = this.watch === null ? base.disk : new WatchedDisk(base.disk, this.watch, isSyncAwaited)
+    const world = Object.create(base, { disk: { value: this.disk } }) as World
     this.world = world
     this.background = new BackgroundWork(world)
     this.options = options
@@ -98,9 +98,9 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     this.remover = new FileRemover(world, this.space)
     this.shortages = new Shortages(world, options.path)
     this.observe = options.observe ?? null
-    this.checkpoints = new DirectoryCheckpoints(world, options.path, () => this.folders.logs())
-    this.folders = new LogFolders(this)
-    this.compactor = new Compactor(this, () => this.folders.logs())
+    this.checkpoints = new DirectoryCheckpoints(world, options.path, () => this.dirs.logs())
+    this.dirs = new PartitionDirs(this)
+    this.compactor = new Compactor(this, () => this.dirs.logs())
     const { flushMode, backgroundFlushMs } = options
     this.scheduler = new SyncScheduler({
       timers: world.timers,
@@ -163,7 +163,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
         // A retry reopens its files.
         if (failed !== null) return journal.close(() => done(failed))
         this.journal = journal
-        this.settled = new SettledLogs(world.disk, path, journal.id, () => this.folders.logs())
+        this.settled = new SettledLogs(world.disk, path, journal.id, () => this.dirs.logs())
         this.delayedLogs = this.makeDelayedLogs()
         done(null)
       })
@@ -184,10 +184,10 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
       groupEnded: () => options.roundEnded?.(),
       checkpoint: (done, covered) => {
         const steps: readonly Step[] = [
-          (ended) => this.whenAnswering(() => ended(this.failed)),
+          (ended) => this.whenResponsive(() => ended(this.failed)),
           // Write everything to the segments first: the checkpoint allows the journal to drop its copy.
           (ended) => ended(this.delayedLogs?.writeOut() ?? null),
-          (ended) => this.folders.untilCreated(ended),
+          (ended) => this.dirs.untilCreated(ended),
           (ended) => this.syncRemaining(ended),
           (ended) => this.checkpoint(ended),
           (ended) => this.writeSettled(ended, covered),
@@ -225,31 +225,31 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     return new DelayedLogs(world, {
       bytesPerLog: options.delayedBytes ?? LIMITS.delayedBytesPerLog,
       tails: this.tails,
-      whenAnswering: (work) => this.whenAnswering(work),
+      whenResponsive: (work) => this.whenResponsive(work),
       failed: (error) => this.fail(error),
       lacks: (error) => this.lacks(error),
     })
   }
 
   get isTruncating(): boolean {
-    for (const log of this.folders.logs()) if (log.truncation.isUnfinished && log.quarantined === null) return true
+    for (const log of this.dirs.logs()) if (log.truncation.isUnfinished && log.quarantined === null) return true
     return false
   }
 
   create(request: CreateLog, done: Done<PartitionLog>): void {
-    this.folders.create(request, done)
+    this.dirs.create(request, done)
   }
 
   delete(log: PartitionLog): void {
-    this.folders.delete(log)
+    this.dirs.delete(log)
   }
 
   moveAside(log: PartitionLog, done: Done<void>): void {
-    this.folders.moveAside(log, done)
+    this.dirs.moveAside(log, done)
   }
 
   replace(log: PartitionLog, offset: number, done: Done<PartitionLog>): void {
-    this.folders.replace(log, offset, done)
+    this.dirs.replace(log, offset, done)
   }
 
   forgetting(name: string): Step | null {
@@ -279,7 +279,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     let closingTries = CLOSING_TRIES
     const goesOn = (error: IoError): boolean => {
       if (error.code === 'ENOSPC') this.space.release()
-      else if (!this.lacks(error) || (!this.opened && this.shortages.lastsUs > OPENING_PATIENCE_US)) return false
+      else if (!this.lacks(error) || (!this.opened && this.shortages.lastsUs > OPENING_TIMEOUT_US)) return false
       if (this.closing && (!this.opened || --closingTries <= 0)) return false
       return this.failed === null
     }
@@ -313,14 +313,14 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     this.failed = error
     this.endWork(error)
     if (this.isInUse) this.watch?.end()
-    for (const log of this.folders.logs()) log.events.failed(error)
+    for (const log of this.dirs.logs()) log.events.failed(error)
     // Fail the operations that are waiting for the disk.
     this.caughtUp()
   }
 
-  private whenAnswering(work: () => void): void {
+  private whenResponsive(work: () => void): void {
     if (this.watch === null) work()
-    else this.watch.whenAnswering(work)
+    else this.watch.whenResponsive(work)
   }
 
   private get isInUse(): boolean {
@@ -345,7 +345,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   }
 
   private finish(error: IoError | null, done: Done<void>): void {
-    for (const log of this.folders.logs()) log.release()
+    for (const log of this.dirs.logs()) log.release()
     this.endWork(error ?? new IoError('ECLOSED', this.path, 'the log directory is closed'))
     this.watch?.end()
     done(error)

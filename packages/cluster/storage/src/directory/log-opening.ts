@@ -5,7 +5,7 @@ import { DELETED_FILE, LEADER_EPOCHS, PARTITION_METADATA, QUARANTINED, segmentFi
 import type { FileRemover } from '../disk/file-remover.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
-import { type FolderListing, holdsNothing, listingOf, readListing, segmentsOf } from '../segment/folder-listing.ts'
+import { type DirListing, holdsNothing, listingOf, readListing, segmentsOf } from '../segment/dir-listing.ts'
 import { indexAt } from '../segment/lookup.ts'
 import { Segment } from '../segment/segment.ts'
 import type { LogChanges } from '../journal/changes.ts'
@@ -18,7 +18,7 @@ import { completeSwaps } from '../compaction/swap.ts'
 import { parseEpochs, parsePartitionMetadata } from './checkpoint-text.ts'
 import type { Checkpoints } from './checkpoints.ts'
 import { ExpectedLog } from './expected-log.ts'
-import { isMentioned } from './folder-survey.ts'
+import { isMentioned } from './dir-survey.ts'
 import { type Recovered, recoverLog } from './log-recovery.ts'
 import { isUnchanged } from './settled-logs.ts'
 
@@ -30,7 +30,7 @@ export interface OpeningRequest {
   readonly flushMode: FlushMode
   /** The last process had everything below the high watermark on disk. */
   readonly wasSynced: boolean
-  readonly folder: string
+  readonly dir: string
   /** `<topic>-<partition>`, the log's name in the checkpoints. */
   readonly name: string
   readonly topic: string
@@ -48,7 +48,7 @@ export interface OpeningRequest {
 }
 
 /** The result of opening one partition directory. */
-export type OpenedFolder =
+export type OpenedPartitionDir =
   | {
       readonly kind: 'log'
       readonly state: LogState
@@ -58,7 +58,7 @@ export type OpenedFolder =
       readonly expected: ExpectedLog
       /** The log is unchanged since it had this state; else null. */
       readonly settled: SettledLog | null
-      readonly snapshots: FolderListing['snapshots']
+      readonly snapshots: DirListing['snapshots']
     }
   /** The creation of the log was not finished, and nothing was appended. */
   | { readonly kind: 'unfinished' }
@@ -68,38 +68,38 @@ export type OpenedFolder =
   | { readonly kind: 'foreign'; readonly reason: string; readonly isUnreadable?: true }
 
 /** Opens the log in one directory. Fails only on disk errors. */
-export function openFolder(request: OpeningRequest, done: Done<OpenedFolder>): void {
+export function openPartitionDir(request: OpeningRequest, done: Done<OpenedPartitionDir>): void {
   new Opening(request, done).start()
 }
 
 class Opening {
   private readonly request: OpeningRequest
-  private readonly done: Done<OpenedFolder>
-  private readonly folder: string
+  private readonly done: Done<OpenedPartitionDir>
+  private readonly dir: string
   private topicId: Uuid = ''
   private expected: ExpectedLog
-  private listing: FolderListing = readListing('', [])
+  private listing: DirListing = readListing('', [])
   private settled: SettledLog | null = null
   private repaired = false
 
-  constructor(request: OpeningRequest, done: Done<OpenedFolder>) {
+  constructor(request: OpeningRequest, done: Done<OpenedPartitionDir>) {
     this.request = request
     this.done = done
-    this.folder = request.folder
+    this.dir = request.dir
     this.expected = new ExpectedLog(request.name, request.checkpoints, null)
   }
 
   start(): void {
     const { disk } = this.request.world
-    disk.list(this.folder, (error, entries) => {
+    disk.list(this.dir, (error, entries) => {
       // After a clean shutdown the checkpoints know all logs.
       if (error?.code === 'EACCES' && this.request.clean && !this.isMentioned)
         return this.done(null, { kind: 'foreign', reason: 'it cannot be read', isUnreadable: true })
       if (error !== null) return this.failed(error)
-      this.request.background.run(listingOf(this.folder, entries), (listing) => {
+      this.request.background.run(listingOf(this.dir, entries), (listing) => {
         this.listing = listing
         if (this.isSettled()) return this.openSettled()
-        readSmallFile(disk, `${this.folder}/${PARTITION_METADATA}`, (unread, bytes) =>
+        readSmallFile(disk, `${this.dir}/${PARTITION_METADATA}`, (unread, bytes) =>
           unread === null ? this.identify(bytes, entries) : this.failed(unread),
         )
       })
@@ -134,7 +134,7 @@ class Opening {
   /** Finishes interrupted swaps and lists the directory again. */
   private completeSwaps(): void {
     const { world, remover } = this.request
-    completeSwaps({ disk: world.disk, remover, folder: this.folder, listing: this.listing }, (error) =>
+    completeSwaps({ disk: world.disk, remover, dir: this.dir, listing: this.listing }, (error) =>
       error === null ? this.start() : this.failed(error),
     )
   }
@@ -150,7 +150,7 @@ class Opening {
       return this.done(null, { kind: 'stray', reason: `topic id ${topicId} does not belong to this cluster` })
     if (this.listing.swaps.length > 0 && !this.listing.quarantined) return this.completeSwaps()
     this.expected = new ExpectedLog(name, checkpoints, changes(topicId, partition))
-    readSmallFile(this.request.world.disk, `${this.folder}/${LEADER_EPOCHS}`, (error, bytes) => {
+    readSmallFile(this.request.world.disk, `${this.dir}/${LEADER_EPOCHS}`, (error, bytes) => {
       if (error !== null) return this.failed(error)
       const starts = bytes === null ? null : parseEpochs(bytes)
       this.open(starts === null ? null : new EpochHistory(starts))
@@ -159,7 +159,7 @@ class Opening {
 
   private withoutTopicId(entries: readonly DirEntry[]): void {
     // Anyone may have created an empty directory with a plain name. A new log with this name uses it.
-    const isOwn = entries.length > 0 || !this.folder.endsWith(`/${this.request.name}`)
+    const isOwn = entries.length > 0 || !this.dir.endsWith(`/${this.request.name}`)
     if (isOwn && holdsNothing(entries)) this.done(null, { kind: 'unfinished' })
     else if (this.isMentioned || this.listing.hasMetadata)
       this.done(null, { kind: 'stray', reason: 'partition.metadata is missing or damaged' })
@@ -209,8 +209,8 @@ class Opening {
   private removeLeftovers(): void {
     const { remover } = this.request
     const { leftovers, provisional } = this.listing
-    const renamed = provisional.map((name) => remover.renameAway(`${this.folder}/${name}`, DELETED_FILE))
-    const paths = [...leftovers.map((name) => `${this.folder}/${name}`), ...renamed]
+    const renamed = provisional.map((name) => remover.renameAway(`${this.dir}/${name}`, DELETED_FILE))
+    const paths = [...leftovers.map((name) => `${this.dir}/${name}`), ...renamed]
     remover.removeLater(
       paths.filter((path) => path !== null),
       0,
@@ -226,7 +226,7 @@ class Opening {
     background.run(segmentsOf(this.listing), (all) => {
       const first = indexAt(all, logStart)
       if (first === 0) return next(all)
-      world.disk.syncDir(this.folder, (error) => {
+      world.disk.syncDir(this.dir, (error) => {
         if (error !== null) return this.failed(error)
         background.run(remover.removeInSteps(all.splice(0, first).flatMap(({ paths }) => paths)), () => next(all))
       })
@@ -244,13 +244,13 @@ class Opening {
    * is read.
    */
   private openQuarantined(epochs: EpochHistory | null): void {
-    readSmallFile(this.request.world.disk, `${this.folder}/${QUARANTINED}`, (error, bytes) => {
+    readSmallFile(this.request.world.disk, `${this.dir}/${QUARANTINED}`, (error, bytes) => {
       if (error !== null) return this.failed(error)
       const reason = reasonOf(bytes)
       this.repaired = reason === REPAIRED && this.listing.rescued === null
       if (this.repaired) return this.openSegments(null)
       const found = this.listing.segments.map((files) => new Segment(files))
-      const segments = found.length > 0 ? found : [Segment.empty(this.folder, this.expected.logStart, 0)]
+      const segments = found.length > 0 ? found : [Segment.empty(this.dir, this.expected.logStart, 0)]
       this.openDamaged(segments, epochs, reason)
     })
   }
@@ -303,14 +303,14 @@ class Opening {
 
   private openEmpty(offset: number, quarantined: string | null): void {
     const { world, files } = this.request
-    const segment = Segment.empty(this.folder, offset, world.clock.wallMs())
-    world.disk.open(`${this.folder}/${segmentFileName(segment.baseOffset, 'log')}`, 'append', (error, file) => {
+    const segment = Segment.empty(this.dir, offset, world.clock.wallMs())
+    world.disk.open(`${this.dir}/${segmentFileName(segment.baseOffset, 'log')}`, 'append', (error, file) => {
       if (error !== null) return this.failed(error)
       segment.writable = true
       files.keep(segment, file)
       const { baseOffset: endOffset } = segment
       const recovered = { epochs: new EpochHistory(), endOffset, quarantined, lostBytes: 0, detail: '' }
-      world.disk.syncDir(this.folder, (unsynced) => {
+      world.disk.syncDir(this.dir, (unsynced) => {
         if (unsynced !== null) {
           files.close(segment)
           return this.failed(unsynced)
@@ -330,7 +330,7 @@ class Opening {
     const { recoveryPoint, syncedEnd, highWatermark, unsyncedFrom, changes } = this.expected
     const offsets = { recoveryPoint, syncedEnd, highWatermark, unsyncedFrom }
     const journal = { journaled: changes !== null, truncated: changes?.truncated ?? false }
-    const log = { folder: this.folder, segments, epochs, ...offsets, ...journal }
+    const log = { dir: this.dir, segments, epochs, ...offsets, ...journal }
     recoverLog({ disk: world.disk, files, remover, flushMode, wasSynced, ...log }, (error, recovered) => {
       if (error !== null) {
         // A retry has its own segments.
@@ -351,7 +351,7 @@ class Opening {
     { epochs, endOffset }: Pick<Recovered, 'epochs' | 'endOffset'>,
     recovered: Recovered | null,
   ): void {
-    const { expected, listing, folder, topicId } = this
+    const { expected, listing, dir, topicId } = this
     const { topic, partition, world } = this.request
     const { baseOffset } = segments[0] as Segment
     const quarantined = recovered?.quarantined ?? null
@@ -366,7 +366,7 @@ class Opening {
       topic,
       topicId,
       partition,
-      folder,
+      dir,
       segments,
       epochs,
       // The checkpoints of a quarantined log show a repair which offsets were in use.
@@ -376,15 +376,15 @@ class Opening {
       highWatermark: quarantined === null ? highWatermark : expected.highWatermark,
       cleanedEnd: expected.cleanedEnd,
       quarantined,
-      quarantineMark: isUnmarked ? markQuarantined(world, folder, quarantined) : null,
+      quarantineMark: isUnmarked ? markQuarantined(world, dir, quarantined) : null,
       repaired: this.repaired && quarantined === null,
     }
     const settled = recovered === null ? this.settled : null
-    reportForeign(world.log, folder, listing.foreign)
+    reportForeign(world.log, dir, listing.foreign)
     const opened = { kind: 'log', state, recovered, changes, expected, settled, snapshots: listing.snapshots } as const
     if (!listing.hasPurgeMark) return this.done(null, opened)
     const committed = { epoch: Math.max(epochs.lastEpoch, 0), endOffset: expected.highWatermark }
-    readPurgeMark(world, folder, (error, mark) =>
+    readPurgeMark(world, dir, (error, mark) =>
       this.done(error, { ...opened, state: { ...state, purgeMark: mark ?? committed } }),
     )
   }

@@ -22,7 +22,7 @@ export interface RecoveryRequest {
   readonly flushMode: FlushMode
   /** The last process had everything below the high watermark on disk. */
   readonly wasSynced: boolean
-  readonly folder: string
+  readonly dir: string
   /** By base offset; at least one. */
   readonly segments: Segment[]
   /** Null if the checkpoint is missing or damaged: then the whole log is read. */
@@ -72,7 +72,7 @@ class Recovery {
   private sawBatch = false
   /** The first batch that may not be on disk; null until the check has reached it. */
   private unsynced: { readonly segment: Segment; readonly position: number } | null = null
-  private cacheDoubted = false
+  private isCacheSuspect = false
 
   constructor(request: RecoveryRequest, done: Done<Recovered>) {
     this.request = request
@@ -126,11 +126,11 @@ class Recovery {
     }
     readBeginning(this.request.disk, segment.logPath, (error, header) => {
       if (error !== null) return this.failed(error)
-      const strange = firstBatchProblem(header, segment.baseOffset)
+      const mismatch = firstBatchProblem(header, segment.baseOffset)
       // A segment that was never synced may contain anything after a power loss, and the journal has its records.
       const { journaled, unsyncedFrom } = this.request
       const isPromised = !journaled || segment.baseOffset < unsyncedFrom
-      if (strange !== null && isPromised) return this.finish(`${segment.logPath}: ${strange}`, 0)
+      if (mismatch !== null && isPromised) return this.finish(`${segment.logPath}: ${mismatch}`, 0)
       this.walkFrom(at, from)
     })
   }
@@ -142,7 +142,7 @@ class Recovery {
     const walk = { path: segment.logPath, from, to: segment.size, checkCrc: true, visit }
     walkBatches(this.request.disk, walk, (error, end) => {
       if (error !== null) return this.failed(error)
-      if (this.cacheDoubted) return this.startWithoutCache()
+      if (this.isCacheSuspect) return this.startWithoutCache()
       if (end.why === 'end') return this.walk(at + 1, 0)
       if (end.why === 'damage') this.detail = end.detail
       this.finishCheck(at, end.position)
@@ -157,7 +157,7 @@ class Recovery {
     if (base !== this.next) this.detail = `a batch begins at offset ${base} instead of ${this.next}`
     else if (epoch < this.epochs.lastEpoch) {
       this.detail = `a batch of leader epoch ${epoch} follows one of leader epoch ${this.epochs.lastEpoch}`
-      this.cacheDoubted = this.request.epochs !== null && !this.sawBatch
+      this.isCacheSuspect = this.request.epochs !== null && !this.sawBatch
     } else if (lastOffset(bytes, at) - segment.baseOffset >= 2 ** 31)
       this.detail = `the batch at offset ${base} does not belong to this segment`
     if (this.detail !== '') return false
@@ -192,9 +192,9 @@ class Recovery {
    * epoch checkpoint the next startup rebuilds them. That file is written again once they are synced.
    */
   private removeEpochs(done: Done<void>): void {
-    const { disk, folder } = this.request
-    disk.remove(`${folder}/${LEADER_EPOCHS}`, (error) =>
-      error === null || error.code === 'ENOENT' ? disk.syncDir(folder, done) : done(error),
+    const { disk, dir } = this.request
+    disk.remove(`${dir}/${LEADER_EPOCHS}`, (error) =>
+      error === null || error.code === 'ENOENT' ? disk.syncDir(dir, done) : done(error),
     )
   }
 
@@ -212,7 +212,7 @@ class Recovery {
   private conclude(at: number, position: number | null): void {
     let lostBytes = 0
     try {
-      if (position !== null) lostBytes = this.cut(at, position)
+      if (position !== null) lostBytes = this.truncate(at, position)
       this.settle()
     } catch (error) {
       // The disk rejects writes. That does not mean that the log is corrupt.
@@ -225,7 +225,7 @@ class Recovery {
     })
   }
 
-  private cut(at: number, position: number): number {
+  private truncate(at: number, position: number): number {
     const { segments, files } = this.request
     // Also remove a segment without valid batches, unless it is the only one or begins exactly at the log's end.
     const empty = position === 0 && at > 0 && (segments[at] as Segment).baseOffset !== this.next
@@ -273,7 +273,7 @@ class Recovery {
   }
 
   private sync(done: Done<void>): void {
-    const { segments, files, disk, folder } = this.request
+    const { segments, files, disk, dir } = this.request
     const syncOne = (segment: Segment, ended: Done<void>): void =>
       files.later(segment, (error, file) => {
         if (error !== null) return ended(error)
@@ -284,7 +284,7 @@ class Recovery {
       [
         (ended) => this.writeOver(ended),
         (ended) => eachLimited(segments.slice(this.firstWalked), 1, syncOne, ended),
-        (ended) => disk.syncDir(folder, ended),
+        (ended) => disk.syncDir(dir, ended),
       ],
       done,
     )

@@ -2,7 +2,7 @@ import { type DirEntry, type Disk, type Done, IoError, parentOf, readSmallFile, 
 import { BATCH_HEADER_BYTES, encodeGap, leaderEpoch } from '@millrace/records'
 import {
   CLEAN_SHUTDOWN,
-  folderName,
+  dirName,
   HIGH_WATERMARKS,
   LEADER_EPOCHS,
   LOG_STARTS,
@@ -12,10 +12,10 @@ import {
   segmentFileName,
 } from '../disk/file-names.ts'
 import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
-import { type FolderListing, readListing, type RescuedFile } from '../segment/folder-listing.ts'
+import { type DirListing, readListing, type RescuedFile } from '../segment/dir-listing.ts'
 import { REPAIRED } from '../log/quarantine.ts'
 import { parseEpochs, parseOffsets } from './checkpoint-text.ts'
-import { readPartitionOf } from './folder-survey.ts'
+import { readPartitionOf } from './dir-survey.ts'
 import { readBeginning } from './log-recovery.ts'
 import { type LostOffsets, RepairNotes } from './repair-notes.ts'
 import { type RepairedFile, RepairWriter } from './repair-writer.ts'
@@ -24,7 +24,7 @@ import { findRuns, MAX_OFFSETS, type Run, type SalvageRequest } from './segment-
 export interface RepairRequest {
   readonly disk: Disk
   /** The partition directory, without a trailing slash. */
-  readonly folder: string
+  readonly dir: string
   /** Reports what is lost, and changes nothing. */
   readonly dryRun: boolean
   /** Called before each segment is read, with the bytes of those before it and of all. */
@@ -53,16 +53,16 @@ export type RepairOutcome =
  * middle it is quarantined, and can be repaired again. Fails if the disk cannot read or write a file.
  */
 export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): void {
-  const { disk, folder } = request
-  disk.list(parentOf(folder), (error, directory) => {
+  const { disk, dir } = request
+  disk.list(parentOf(dir), (error, directory) => {
     if (error !== null) return done(error, { kind: 'open' })
     if (directory.every(({ name }) => name !== CLEAN_SHUTDOWN)) return done(null, { kind: 'open' })
-    disk.list(folder, (failed, entries) => {
+    disk.list(dir, (failed, entries) => {
       if (failed !== null) return done(failed, { kind: 'open' })
-      readPartitionOf(disk, folder, (unread, named) => {
+      readPartitionOf(disk, dir, (unread, named) => {
         if (unread !== null) return done(unread, { kind: 'open' })
-        const name = named === null ? '' : folderName(named.topic, named.partition)
-        new Repair({ ...request, name, entries }, readListing(folder, entries)).run(done)
+        const name = named === null ? '' : dirName(named.topic, named.partition)
+        new Repair({ ...request, name, entries }, readListing(dir, entries)).run(done)
       })
     })
   })
@@ -80,7 +80,7 @@ type Parts = (Run | Uint8Array)[]
 
 class Repair {
   private readonly request: NamedRequest
-  private readonly listing: FolderListing
+  private readonly listing: DirListing
   /** The segments of the repaired log. Rescued records begin the last one. */
   private segments: readonly SegmentFile[]
   /** In the order in which they are written. */
@@ -95,7 +95,7 @@ class Repair {
   /** The last leader epoch of the log, according to the checkpoint; Infinity without one. */
   private knownEpoch = Number.POSITIVE_INFINITY
 
-  constructor(request: NamedRequest, listing: FolderListing) {
+  constructor(request: NamedRequest, listing: DirListing) {
     this.request = request
     this.listing = listing
     const { segments, rescued } = listing
@@ -115,7 +115,7 @@ class Repair {
         return done(error, { kind: 'whole' })
       const { logStart, next: endOffset, notes } = this
       const end: Done<void> = (failed) => {
-        const copies = notes.copies.map((name) => `${this.request.folder}/${name}`)
+        const copies = notes.copies.map((name) => `${this.request.dir}/${name}`)
         done(failed, { kind: 'repaired', logStart, endOffset, lost: notes.lost, copies })
       }
       if (this.request.dryRun) end(null)
@@ -124,16 +124,16 @@ class Repair {
   }
 
   private replaceFiles(done: Done<void>): void {
-    const { disk, folder, entries } = this.request
+    const { disk, dir, entries } = this.request
     const { rescued } = this.listing
-    const writer = new RepairWriter(disk, folder, entries)
+    const writer = new RepairWriter(disk, dir, entries)
     for (const { baseOffset, size } of this.files)
       if (size !== null) this.notes.copies.push(writer.copyName(baseOffset))
-    const mark = (reason: string): Step => replaceSmallFile(disk, folder, QUARANTINED, new TextEncoder().encode(reason))
+    const mark = (reason: string): Step => replaceSmallFile(disk, dir, QUARANTINED, new TextEncoder().encode(reason))
     const remove = (name: string): Step => {
       return (ended) =>
-        disk.remove(`${folder}/${name}`, (error) =>
-          error === null || error.code === 'ENOENT' ? disk.syncDir(folder, ended) : ended(error),
+        disk.remove(`${dir}/${name}`, (error) =>
+          error === null || error.code === 'ENOENT' ? disk.syncDir(dir, ended) : ended(error),
         )
     }
     const steps: readonly Step[] = [
@@ -147,8 +147,8 @@ class Repair {
   }
 
   private readCheckpoints(done: Done<void>): void {
-    const { disk, folder, name, entries } = this.request
-    const directory = parentOf(folder)
+    const { disk, dir, name, entries } = this.request
+    const directory = parentOf(dir)
     const reading = (path: string, take: (bytes: Uint8Array | null) => void): Step => {
       return (ended) =>
         readSmallFile(disk, path, (error, bytes) => {
@@ -169,11 +169,11 @@ class Repair {
             this.knownEnd = Math.max(this.knownEnd, offsets(bytes)?.get(name) ?? 0)
           }),
         ),
-        reading(`${folder}/${QUARANTINED}`, (bytes) => {
+        reading(`${dir}/${QUARANTINED}`, (bytes) => {
           const text = new TextDecoder().decode(bytes ?? new Uint8Array(0))
           this.notes.resume(text, (copy) => entries.some((entry) => entry.name === copy))
         }),
-        reading(`${folder}/${LEADER_EPOCHS}`, (bytes) => {
+        reading(`${dir}/${LEADER_EPOCHS}`, (bytes) => {
           this.knownEpoch = (bytes === null ? null : parseEpochs(bytes))?.at(-1)?.epoch ?? Number.POSITIVE_INFINITY
         }),
       ],
@@ -214,22 +214,22 @@ class Repair {
    * of the next file is included.
    */
   private findLastEpoch(at: number, done: Done<number>): void {
-    const { disk, folder } = this.request
+    const { disk, dir } = this.request
     const { rescued } = this.listing
     if (rescued === null) return done(null, this.knownEpoch)
     const next = this.segments[at + 1] as SegmentFile
     const name = next === rescued ? rescuedFileName(rescued) : segmentFileName(next.baseOffset, 'log')
-    readBeginning(disk, `${folder}/${name}`, (error, header) => {
+    readBeginning(disk, `${dir}/${name}`, (error, header) => {
       const following = header.length < BATCH_HEADER_BYTES ? Number.POSITIVE_INFINITY : leaderEpoch(header, 0)
       done(error, Math.max(this.knownEpoch, following))
     })
   }
 
   private readSegment(at: number, knownEpoch: number, done: Done<void>): void {
-    const { folder } = this.request
+    const { dir } = this.request
     const { baseOffset, size } = this.segments[at] as SegmentFile
     const below = this.segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY
-    const path = `${folder}/${segmentFileName(baseOffset, 'log')}`
+    const path = `${dir}/${segmentFileName(baseOffset, 'log')}`
     const expectedEnd = Number.isFinite(below) ? below : this.knownEnd
     const { epoch } = this
     const parts: Parts = []
@@ -249,7 +249,7 @@ class Repair {
    * the segments may have batches that were not in the journal yet.
    */
   private readRescued(rescued: RescuedFile, done: Done<void>): void {
-    const { folder } = this.request
+    const { dir } = this.request
     const { segments } = this.listing
     const parts: Parts = []
     const take = (name: string, size: number, lowestEpoch: number): Step => {
@@ -260,7 +260,7 @@ class Repair {
         knownEpoch: Number.POSITIVE_INFINITY,
       }
       const start = { baseOffset: this.next, epoch: Math.max(this.epoch, lowestEpoch) }
-      return (ended) => this.salvage({ path: `${folder}/${name}`, size, ...start, ...limits }, parts, ended)
+      return (ended) => this.salvage({ path: `${dir}/${name}`, size, ...start, ...limits }, parts, ended)
     }
     const takeTail = (at: number, ended: Done<void>): void => {
       const { baseOffset, size } = segments[at] as SegmentFile
@@ -308,7 +308,7 @@ class Repair {
   private checkLength(baseOffset: number): IoError | null {
     if (this.next - baseOffset <= MAX_OFFSETS) return null
     const detail = `${this.next - baseOffset} consecutive offsets are missing, too many to repair the log`
-    return new IoError('EIO', this.request.folder, detail)
+    return new IoError('EIO', this.request.dir, detail)
   }
 }
 

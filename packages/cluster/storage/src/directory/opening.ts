@@ -1,12 +1,6 @@
 import { type DirEntry, type Done, LIMITS, parentOf, readSmallFile, type Uuid } from '@millrace/base'
 import type { DamagedLog, LogDirectoryOptions, OpenedLogs, TornLog } from '../types.ts'
-import {
-  CLEAN_SHUTDOWN,
-  folderName,
-  LOG_SIZES,
-  type NamedPartition,
-  partitionOfMarkedFolder,
-} from '../disk/file-names.ts'
+import { CLEAN_SHUTDOWN, dirName, LOG_SIZES, type NamedPartition, partitionOfMarkedDir } from '../disk/file-names.ts'
 import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
 import type { LogChanges } from '../journal/changes.ts'
@@ -18,25 +12,25 @@ import { ProducerSnapshots } from '../log/producer-snapshots.ts'
 import type { LogServices } from '../log/services.ts'
 import { type Checkpoints, type DirectoryCheckpoints } from './checkpoints.ts'
 import type { ExpectedLog } from './expected-log.ts'
-import { isMentioned, readPartitionOf, survey } from './folder-survey.ts'
+import { isMentioned, readPartitionOf, survey } from './dir-survey.ts'
 import { replayChanges } from './journal-replay.ts'
 import { rescueChanges } from './journal-rescue.ts'
-import type { LogFolders } from './log-folders.ts'
-import { type OpenedFolder, openFolder } from './log-opening.ts'
+import type { PartitionDirs } from './partition-dirs.ts'
+import { type OpenedPartitionDir, openPartitionDir } from './log-opening.ts'
 import type { Recovered } from './log-recovery.ts'
 import { OpeningProgress } from './opening-progress.ts'
 
 /** The parts of a log directory that startup uses. */
 export interface OpeningDirectory extends LogServices {
   readonly path: string
-  readonly folders: LogFolders
+  readonly dirs: PartitionDirs
   /** Retires the journal of the last process, and begins a new one in `fsync` mode. */
   beginJournal(done: Done<void>): void
   /** Lists the logs that the next startup need not check if this process is killed. */
   writeSettled(done: Done<void>): void
 }
 
-type OpenedLog = OpenedFolder & { readonly kind: 'log' }
+type OpenedLog = OpenedPartitionDir & { readonly kind: 'log' }
 
 /** Opens all logs of a directory, recovers them after a crash, and removes the clean shutdown marker before anything is appended. */
 export class DirectoryOpening {
@@ -75,7 +69,7 @@ export class DirectoryOpening {
         (ended) => directory.world.disk.syncDir(parentOf(this.options.path), () => ended(null)),
         directory.untilRoom((ended) => this.readCheckpoints(ended)),
         directory.untilRoom((ended) => this.readJournal(ended)),
-        (ended) => this.openFolders(ended),
+        (ended) => this.openDirs(ended),
         (ended) => inOrder(this.endings(), ended),
       ],
       (error) => {
@@ -138,7 +132,7 @@ export class DirectoryOpening {
     })
   }
 
-  private openFolders(done: Done<void>): void {
+  private openDirs(done: Done<void>): void {
     const { disk } = this.directory.world
     const { path } = this.options
     let found: readonly DirEntry[] = []
@@ -184,7 +178,7 @@ export class DirectoryOpening {
   }
 
   private openOne(entry: string, done: Done<void>): void {
-    const { world, path, folders } = this.directory
+    const { world, path, dirs } = this.directory
     let named = { topic: '', partition: 0 }
     const read: Step = (ended) =>
       readPartitionOf(world.disk, `${path}/${entry}`, (error, found) => {
@@ -193,10 +187,9 @@ export class DirectoryOpening {
       })
     this.directory.untilRoom(read)((error) => {
       if (error !== null) return done(error)
-      if (!folders.has(folderName(named.topic, named.partition))) return this.openAs(entry, named, done)
+      if (!dirs.has(dirName(named.topic, named.partition))) return this.openAs(entry, named, done)
       // A power loss can bring back the directory of a deleted log. If it stayed, a later startup could prefer it to a new one.
-      if (partitionOfMarkedFolder(entry) !== null)
-        return folders.putAside({ ...named, folder: `${path}/${entry}` }, done)
+      if (partitionOfMarkedDir(entry) !== null) return dirs.putAside({ ...named, dir: `${path}/${entry}` }, done)
       reportForeign(world.log, path, [entry], 'another directory has the log of this partition')
       done(null)
     })
@@ -204,36 +197,39 @@ export class DirectoryOpening {
 
   private openAs(entry: string, { topic, partition }: NamedPartition, done: Done<void>): void {
     const { directory, options } = this
-    const folder = `${options.path}/${entry}`
-    const name = folderName(topic, partition)
+    const dir = `${options.path}/${entry}`
+    const name = dirName(topic, partition)
     const { world, files, remover, background } = directory
     const known = options.known ?? ((): boolean => true)
     const changes = (topicId: Uuid, of: number): LogChanges | null =>
       this.journal?.changes.get(logKey(topicId, of)) ?? null
     const modes = { flushMode: directory.flushMode, wasSynced: this.wasSynced }
     const topicOf = (topicId: Uuid): string | undefined => this.topics.get(topicId)
-    const request = { world, files, remover, ...modes, folder, name, topic, partition, known, topicOf, changes }
+    const request = { world, files, remover, ...modes, dir, name, topic, partition, known, topicOf, changes }
     const settled = this.journal?.settled.get(name) ?? null
-    let opened: OpenedFolder = { kind: 'unfinished' }
+    let opened: OpenedPartitionDir = { kind: 'unfinished' }
     const open: Step = (ended) =>
-      openFolder({ ...request, background, checkpoints: this.found, settled, clean: this.clean }, (error, found) => {
-        opened = found
-        ended(error)
-      })
+      openPartitionDir(
+        { ...request, background, checkpoints: this.found, settled, clean: this.clean },
+        (error, found) => {
+          opened = found
+          ended(error)
+        },
+      )
     directory.untilRoom(open)((error) => {
       if (error !== null) return done(error)
       if (opened.kind === 'log') return this.adopt(opened, done)
-      if (opened.kind === 'unfinished') return world.disk.remove(folder, done)
+      if (opened.kind === 'unfinished') return world.disk.remove(dir, done)
       if (opened.kind === 'foreign') {
         if (opened.isUnreadable === true) this.unreadable.push(name)
         reportForeign(world.log, options.path, [entry], opened.reason)
         return done(null)
       }
       world.log.warn(
-        { path: folder, reason: opened.reason },
+        { path: dir, reason: opened.reason },
         'directory does not belong to a partition of this cluster; moving it to stray/',
       )
-      directory.folders.putAside({ folder, topic, partition }, done)
+      directory.dirs.putAside({ dir, topic, partition }, done)
     })
   }
 
@@ -241,7 +237,7 @@ export class DirectoryOpening {
     const log = new SegmentedLog(this.directory, opened.state, DEFAULT_LOG_CONFIG)
     // Only a part of a damaged log was read. A repair needs the checkpoint with all of its epochs, so that is not replaced.
     if (log.quarantined !== null) log.epochs.wrote(log.epochs.withRecords(log.endOffset))
-    this.directory.folders.adopt(log)
+    this.directory.dirs.adopt(log)
     this.logs.push(log)
     const { changes, expected, recovered, settled } = opened
     if (settled !== null && log.active.size > 0) log.endCheck = new LogEndCheck(log)
@@ -261,10 +257,10 @@ export class DirectoryOpening {
   }
 
   /** The journal is replaced at the end of startup, so a quarantined log gets a copy of its changes. */
-  private rescue({ quarantined, folder }: SegmentedLog, { changes }: ExpectedLog, done: Done<void>): void {
+  private rescue({ quarantined, dir }: SegmentedLog, { changes }: ExpectedLog, done: Done<void>): void {
     if (quarantined === null || changes === null) return done(null)
     const { directory } = this
-    directory.untilRoom((ended) => rescueChanges(directory.world.disk, folder, changes, ended))(done)
+    directory.untilRoom((ended) => rescueChanges(directory.world.disk, dir, changes, ended))(done)
   }
 
   /** Restores the observer's state. The log must be recovered and replayed before. */
@@ -296,7 +292,7 @@ export class DirectoryOpening {
     const { topicId, partition, endOffset, quarantined } = log
     const { lostBytes } = found
     const promised = found.expected.highWatermark
-    const fields = { path: log.folder, endOffset, lostBytes, detail }
+    const fields = { path: log.dir, endOffset, lostBytes, detail }
     if (quarantined !== null) {
       this.directory.world.log.error(fields, `log quarantined: ${quarantined}`)
       this.damaged.push({ topicId, partition, reason: quarantined })

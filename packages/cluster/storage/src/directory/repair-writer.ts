@@ -21,13 +21,13 @@ export interface RepairedFile {
 /** Changes the files of a log for a repair. Each file that it replaces or removes is kept under another name. */
 export class RepairWriter {
   private readonly disk: Disk
-  private readonly folder: string
+  private readonly dir: string
   private readonly taken: ReadonlySet<string>
 
   /** `entries` is the directory listing before the repair. */
-  constructor(disk: Disk, folder: string, entries: readonly DirEntry[]) {
+  constructor(disk: Disk, dir: string, entries: readonly DirEntry[]) {
     this.disk = disk
-    this.folder = folder
+    this.dir = dir
     this.taken = new Set(entries.map(({ name }) => name))
   }
 
@@ -41,16 +41,16 @@ export class RepairWriter {
 
   /** Replaces or removes a segment at once. The change is on disk when `done` is called. */
   write({ baseOffset, size, parts }: RepairedFile, done: Done<void>): void {
-    const { disk, folder } = this
-    const path = `${folder}/${segmentFileName(baseOffset, 'log')}`
-    const copy = `${folder}/${this.copyName(baseOffset)}`
+    const { disk, dir } = this
+    const path = `${dir}/${segmentFileName(baseOffset, 'log')}`
+    const copy = `${dir}/${this.copyName(baseOffset)}`
     // The next startup creates the indexes again.
     const remove = (kind: 'index' | 'timeindex'): Step => {
-      const index = `${folder}/${segmentFileName(baseOffset, kind)}`
+      const index = `${dir}/${segmentFileName(baseOffset, kind)}`
       return (ended) => disk.remove(index, (error) => ended(error?.code === 'ENOENT' ? null : error))
     }
     const steps: Step[] = [remove('index'), remove('timeindex')]
-    const syncNames: Step = (ended) => disk.syncDir(folder, ended)
+    const syncNames: Step = (ended) => disk.syncDir(dir, ended)
     if (parts === null) steps.push((ended) => disk.rename(path, copy, ended))
     else if (size === null) steps.push(this.create(path, parts))
     else steps.push(this.create(copy, [{ path, from: 0, to: size }]), syncNames, this.create(path, parts))

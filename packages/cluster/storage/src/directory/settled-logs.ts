@@ -2,7 +2,7 @@ import { type Disk, type Done, LIMITS, replaceSmallFile } from '@millrace/base'
 import type { EpochStart } from '../types.ts'
 import { SETTLED_LOGS } from '../disk/file-names.ts'
 import { shared } from '../disk/flow.ts'
-import type { FolderListing } from '../segment/folder-listing.ts'
+import type { DirListing } from '../segment/dir-listing.ts'
 import { encodeSettledLogs, type SegmentSizes, type SettledLog } from '../journal/settled-file.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 
@@ -117,7 +117,7 @@ function stateOf({ snapshots, endOffset }: SegmentedLog): string | null {
 }
 
 /** Whether the files of the log are those that it had when it was written to the file. */
-export function isUnchanged({ segment, endOffset }: SettledLog, listing: FolderListing): boolean {
+export function isUnchanged({ segment, endOffset }: SettledLog, listing: DirListing): boolean {
   const { segments, snapshots, leftovers, provisional, swaps, quarantined, hasMetadata } = listing
   const last = segments.at(-1)
   if (last === undefined || quarantined || !hasMetadata) return false

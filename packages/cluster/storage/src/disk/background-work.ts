@@ -2,8 +2,8 @@ import { LIMITS, type Steps, type World } from '@millrace/base'
 
 /** Background work gets this much time for each unit that the rest of the node has taken: a fifth of a busy event loop. */
 const SHARE = 1 / 4
-const SHORTEST_TURN_US = 2000
-const LONGEST_TURN_US = 20_000
+const MIN_TURN_US = 2000
+const MAX_TURN_US = 20_000
 
 /**
  * Runs all work of a log directory that grows with its logs, in short turns: compaction, retention, searches, the removal of segments and
@@ -56,7 +56,7 @@ export class BackgroundWork {
   }
 
   private begin(waitedUs: number): void {
-    const lengthUs = Math.min(Math.max(waitedUs * SHARE, SHORTEST_TURN_US), LONGEST_TURN_US)
+    const lengthUs = Math.min(Math.max(waitedUs * SHARE, MIN_TURN_US), MAX_TURN_US)
     this.endUs = this.world.clock.monotonicUs() + lengthUs
     this.stepsLeft = LIMITS.backgroundSteps
     this.isFirstStep = true

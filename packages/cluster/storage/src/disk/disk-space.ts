@@ -118,34 +118,34 @@ export class DiskSpace {
     const { reserveBytes } = this.options
     if (freeBytes < reserved.bytes) reserved.release()
     const isMissing = !reserved.held && reserved.bytes > 0
-    const plenty = freeBytes >= this.neededBytes
-    if (freeBytes < reserveBytes || (full && !plenty)) this.setFull(true)
-    else if (plenty && isMissing && (full || this.started)) return this.reserve(done)
+    const isEnough = freeBytes >= this.neededBytes
+    if (freeBytes < reserveBytes || (full && !isEnough)) this.setFull(true)
+    else if (isEnough && isMissing && (full || this.started)) return this.reserve(done)
     else this.setFull(false)
     done()
   }
 
   /** Reserves space again. This also proves that writes succeed; free space in `statfs` is not enough, for example with quotas. */
   private reserve(done: () => void): void {
-    this.reserved.make((refused) => {
-      if (refused === null) this.setFull(false)
-      else if (refused.code === 'ENOSPC') this.setFull(true, refused)
+    this.reserved.make((rejected) => {
+      if (rejected === null) this.setFull(false)
+      else if (rejected.code === 'ENOSPC') this.setFull(true, rejected)
       done()
     })
   }
 
-  private setFull(full: boolean, refused: IoError | null = null): void {
+  private setFull(full: boolean, rejected: IoError | null = null): void {
     if (full === this.full || this.ended) return
     this.full = full
     const { reserveBytes, world, path, changed } = this.options
     const fields = { path, freeBytes: this.freeBytes, reserveBytes }
     const why =
-      refused === null
+      rejected === null
         ? `less than ${Math.round(reserveBytes / MIB)} MiB (log.dir.min.free.bytes) is free in ${path}`
         : `the disk is full in ${path}`
     const needed = Math.ceil(this.neededBytes / MIB)
     const event = `${why}: new records are rejected until ${needed} MiB are free; free disk space or reduce retention`
-    if (full) world.log.error(refused === null ? fields : { ...fields, reason: refused.message }, event)
+    if (full) world.log.error(rejected === null ? fields : { ...fields, reason: rejected.message }, event)
     else world.log.info(fields, `enough space is free again in ${path}: new records are accepted`)
     world.timers.after(0, changed)
   }

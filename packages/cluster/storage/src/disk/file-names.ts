@@ -39,8 +39,8 @@ export function provisionalFileName(baseOffset: number, number: number): string 
 export const CLEANED_FILE = '.cleaned'
 /** `<base offset>.swapping`: a compacted segment is replacing others. Kafka has no such file. */
 const SWAP_MARK = /^(\d{20})\.swapping$/
-const DELETED_FOLDER = '-delete'
-const MARKED_FOLDER = /^(.+)\+[0-9a-f]{16}$/
+const DELETED_DIR = '-delete'
+const MARKED_DIR = /^(.+)\+[0-9a-f]{16}$/
 const MARK_DIGITS = 16
 const MARKED_TOPIC_LENGTH = 200
 const LOG_FILE =
@@ -149,12 +149,12 @@ export function slotOfName(name: string): number | null {
 }
 
 /** `<topic>-<partition>` */
-export function folderName(topic: string, partition: number): string {
+export function dirName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
 
 /** Whether a new log may use this directory name, even on a case-insensitive file system. No other reserved name ends in a dash and a number. */
-export function isUsableFolderName(name: string): boolean {
+export function isUsableDirName(name: string): boolean {
   return name.length <= MAX_NAME_BYTES && !isDated(name) && slotOfName(name.toLowerCase()) === null
 }
 
@@ -169,7 +169,7 @@ export interface NamedPartition {
 }
 
 /** The topic and partition in a directory's name; null for any other name. */
-export function partitionOfFolder(name: string): NamedPartition | null {
+export function partitionOfDir(name: string): NamedPartition | null {
   const match = /^([a-zA-Z0-9._-]{1,249})-(0|[1-9]\d{0,9})$/.exec(name)
   const partition = Number(match?.[2])
   if (match === null || !(partition < 2 ** 31)) return null
@@ -177,25 +177,25 @@ export function partitionOfFolder(name: string): NamedPartition | null {
 }
 
 /** `<topic>-<partition>+<id>`, for a log that cannot have its plain name. No topic has a plus in its name. */
-export function markedFolderName(topic: string, partition: number, id: string): string {
-  return `${folderName(topic.slice(0, MARKED_TOPIC_LENGTH), partition)}+${id.slice(0, MARK_DIGITS)}`
+export function markedDirName(topic: string, partition: number, id: string): string {
+  return `${dirName(topic.slice(0, MARKED_TOPIC_LENGTH), partition)}+${id.slice(0, MARK_DIGITS)}`
 }
 
 /** Parses the name of a marked directory; null for any other name. If the topic may be shortened, the file {@link TOPIC_NAME} has the full name. */
-export function partitionOfMarkedFolder(name: string): (NamedPartition & { readonly isShortened: boolean }) | null {
-  const named = partitionOfFolder(MARKED_FOLDER.exec(name)?.[1] ?? '')
+export function partitionOfMarkedDir(name: string): (NamedPartition & { readonly isShortened: boolean }) | null {
+  const named = partitionOfDir(MARKED_DIR.exec(name)?.[1] ?? '')
   return named === null ? null : { ...named, isShortened: named.topic.length === MARKED_TOPIC_LENGTH }
 }
 
 /** `<topic>-<partition>.<id>-delete`. A topic name that is too long for the file system is shortened. */
-export function deletedFolderName(topic: string, partition: number, id: string): string {
-  const suffix = `.${id}${DELETED_FOLDER}`
-  return folderName(topic, partition).slice(0, MAX_NAME_BYTES - suffix.length) + suffix
+export function deletedDirName(topic: string, partition: number, id: string): string {
+  const suffix = `.${id}${DELETED_DIR}`
+  return dirName(topic, partition).slice(0, MAX_NAME_BYTES - suffix.length) + suffix
 }
 
-export function isDeletedFolder(name: string): boolean {
+export function isDeletedDir(name: string): boolean {
   const stem = /^(.+)\.[0-9a-f]+-delete$/.exec(name)?.[1]
-  return stem !== undefined && (partitionOfFolder(stem) !== null || name.length === MAX_NAME_BYTES)
+  return stem !== undefined && (partitionOfDir(stem) !== null || name.length === MAX_NAME_BYTES)
 }
 
 /** Whether a file in a partition directory has a name that a log gives its files, also while they are written or deleted. */
@@ -209,7 +209,7 @@ export function isDirectoryEntry(name: string): boolean {
 }
 
 /** The name of a partition directory inside `stray/`. */
-export function strayFolderName(topic: string, partition: number, id: string): string {
+export function strayDirName(topic: string, partition: number, id: string): string {
   const suffix = `.${id}-stray`
-  return folderName(topic, partition).slice(0, MAX_NAME_BYTES - suffix.length) + suffix
+  return dirName(topic, partition).slice(0, MAX_NAME_BYTES - suffix.length) + suffix
 }

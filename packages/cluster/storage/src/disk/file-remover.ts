@@ -1,7 +1,7 @@
 import { type DirEntry, type Done, IoError, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
-import { isOwn } from '../segment/folder-listing.ts'
+import { isOwn } from '../segment/dir-listing.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { DELETED_FILE, isDeletedFolder } from './file-names.ts'
+import { DELETED_FILE, isDeletedDir } from './file-names.ts'
 import { attempted, eachLimited } from './flow.ts'
 import { reportForeign } from './foreign-files.ts'
 
@@ -38,8 +38,8 @@ export class FileRemover {
   *removeInSteps(paths: Iterable<string>): Steps {
     const renamed: string[] = []
     for (const path of paths) {
-      const refused = attempted(() => renamed.push(this.renameAway(path, DELETED_FILE) ?? path + DELETED_FILE))
-      if (refused !== null) this.remove(path, () => undefined)
+      const rejected = attempted(() => renamed.push(this.renameAway(path, DELETED_FILE) ?? path + DELETED_FILE))
+      if (rejected !== null) this.remove(path, () => undefined)
       yield
     }
     this.removeLater(renamed, 0)
@@ -71,11 +71,11 @@ export class FileRemover {
     this.due = []
     this.isRemoving = paths.length > 0
     const one = (path: string, done: Done<void>): void =>
-      isDeletedFolder(path.slice(path.lastIndexOf('/') + 1)) ? this.removeFolder(path, done) : this.remove(path, done)
+      isDeletedDir(path.slice(path.lastIndexOf('/') + 1)) ? this.removeDir(path, done) : this.remove(path, done)
     if (this.isRemoving) eachLimited(paths, PARALLEL_REMOVALS, one, () => this.removeDue())
   }
 
-  private removeFolder(path: string, done: Done<void>): void {
+  private removeDir(path: string, done: Done<void>): void {
     if (this.ended) return done(null)
     this.world.disk.list(path, (error, entries) => {
       if (error !== null) return this.removed(path, error, done)

@@ -8,7 +8,7 @@ const BACKGROUND_TIMEOUTS = 10
 /** A sync may take one more timeout for each this many bytes that it has to write. */
 const BYTES_PER_TIMEOUT = 32 * 1024 * 1024
 /** Startup and shutdown abandon a directory that has stalled for one more timeout, and at least for this long. */
-const MIN_PATIENCE_US = 8_000_000
+const MIN_STALL_TIMEOUT_US = 8_000_000
 
 /** A call to the disk. */
 export interface DiskCall<T> {
@@ -31,7 +31,7 @@ export interface StallWatchOptions {
   /** Called in a later turn when `stalled` has changed. */
   readonly changed: () => void
   /** Called at each tick of a stall that has lasted longer than startup or shutdown will wait. */
-  readonly hopeless: (error: IoError) => void
+  readonly timedOut: (error: IoError) => void
 }
 
 interface Pending {
@@ -62,7 +62,7 @@ export class StallWatch {
   }
   private timer: Timer | null = null
   private ticks = 0
-  private answeredTick = 0
+  private respondedTick = 0
   private stalledTick = 0
   private ended = false
 
@@ -75,7 +75,7 @@ export class StallWatch {
    * Runs background work at once, unless a call that clients wait for has taken a whole tick: then it runs when the disk responds. A stall may be
    * beginning, and a synchronous call would block the event loop.
    */
-  whenAnswering(work: () => void): void {
+  whenResponsive(work: () => void): void {
     const isSlow = ({ call, beganTick }: Pending): boolean => call.kind !== 'background' && this.ticks - beganTick > 1
     const slow = [...this.running].find(isSlow)
     if (slow === undefined) return work()
@@ -88,7 +88,7 @@ export class StallWatch {
 
   run<T>(call: DiskCall<T>, done: Done<T>): void {
     const pending = { call, done: done as Done<unknown>, beganTick: 0 }
-    if (this.abandoned !== null) this.refuse(pending)
+    if (this.abandoned !== null) this.reject(pending)
     else if (this.counts[call.kind] < MAX_AT_ONCE[call.kind]) this.begin(pending)
     else this.queues[call.kind].add(pending)
   }
@@ -98,7 +98,7 @@ export class StallWatch {
     this.abandoned = error
     this.end()
     for (const calls of [this.running, ...Object.values(this.queues)]) {
-      for (const pending of calls) this.refuse(pending)
+      for (const pending of calls) this.reject(pending)
       calls.clear()
     }
   }
@@ -109,7 +109,7 @@ export class StallWatch {
     this.timer?.cancel()
   }
 
-  private refuse({ done }: Pending): void {
+  private reject({ done }: Pending): void {
     this.options.world.timers.after(0, () => done(this.abandoned, undefined))
   }
 
@@ -122,7 +122,7 @@ export class StallWatch {
     const ended: Done<unknown> = (error, value) => {
       if (!this.running.delete(pending)) return
       this.counts[kind]--
-      this.answeredTick = this.ticks
+      this.respondedTick = this.ticks
       const [next] = this.queues[kind]
       if (next !== undefined && this.queues[kind].delete(next)) this.begin(next)
       if (this.stalled && this.overdue() === null) this.recovered()
@@ -140,14 +140,14 @@ export class StallWatch {
     if (this.running.size === 0) return
     this.ticks++
     this.scheduleTick()
-    const { world, path, timeoutMs, hopeless } = this.options
-    if (this.counts.background === this.running.size && this.ticks - this.answeredTick > 1)
+    const { world, path, timeoutMs, timedOut } = this.options
+    if (this.counts.background === this.running.size && this.ticks - this.respondedTick > 1)
       this.run({ kind: 'urgent', path, run: (done) => world.disk.volume(path, done) }, () => undefined)
     const overdue = this.overdue()
     if (overdue === null) return
     if (!this.stalled) this.stall(overdue)
-    else if ((this.ticks - this.stalledTick) * this.tickUs >= Math.max(timeoutMs * 1000, MIN_PATIENCE_US))
-      hopeless(new IoError('EOTHER', overdue.path, 'the disk does not respond'))
+    else if ((this.ticks - this.stalledTick) * this.tickUs >= Math.max(timeoutMs * 1000, MIN_STALL_TIMEOUT_US))
+      timedOut(new IoError('EOTHER', overdue.path, 'the disk does not respond'))
   }
 
   private overdue(): DiskCall<unknown> | null {

@@ -91,10 +91,10 @@ export class SyncScheduler {
     this.hurried.clear()
     const { waiting } = this
     this.waiting = []
-    if (waiting.length > 0) this.options.timers.after(0, () => this.refuse(waiting))
+    if (waiting.length > 0) this.options.timers.after(0, () => this.reject(waiting))
   }
 
-  private refuse(waiting: readonly Done<void>[]): void {
+  private reject(waiting: readonly Done<void>[]): void {
     for (const done of waiting) done(this.failure)
   }
 
@@ -123,7 +123,7 @@ export class SyncScheduler {
 
   private finish(begun: readonly SyncWork[], served: readonly Done<void>[], error: IoError | null): void {
     this.running = false
-    if (this.ended) return this.refuse(served)
+    if (this.ended) return this.reject(served)
     if (error !== null) return this.failed(error, [...served, ...this.waiting])
     for (const work of begun) work.finished()
     this.options.roundEnded()
@@ -135,6 +135,6 @@ export class SyncScheduler {
     this.waiting = []
     this.end(error)
     this.options.failed(error)
-    this.refuse(waiting)
+    this.reject(waiting)
   }
 }

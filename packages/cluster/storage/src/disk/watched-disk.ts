@@ -30,7 +30,7 @@ export class WatchedDisk implements Disk {
   }
 
   openNow(path: string, how: OpenHow): File {
-    checkAnswers(this.watch, path)
+    checkResponsive(this.watch, path)
     return this.watched(this.disk.openNow(path, how))
   }
 
@@ -47,7 +47,7 @@ export class WatchedDisk implements Disk {
   }
 
   renameNow(from: string, to: string): void {
-    checkAnswers(this.watch, from)
+    checkResponsive(this.watch, from)
     this.disk.renameNow(from, to)
   }
 
@@ -97,12 +97,12 @@ class WatchedFile implements File {
   }
 
   sizeNow(): number {
-    checkAnswers(this.watch, this.path)
+    checkResponsive(this.watch, this.path)
     return this.file.sizeNow?.() ?? this.size
   }
 
   appendNow(parts: readonly Uint8Array[]): void {
-    checkAnswers(this.watch, this.path)
+    checkResponsive(this.watch, this.path)
     this.file.appendNow(parts)
   }
 
@@ -115,12 +115,12 @@ class WatchedFile implements File {
   }
 
   readNow(at: number, into: Uint8Array): number {
-    checkAnswers(this.watch, this.path)
+    checkResponsive(this.watch, this.path)
     return this.file.readNow(at, into)
   }
 
   truncateNow(size: number): void {
-    checkAnswers(this.watch, this.path)
+    checkResponsive(this.watch, this.path)
     this.file.truncateNow(size)
   }
 
@@ -173,7 +173,7 @@ export function syncAppends(file: File, done: Done<void>): void {
   else file.sync(done)
 }
 
-function checkAnswers({ abandoned, stalled }: StallWatch, path: string): void {
+function checkResponsive({ abandoned, stalled }: StallWatch, path: string): void {
   if (abandoned !== null) throw abandoned
   if (stalled) throw new DiskStalled(path)
 }

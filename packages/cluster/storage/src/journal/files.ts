@@ -57,7 +57,7 @@ export class JournalFiles {
   adopt({ own, taken }: Slots, done: Done<void>): void {
     const { disk, path, fileBytes } = this.options
     this.taken = taken
-    this.slots = own.reduce((most, slot) => Math.max(most, slot + 1), 0)
+    this.slots = own.reduce((max, slot) => Math.max(max, slot + 1), 0)
     const openOne = (slot: number, ended: Done<void>): void => {
       const name = `${path}/${journalFileName(slot)}`
       disk.open(name, 'overwrite', (error, file) => {

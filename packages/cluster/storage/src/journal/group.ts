@@ -38,8 +38,8 @@ export interface Group {
 }
 
 /** The number of waiting entries that go into the next group: at least one, and at most `max`. */
-export function groupCount(pending: readonly Pending[], most: number): number {
-  const limit = Math.min(most, LIMITS.journalGroupEntries)
+export function groupCount(pending: readonly Pending[], max: number): number {
+  const limit = Math.min(max, LIMITS.journalGroupEntries)
   let count = 0
   let total = 0
   for (const { bytes } of pending) {

@@ -69,7 +69,7 @@ export class Journal {
   private writing = false
   private ended = false
   /** The error of the current group during a shortage. */
-  private refused: IoError | null = null
+  private shortage: IoError | null = null
   /** The numbers of entries that were added, and that are on disk. */
   private added = 0
   private written = 0
@@ -151,7 +151,7 @@ export class Journal {
   /** Writes everything that was added before this call. `done` gets an error after a shortage or a failure of the disk. */
   flush(done: Done<void>): void {
     if (this.ended) return done(this.endedError())
-    if (this.refused !== null || this.idle) return done(this.refused)
+    if (this.shortage !== null || this.idle) return done(this.shortage)
     this.waiting.push({ until: this.added, done })
     this.write()
   }
@@ -240,9 +240,9 @@ export class Journal {
     return bytes
   }
 
-  private takeGroup(most: number): Group {
+  private takeGroup(max: number): Group {
     const { pending } = this
-    const count = groupCount(pending, most)
+    const count = groupCount(pending, max)
     this.writing = true
     const entries = count === pending.length ? pending : pending.slice(0, count)
     this.pending = count === pending.length ? [] : pending.slice(count)
@@ -286,7 +286,7 @@ export class Journal {
   /** Retries the whole group later, because of a shortage. */
   private tryLater(group: Group, error: IoError): void {
     if (this.ended) return
-    this.refused = error
+    this.shortage = error
     this.options.lacks(error)
     this.released(error)
     this.timer = this.options.world.timers.after(RETRY_US, () => this.writeGroup(group))
@@ -294,7 +294,7 @@ export class Journal {
 
   private finish(group: Group): void {
     this.writing = false
-    this.refused = null
+    this.shortage = null
     if (this.ended) return
     this.groups++
     this.written += group.entries.length

@@ -21,11 +21,11 @@ export function shouldRoll(segment: Segment, config: LogConfig, incoming: Incomi
   if (segment.size + incoming.bytes > config.segmentBytes) return true
   const began = segment.firstTimestamp
   const age = began >= 0 && incoming.maxTimestamp >= 0 ? incoming.maxTimestamp - began : nowMs - segment.createdMs
-  return age > longestAge(segment, config) || segment.index.isFull(config.segmentIndexBytes)
+  return age > maxAgeMs(segment, config) || segment.index.isFull(config.segmentIndexBytes)
 }
 
 /** As in Apache Kafka, the jitter is below `segment.ms`. Otherwise every append would roll the log. */
-function longestAge({ jitter }: Segment, { segmentMs, segmentJitterMs }: LogConfig): number {
+function maxAgeMs({ jitter }: Segment, { segmentMs, segmentJitterMs }: LogConfig): number {
   return segmentMs - Math.floor(jitter * Math.min(segmentJitterMs, segmentMs))
 }
 

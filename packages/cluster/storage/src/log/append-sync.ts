@@ -40,11 +40,11 @@ export class AppendSync {
       log.sync.rolled()
       return done(false)
     }
-    const refused = attempted(() => {
+    const rejected = attempted(() => {
       log.writer.writeOut()
       services.files.now(active)
     })
-    if (refused !== null) return done(false)
+    if (rejected !== null) return done(false)
     // From now on a truncation of these records leaves the files as they are until the journal has it.
     this.highestEnd = log.endOffset
     this.began()

@@ -67,13 +67,13 @@ function inflate(
     timestamp: maxTimestamp(batch, 0),
     leaderEpoch: leaderEpoch(batch, 0),
   }
-  const answer = (section: Uint8Array): void =>
+  const respond = (section: Uint8Array): void =>
     done(null, recordOf(batch, section, { wanted, unreadable: whole, none: isSure ? whole : null }))
   if (isLogAppendTime(batch, 0) || packing === null) return done(null, whole)
-  if (packing === 'none') return answer(recordsSection(batch, 0))
+  if (packing === 'none') return respond(recordsSection(batch, 0))
   const section = recordsSection(batch, 0)
   log.services.world.compute.inflate(packing, section, INFLATE_LIMIT_BYTES, (error, inflated) =>
-    error === null ? answer(inflated) : done(null, whole),
+    error === null ? respond(inflated) : done(null, whole),
   )
 }
 
@@ -91,13 +91,13 @@ export function newestOf(bytes: Uint8Array, at: number): number {
   return hasUnknownMaximum(bytes, at) ? baseTimestamp(bytes, at) : maxTimestamp(bytes, at)
 }
 
-interface Answers {
+interface Outcomes {
   readonly wanted: Wanted
   readonly unreadable: TimestampHit
   readonly none: TimestampHit | null
 }
 
-function recordOf(batch: Uint8Array, section: Uint8Array, { wanted, unreadable, none }: Answers): TimestampHit | null {
+function recordOf(batch: Uint8Array, section: Uint8Array, { wanted, unreadable, none }: Outcomes): TimestampHit | null {
   try {
     const reader = new RecordReader(batch, 0, section)
     while (reader.next())

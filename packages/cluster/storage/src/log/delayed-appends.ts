@@ -19,7 +19,7 @@ export class DelayedLogs {
   private readonly world: World
   private readonly failed: (error: IoError) => void
   private readonly lacks: (error: IoError) => boolean
-  private readonly whenAnswering: (work: () => void) => void
+  private readonly whenResponsive: (work: () => void) => void
   private readonly logs = new Set<DelayedLog>()
   private bytes = 0
   private timer: Timer | null = null
@@ -31,7 +31,7 @@ export class DelayedLogs {
     this.tails = options.tails
     this.failed = options.failed
     this.lacks = options.lacks
-    this.whenAnswering = options.whenAnswering
+    this.whenResponsive = options.whenResponsive
   }
 
   /** Call this when a log delays another append. */
@@ -51,15 +51,15 @@ export class DelayedLogs {
 
   /** Writes all delayed appends. Returns the first error: a shortage, which is temporary, or a failure of the disk. */
   writeOut(): IoError | null {
-    let refused: IoError | null = null
+    let rejected: IoError | null = null
     for (const log of this.logs) {
       const error = attempted(() => log.writeOut())
       if (error === null || this.ended) continue
-      refused ??= error
+      rejected ??= error
       if (!this.lacks(error)) this.failed(error)
     }
     if (this.logs.size > 0) this.wait()
-    return refused
+    return rejected
   }
 
   /** Stops. The remaining appends are not written automatically. */
@@ -72,7 +72,7 @@ export class DelayedLogs {
   private wait(): void {
     if (this.ended) return
     this.timer ??= this.world.timers.after(LIMITS.delayedWriteUs, () =>
-      this.whenAnswering(() => {
+      this.whenResponsive(() => {
         this.timer = null
         if (!this.ended) this.writeOut()
       }),
@@ -84,7 +84,7 @@ export interface DelayedLogsOptions {
   readonly bytesPerLog: number
   readonly tails: TailCache
   /** Runs work in the background; see `StallWatch`. */
-  readonly whenAnswering: (work: () => void) => void
+  readonly whenResponsive: (work: () => void) => void
   /** A write in the background failed. */
   readonly failed: (error: IoError) => void
   /** Whether it may succeed later; see `LogServices`. */

@@ -3,7 +3,7 @@ import type { Steps } from '@millrace/base'
 /** How a log stores the state of an observer that can be too large for one turn of the event loop, or to be written whole each time. */
 export interface LargeState {
   /** A full snapshot has at least this size, and not many times more. */
-  readonly leastSnapshotBytes: number
+  readonly minSnapshotBytes: number
   /** Whether an increment can follow the snapshot that was taken at `offset`. */
   knowsChangesSince(offset: number): boolean
   /**

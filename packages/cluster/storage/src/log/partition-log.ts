@@ -13,7 +13,7 @@ import type {
   RetentionOptions,
   TimestampHit,
 } from '../types.ts'
-import { folderName, QUARANTINED } from '../disk/file-names.ts'
+import { dirName, QUARANTINED } from '../disk/file-names.ts'
 import { attempted, inOrder } from '../disk/flow.ts'
 import type { Segment, SegmentSources } from '../segment/segment.ts'
 import { LogDamage, Unreadable } from '../segment/segment-file.ts'
@@ -38,7 +38,7 @@ export interface LogState {
   readonly topic: string
   readonly topicId: Uuid
   readonly partition: number
-  readonly folder: string
+  readonly dir: string
   /** At least one, by base offset. */
   readonly segments: Segment[]
   readonly epochs: EpochHistory
@@ -66,7 +66,7 @@ export class SegmentedLog implements PartitionLog {
   /** `<topic>-<partition>`, the log's name in the checkpoints. */
   readonly name: string
   /** The path of its directory, while the log is open. */
-  readonly folder: string
+  readonly dir: string
   readonly services: LogServices
   readonly epochs: EpochHistory
   readonly segments: Segment[]
@@ -114,8 +114,8 @@ export class SegmentedLog implements PartitionLog {
     this.topic = state.topic
     this.topicId = state.topicId
     this.partition = state.partition
-    this.name = folderName(state.topic, state.partition)
-    this.folder = state.folder
+    this.name = dirName(state.topic, state.partition)
+    this.dir = state.dir
     this.segments = state.segments
     this.epochs = state.epochs
     this.logStart = state.logStart
@@ -216,7 +216,7 @@ export class SegmentedLog implements PartitionLog {
   append(batches: readonly Uint8Array[], nowMs: number, atOnce = false): void {
     this.checkServed()
     if (this.services.space.full)
-      throw new IoError('ENOSPC', this.folder, 'the disk has less free space than log.dir.min.free.bytes')
+      throw new IoError('ENOSPC', this.dir, 'the disk has less free space than log.dir.min.free.bytes')
     // A leader of an older release may send such batches to its followers.
     for (const batch of batches) mendCompacted(batch, 0)
     this.writer.append(batches, nowMs, atOnce)
@@ -285,11 +285,11 @@ export class SegmentedLog implements PartitionLog {
   }
 
   acceptRepair(done: Done<void>): void {
-    const { services, folder } = this
+    const { services, dir } = this
     const { disk } = services.world
     const steps = [
-      services.untilRoom((ended) => disk.remove(`${folder}/${QUARANTINED}`, ended)),
-      services.untilRoom((ended) => disk.syncDir(folder, ended)),
+      services.untilRoom((ended) => disk.remove(`${dir}/${QUARANTINED}`, ended)),
+      services.untilRoom((ended) => disk.syncDir(dir, ended)),
     ]
     inOrder(steps, (error) => {
       if (error === null) this.repaired = false
@@ -316,15 +316,15 @@ export class SegmentedLog implements PartitionLog {
   quarantine(reason: string): void {
     if (this.quarantined !== null || this.closed) return
     this.quarantined = reason
-    this.services.world.log.error({ path: this.folder, reason }, `log quarantined: ${reason}`)
-    this.quarantineMark = markQuarantined(this.services.world, this.folder, reason)
+    this.services.world.log.error({ path: this.dir, reason }, `log quarantined: ${reason}`)
+    this.quarantineMark = markQuarantined(this.services.world, this.dir, reason)
     this.events.quarantined?.(reason)
   }
 
   /** A read has found damage. The log is quarantined, unless a part cannot be read and no other replica could serve the rest. */
   damaged(error: LogDamage): void {
     if (!(error instanceof Unreadable) || this.events.isLastCopy?.() !== true) return this.quarantine(error.message)
-    this.warnOfLastCopy ??= lastCopyWarning(this.services.world, this.folder)
+    this.warnOfLastCopy ??= lastCopyWarning(this.services.world, this.dir)
     if (!this.closed) this.warnOfLastCopy(error.message)
   }
 
@@ -392,8 +392,8 @@ export class SegmentedLog implements PartitionLog {
   private checkServed(): void {
     const { failed } = this.services
     if (failed !== null)
-      throw new IoError(failed.code, this.folder, 'the log directory is offline after a disk error', failed)
-    if (this.closed || this.stopped) throw new IoError('ECLOSED', this.folder, 'the log is closed')
-    if (this.quarantined !== null) throw new IoError('EIO', this.folder, `the log is quarantined: ${this.quarantined}`)
+      throw new IoError(failed.code, this.dir, 'the log directory is offline after a disk error', failed)
+    if (this.closed || this.stopped) throw new IoError('ECLOSED', this.dir, 'the log is closed')
+    if (this.quarantined !== null) throw new IoError('EIO', this.dir, `the log is quarantined: ${this.quarantined}`)
   }
 }

@@ -25,13 +25,13 @@ export class ProducerSnapshots {
   private readonly log: SegmentedLog
   private readonly files = new SnapshotFiles()
   /** The names of files that must be removed, and could not be yet: a resource was missing, or they are too many for one turn. */
-  private readonly refused = new Set<string>()
+  private readonly pendingRemoval = new Set<string>()
   private write: SnapshotWrite | null = null
   /** A snapshot was skipped, and the next append takes it. */
   private isDue = false
   /** The last recovery point that was seen, and the one before. A checkpoint may still be writing the last one. */
   private recoveryPoints = { last: 0, written: 0 }
-  private isTidying = false
+  private isPruning = false
 
   constructor(log: SegmentedLog, observer: BatchObserver) {
     this.log = log
@@ -41,7 +41,7 @@ export class ProducerSnapshots {
 
   /** Whether a file of removed records is still there. Until it is gone startup must not trust the records that replaced them. */
   get isStale(): boolean {
-    return this.refused.size > 0
+    return this.pendingRemoval.size > 0
   }
 
   /** Begins a snapshot for `endOffset`, unless there is one. A small one is written at once. If it fails, the log continues without it. */
@@ -65,7 +65,7 @@ export class ProducerSnapshots {
 
   /** The state, if it has at most `maxBytes`; else null. */
   smallState(maxBytes: number): Uint8Array | null {
-    if ((this.observer.large?.leastSnapshotBytes ?? 0) > maxBytes) return null
+    if ((this.observer.large?.minSnapshotBytes ?? 0) > maxBytes) return null
     const state = this.observer.snapshot()
     return state.length <= maxBytes ? state : null
   }
@@ -87,9 +87,9 @@ export class ProducerSnapshots {
     const { endOffset, services } = this.log
     this.cutAt(endOffset)
     this.outdated ||= !this.observer.truncated(endOffset)
-    const refused = attempted(() => this.update())
-    if (refused === null) return
-    if (!services.lacks(refused)) throw refused
+    const rejected = attempted(() => this.update())
+    if (rejected === null) return
+    if (!services.lacks(rejected)) throw rejected
     // The log is truncated already, so the shortage only delays this.
     const retry: Step = (ended) => ended(this.log.closed ? null : attempted(() => this.update()))
     services.untilRoom(retry)((error) => {
@@ -116,7 +116,7 @@ export class ProducerSnapshots {
 
   /** Call this after old segments were removed. */
   dropped(): void {
-    this.tidy()
+    this.prune()
   }
 
   /** Restores the state when a log is opened. The snapshots above `trusted` are removed. */
@@ -129,15 +129,15 @@ export class ProducerSnapshots {
         if (error !== null) return done(error)
         this.restored(restore)
         if (this.isDue) this.take(log.endOffset)
-        this.tidy()
+        this.prune()
         done(null)
       })
     const gone = files.all.filter(({ endOffset }) => endOffset > trusted)
     if (gone.length === 0) return load()
-    const refused = attempted(() => this.remove(gone))
-    if (refused !== null) return done(refused)
+    const rejected = attempted(() => this.remove(gone))
+    if (rejected !== null) return done(rejected)
     // The next checkpoint may have a recovery point above them, and a power loss must not restore them then.
-    log.services.world.disk.syncDir(log.folder, (unsynced) => (unsynced === null ? load() : done(unsynced)))
+    log.services.world.disk.syncDir(log.dir, (unsynced) => (unsynced === null ? load() : done(unsynced)))
   }
 
   /** Restores the state from `state`, which was taken at the log's end. Returns false if it is damaged. */
@@ -164,17 +164,17 @@ export class ProducerSnapshots {
     const { large } = this.observer
     const { newest } = this.files
     if (large === undefined || newest === undefined || !large.knowsChangesSince(newest.endOffset)) return null
-    if (large.leastSnapshotBytes <= LIMITS.wholeProducerStateBytes) return null
+    if (large.minSnapshotBytes <= LIMITS.wholeProducerStateBytes) return null
     const [whole, ...increments] = this.files.chainOf(newest)
     if (whole?.since !== null || whole.bytes === Infinity || increments.length >= LIMITS.producerIncrements) return null
-    return increments.reduce((sum, { bytes }) => sum + bytes, 0) < large.leastSnapshotBytes ? newest.endOffset : null
+    return increments.reduce((sum, { bytes }) => sum + bytes, 0) < large.minSnapshotBytes ? newest.endOffset : null
   }
 
   private written(file: SnapshotFile, error: IoError | null): void {
     const { log } = this
     if (error !== null)
       return log.services.world.log.warn(
-        { path: `${log.folder}/${snapshotFileName(file)}`, error },
+        { path: `${log.dir}/${snapshotFileName(file)}`, error },
         'cannot write a producer snapshot; the next start reads more of the log instead',
       )
     const before = this.files.upTo(file.endOffset - 1)
@@ -183,32 +183,32 @@ export class ProducerSnapshots {
       const { baseOffset, size } = segmentAt(log.segments, before.endOffset)
       if (baseOffset < before.endOffset && size < LIMITS.producerSnapshotIntervalBytes) this.removeNeedless([before])
     }
-    this.tidy()
+    this.prune()
   }
 
   /** Removes the snapshots that are not needed any more. The one that is being written may need any of them. */
-  private tidy(): void {
+  private prune(): void {
     const { log, recoveryPoints } = this
-    if (this.isTidying || this.write?.isOver === false || log.closed || log.quarantined !== null) return
+    if (this.isPruning || this.write?.isOver === false || log.closed || log.quarantined !== null) return
     if (log.highestRecoveryPoint !== recoveryPoints.last)
       this.recoveryPoints = { last: log.highestRecoveryPoint, written: recoveryPoints.last }
     const { last, written } = this.recoveryPoints
     const needless = this.files.needless(this.first, Math.min(last, written, log.highWatermark))
     const now = needless.slice(0, LIMITS.producerSnapshotRemovals)
     if (!this.removeNeedless(now) || now.length === needless.length) return
-    this.isTidying = true
+    this.isPruning = true
     log.services.background.later(() => {
-      this.isTidying = false
-      this.tidy()
+      this.isPruning = false
+      this.prune()
     })
   }
 
   /** Returns whether all are gone. Those that stay are valid, and the next snapshot retries. */
   private removeNeedless(gone: readonly SnapshotFile[]): boolean {
-    const { folder, services } = this.log
+    const { dir, services } = this.log
     const error = attempted(() => this.remove(gone))
     if (error !== null && !services.lacks(error))
-      services.world.log.warn({ path: folder, error }, 'cannot remove an old producer snapshot; will retry later')
+      services.world.log.warn({ path: dir, error }, 'cannot remove an old producer snapshot; will retry later')
     return error === null
   }
 
@@ -224,8 +224,8 @@ export class ProducerSnapshots {
     if (gone.length === 0) return
     const isRetrying = this.isStale
     this.files.delete(gone)
-    for (const file of gone) this.refused.add(snapshotFileName(file))
-    const error = attempted(() => this.removeRefused())
+    for (const file of gone) this.pendingRemoval.add(snapshotFileName(file))
+    const error = attempted(() => this.removePending())
     if (error === null) return
     if (!this.log.services.lacks(error)) {
       this.removalFailed(error)
@@ -236,7 +236,7 @@ export class ProducerSnapshots {
 
   private retryRemoval(): void {
     const { log } = this
-    const retry: Step = (ended) => ended(log.closed ? null : attempted(() => this.removeRefused()))
+    const retry: Step = (ended) => ended(log.closed ? null : attempted(() => this.removePending()))
     log.services.untilRoom(retry)((error) => {
       if (error === null) log.sync.carriedOut()
       else this.removalFailed(error)
@@ -248,14 +248,14 @@ export class ProducerSnapshots {
     if (this.log.quarantined === null) this.log.services.fail(error)
   }
 
-  private removeRefused(): void {
+  private removePending(): void {
     let left = LIMITS.removedSegments
-    for (const name of this.refused) {
+    for (const name of this.pendingRemoval) {
       if (left-- === 0) return this.log.services.background.later(() => this.retryRemoval())
       this.removeFile(name)
-      this.refused.delete(name)
+      this.pendingRemoval.delete(name)
     }
-    this.log.sync.folderChanged()
+    this.log.sync.dirChanged()
   }
 
   /** Throws `IoError`, and then the list has the remaining ones. */
@@ -269,7 +269,7 @@ export class ProducerSnapshots {
   }
 
   private removeFile(name: string): void {
-    this.log.services.remover.removeFile(`${this.log.folder}/${name}`)
+    this.log.services.remover.removeFile(`${this.log.dir}/${name}`)
   }
 }
 

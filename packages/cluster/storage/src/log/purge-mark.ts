@@ -47,9 +47,9 @@ export class PurgeMark {
     const { log, mark } = this
     if (mark === this.written) return done(null)
     // The directory of a closed log may belong to another log.
-    if (log.closed) return done(abandoned(log.folder))
+    if (log.closed) return done(abandoned(log.dir))
     const content = encodeEpochs([{ epoch: mark.epoch, startOffset: mark.endOffset }])
-    const replace = replaceSmallFile(log.services.world.disk, log.folder, PURGE_MARK, content)
+    const replace = replaceSmallFile(log.services.world.disk, log.dir, PURGE_MARK, content)
     replace((error) => {
       if (error === null) this.written = mark
       done(error)
@@ -58,8 +58,8 @@ export class PurgeMark {
 }
 
 /** Reads the mark in a log's directory; null if it is damaged. Then all committed records must be treated as purged. */
-export function readPurgeMark(world: World, folder: string, done: Done<EpochEnd | null>): void {
-  const path = `${folder}/${PURGE_MARK}`
+export function readPurgeMark(world: World, dir: string, done: Done<EpochEnd | null>): void {
+  const path = `${dir}/${PURGE_MARK}`
   readSmallFile(world.disk, path, (error, bytes) => {
     if (error !== null) return done(error, null)
     const found = bytes === null ? undefined : parseEpochs(bytes)?.[0]

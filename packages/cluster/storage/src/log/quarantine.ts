@@ -21,8 +21,8 @@ export interface QuarantineMark {
 }
 
 /** Marks the log's directory as quarantined, so that the next startup knows about the damage without reading the log. */
-export function markQuarantined(world: World, folder: string, reason: string): QuarantineMark {
-  const replace = replaceSmallFile(world.disk, folder, QUARANTINED, new TextEncoder().encode(reason))
+export function markQuarantined(world: World, dir: string, reason: string): QuarantineMark {
+  const replace = replaceSmallFile(world.disk, dir, QUARANTINED, new TextEncoder().encode(reason))
   const mark: QuarantineMark = {
     isDue: false,
     write: (done) =>
@@ -34,7 +34,7 @@ export function markQuarantined(world: World, folder: string, reason: string): Q
   mark.write((error) => {
     if (error !== null)
       world.log.warn(
-        { path: folder, error },
+        { path: dir, error },
         'cannot mark the damaged log as quarantined; the next startup has to detect the damage again',
       )
   })
@@ -45,14 +45,14 @@ export function markQuarantined(world: World, folder: string, reason: string): Q
 const REPEAT_US = 60_000_000
 
 /** Returns a function that warns that a log stays in service although a part of it cannot be read. */
-export function lastCopyWarning({ clock, log }: World, folder: string): (reason: string) => void {
-  let toldUs = Number.NEGATIVE_INFINITY
+export function lastCopyWarning({ clock, log }: World, dir: string): (reason: string) => void {
+  let loggedUs = Number.NEGATIVE_INFINITY
   return (reason) => {
-    if (clock.monotonicUs() - toldUs < REPEAT_US) return
-    toldUs = clock.monotonicUs()
+    if (clock.monotonicUs() - loggedUs < REPEAT_US) return
+    loggedUs = clock.monotonicUs()
     log.error(
-      { path: folder, reason },
-      `records in ${folder} cannot be read, and no other replica is in sync: the rest is still served; check the disk, and restore the file or repair the log (millrace log repair)`,
+      { path: dir, reason },
+      `records in ${dir} cannot be read, and no other replica is in sync: the rest is still served; check the disk, and restore the file or repair the log (millrace log repair)`,
     )
   }
 }

@@ -99,9 +99,9 @@ export class LogReads {
     const { log } = this
     const { from, maxBytes, below, done, memory } = asked
     const limit = Math.min(below, log.endOffset)
-    const refused = this.refusal(from)
-    if (refused !== null) {
-      log.services.world.timers.after(0, () => done(refused, NOTHING))
+    const rejected = this.rejection(from)
+    if (rejected !== null) {
+      log.services.world.timers.after(0, () => done(rejected, NOTHING))
       return null
     }
     if (from >= limit) return { parts: [], bytes: 0, nextOffset: from }
@@ -122,28 +122,28 @@ export class LogReads {
 
   peek(from: number, maxBytes: number, below: number): LogSlice | null {
     const { log } = this
-    if (this.refusal(from) !== null) return null
+    if (this.rejection(from) !== null) return null
     return log.tail.peek(from, maxBytes, Math.min(below, log.endOffset))
   }
 
-  private refusal(from: number): IoError | null {
+  private rejection(from: number): IoError | null {
     const { log } = this
-    if (log.closed) return new IoError('ECLOSED', log.folder, 'the log is closed')
-    if (log.quarantined !== null) return new IoError('EIO', log.folder, `the log is quarantined: ${log.quarantined}`)
+    if (log.closed) return new IoError('ECLOSED', log.dir, 'the log is closed')
+    if (log.quarantined !== null) return new IoError('EIO', log.dir, `the log is quarantined: ${log.quarantined}`)
     if (from < log.logStart)
-      return new IoError('ENOENT', log.folder, `offset ${from} is below the log start ${log.logStart}`)
+      return new IoError('ENOENT', log.dir, `offset ${from} is below the log start ${log.logStart}`)
     return null
   }
 
   /** Begins a read of the files, or restarts it because the log changed. */
   private start(request: ReadRequest): void {
     const { log } = this
-    const refused = this.refusal(request.from)
-    if (refused !== null) return request.done(refused, NOTHING)
+    const rejected = this.rejection(request.from)
+    if (rejected !== null) return request.done(rejected, NOTHING)
     if (request.from >= log.endOffset || request.attempts-- === 0)
       return request.done(null, { parts: [], bytes: 0, nextOffset: request.from })
     if (log.endCheck !== null)
-      return log.endCheck.run((error) => (error === null ? this.start(request) : this.refuse(request, error)))
+      return log.endCheck.run((error) => (error === null ? this.start(request) : this.reject(request, error)))
     const place = this.places.find(({ offset }) => offset === request.from)
     if (place !== undefined && !place.segment.removed) return this.begin(request, place.segment, place.position)
     this.locate(request, segmentAt(log.segments, request.from))
@@ -170,13 +170,13 @@ export class LogReads {
   // oxlint-disable-next-line max-params -- where a read of a segment begins.
   private begin(request: ReadRequest, segment: Segment, position: number, claimed = -1): void {
     const { log } = this
-    const refused = segment === log.active ? attempted(() => log.writer.writeOut()) : null
+    const rejected = segment === log.active ? attempted(() => log.writer.writeOut()) : null
     const end = segment.size - segment.delayedBytes
-    if (refused !== null && (!isShortage(refused) || position >= end)) return this.refuse(request, refused)
+    if (rejected !== null && (!isShortage(rejected) || position >= end)) return this.reject(request, rejected)
     this.open(request, { segment, position, end, generation: log.generation, claimed })
   }
 
-  private refuse(request: ReadRequest, error: IoError): void {
+  private reject(request: ReadRequest, error: IoError): void {
     this.log.services.world.timers.after(0, () => request.done(error, NOTHING))
   }
 
@@ -277,7 +277,7 @@ export class LogReads {
     const { segments } = this.log
     const next = segments[indexAfter(segments, segment.baseOffset)]
     if (segment.delayedBytes > 0)
-      return this.refuse(
+      return this.reject(
         request,
         new IoError(
           'ENOSPC',

@@ -55,9 +55,9 @@ export class LogRetention {
     this.rightMs = rightMs ?? ((shownMs) => shownMs)
     log.mustShrink &&= full
     this.makesRoom = log.mustShrink && isLeader
-    const refused = attempted(() => log.writer.writeOut())
+    const rejected = attempted(() => log.writer.writeOut())
     // Continue on a full disk, because deleting segments frees space.
-    if (refused !== null && refused.code !== 'ENOSPC') throw refused
+    if (rejected !== null && rejected.code !== 'ENOSPC') throw rejected
     const reasons = this.deletable(Math.min(highWatermark, log.writer.writtenEnd), nowMs)
     if (log.quarantined !== null) return log.logStart
     if (reasons.length === log.segments.length && !this.rolled(nowMs)) reasons.pop()
@@ -71,10 +71,10 @@ export class LogRetention {
 
   /** Begins an empty segment after the last one. Returns false if that must wait, as on a full disk; then the last one stays. Throws `IoError`. */
   private rolled(nowMs: number): boolean {
-    if (this.log.sync.mayRevive) return false
-    const refused = attempted(() => this.log.writer.rollEmpty(nowMs))
-    if (refused !== null && refused.code !== 'ENOSPC') throw refused
-    return refused === null
+    if (this.log.sync.mayResurrect) return false
+    const rejected = attempted(() => this.log.writer.rollEmpty(nowMs))
+    if (rejected !== null && rejected.code !== 'ENOSPC') throw rejected
+    return rejected === null
   }
 
   /** The reason for each of the oldest segments that may be deleted, which can include the active one. */

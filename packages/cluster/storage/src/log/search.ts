@@ -62,7 +62,7 @@ export class LogSearch {
     const { log } = this
     return (error, hit) => {
       if (error instanceof Unreadable) log.damaged(error)
-      if (log.closed) done(new IoError('ECLOSED', log.folder, 'the log is closed'), null)
+      if (log.closed) done(new IoError('ECLOSED', log.dir, 'the log is closed'), null)
       else done(error, hit)
     }
   }
@@ -175,11 +175,11 @@ export class LogSearch {
 
   private search(timestamp: number, done: Done<TimestampHit | null>): void {
     const isOvertaken = this.watch()
-    const answer: Done<TimestampHit | null> = (error, hit) => {
+    const respond: Done<TimestampHit | null> = (error, hit) => {
       if (isOvertaken()) this.search(timestamp, done)
       else done(error, hit)
     }
-    this.searchAfter(null, { timestamp, done: answer, rebuildsLeft: MAX_REBUILDS })
+    this.searchAfter(null, { timestamp, done: respond, rebuildsLeft: MAX_REBUILDS })
   }
 
   /** Returns a function that returns whether records were removed at either end of the log since, so that a result may be wrong. */
@@ -308,13 +308,13 @@ export class LogSearch {
     { from, checkCrc, visit }: Pick<WalkRequest, 'from' | 'checkCrc' | 'visit'>,
     done: Done<WalkEnd>,
   ): void {
-    const refused = segment === this.log.active ? attempted(() => this.log.writer.writeOut()) : null
+    const rejected = segment === this.log.active ? attempted(() => this.log.writer.writeOut()) : null
     // During a shortage the file lacks the delayed appends, but the search may end before them.
     const to = segment.size - segment.delayedBytes
-    if (refused !== null && (!isShortage(refused) || from >= to))
-      return done(refused, { position: from, why: 'stopped', detail: '' })
+    if (rejected !== null && (!isShortage(rejected) || from >= to))
+      return done(rejected, { position: from, why: 'stopped', detail: '' })
     walkSegment(this.log.services.world.disk, segment, { from, to, checkCrc, visit }, (error, end) =>
-      done(error ?? (end.why === 'end' ? refused : null), end),
+      done(error ?? (end.why === 'end' ? rejected : null), end),
     )
   }
 }

@@ -30,7 +30,7 @@ export class SnapshotWrite {
   constructor(log: SegmentedLog, job: SnapshotJob) {
     this.log = log
     this.job = job
-    this.path = `${log.folder}/${snapshotFileName(job.file)}`
+    this.path = `${log.dir}/${snapshotFileName(job.file)}`
   }
 
   start(): void {

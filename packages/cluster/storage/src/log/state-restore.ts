@@ -43,8 +43,8 @@ export class StateRestore {
     eachLimited(chain, 1, load, (error) => {
       if (error !== null) return done(error)
       if (damaged === undefined) return this.replay(this.replayFrom(chain), done)
-      const refused = attempted(() => this.discard(damaged as SnapshotFile))
-      if (refused !== null) return done(refused)
+      const rejected = attempted(() => this.discard(damaged as SnapshotFile))
+      if (rejected !== null) return done(rejected)
       this.parts.log.services.world.timers.after(0, () => this.run(done))
     })
   }
@@ -202,6 +202,6 @@ export class StateRestore {
   }
 
   private pathOf(file: SnapshotFile): string {
-    return `${this.parts.log.folder}/${snapshotFileName(file)}`
+    return `${this.parts.log.dir}/${snapshotFileName(file)}`
   }
 }

@@ -15,7 +15,7 @@ export class LogSync implements SyncTarget {
   private readonly log: SegmentedLog
   private readonly rolledPart: SyncTarget
   private dirty = new Set<Segment>()
-  private folderDirty = false
+  private dirDirty = false
   private checkpointTooHigh = false
   restartUnsynced = false
   private cutUnsynced = false
@@ -33,20 +33,20 @@ export class LogSync implements SyncTarget {
 
   /** Whether all files are on disk as they are now, with their names. */
   get isComplete(): boolean {
-    return this.dirty.size === 0 && !this.folderDirty && this.rounds === 0 && !this.restartUnsynced
+    return this.dirty.size === 0 && !this.dirDirty && this.rounds === 0 && !this.restartUnsynced
   }
 
   /** Whether all files and their names are on disk, except for the end of the last segment. */
   get lacksOnlyAppends(): boolean {
     const others = this.dirty.size - (this.log.active.dirty ? 1 : 0)
-    return others === 0 && !this.folderDirty && this.rounds === 0
+    return others === 0 && !this.dirDirty && this.rounds === 0
   }
 
   /**
    * Whether a power loss may restore truncated records, because there is no journal and the truncation is not synced. If a new segment began
    * meanwhile, it could follow old records that end at the same offset, and the log would look valid.
    */
-  get mayRevive(): boolean {
+  get mayResurrect(): boolean {
     return this.log.services.journal === null && (this.cutUnsynced || this.restartUnsynced)
   }
 
@@ -59,8 +59,8 @@ export class LogSync implements SyncTarget {
   }
 
   /** Call this after files were created or renamed. */
-  folderChanged(): void {
-    this.folderDirty = true
+  dirChanged(): void {
+    this.dirDirty = true
     this.log.services.scheduler.markDirty(this)
   }
 
@@ -93,14 +93,14 @@ export class LogSync implements SyncTarget {
     this.restartUnsynced = true
     this.checkpointTooHigh = true
     this.restarts++
-    this.folderChanged()
+    this.dirChanged()
     this.syncWithoutJournal()
   }
 
   /** Call this after a delayed truncation was applied to the files. A round that is running does not cover it. */
   carriedOut(): void {
     this.restarts++
-    this.folderChanged()
+    this.dirChanged()
     this.syncWithoutJournal()
   }
 
@@ -168,8 +168,8 @@ export class LogSync implements SyncTarget {
     const { generation } = log
     const { restarts } = this
     const { disk } = log.services.world
-    const folder = this.folderDirty
-    this.folderDirty = false
+    const dir = this.dirDirty
+    this.dirDirty = false
     for (const segment of segments) {
       this.forget(segment)
       segment.syncing = true
@@ -178,7 +178,7 @@ export class LogSync implements SyncTarget {
       (done) => this.appends.whenIdle(done),
       (done) => eachLimited(segments, 1, (segment, synced) => this.syncSegment(segment, synced), done),
     ]
-    if (folder) steps.push(log.services.untilRoom((done) => (log.closed ? done(null) : disk.syncDir(log.folder, done))))
+    if (dir) steps.push(log.services.untilRoom((done) => (log.closed ? done(null) : disk.syncDir(log.dir, done))))
     if (last !== null) steps.push(log.services.untilRoom(last))
     this.rounds++
     return {

@@ -138,7 +138,7 @@ export class LogTruncation {
   private shorten(keep: number, position: number): boolean {
     const { log } = this
     const last = log.segments[keep] as Segment
-    const refused = attempted(() => {
+    const rejected = attempted(() => {
       // Remove the last segment first, so that a crash never leaves a hole between segments.
       for (let at = log.segments.length - 1; at > keep; at--) {
         this.renameFiles(log.segments[at] as Segment)
@@ -146,8 +146,8 @@ export class LogTruncation {
       }
       log.services.files.now(last).truncateNow(position)
     })
-    if (refused !== null && log.services.lacks(refused)) return false
-    if (refused !== null) throw refused
+    if (rejected !== null && log.services.lacks(rejected)) return false
+    if (rejected !== null) throw rejected
     log.sizeBytes -= last.size - position
     last.size = position
     return true
@@ -262,7 +262,7 @@ export class LogTruncation {
   private dropBelowStart(): void {
     const { log } = this
     const { journal, space } = log.services
-    if (log.sync.mayRevive) return
+    if (log.sync.mayResurrect) return
     const room = LIMITS.removedSegments - this.dropped.size
     const keepsUnsynced = journal === null && !space.full
     const isKept = (segment: Segment, next?: Segment): boolean =>
@@ -314,7 +314,7 @@ export class LogTruncation {
     const { services } = log
     const steps = [
       (ended: Done<void>) => this.persistLogStart(ended),
-      (ended: Done<void>) => (log.closed ? ended(null) : services.world.disk.syncDir(log.folder, ended)),
+      (ended: Done<void>) => (log.closed ? ended(null) : services.world.disk.syncDir(log.dir, ended)),
       // Without the delayed truncation, a crash restores records that are in these files. It gives segments new names, which must be on disk, too.
       (ended: Done<void>) => {
         const mustStay = log.closed || this.isDelayed || carried !== this.carried
@@ -354,7 +354,7 @@ export class LogTruncation {
       this.dropped.delete(segment)
       this.holes.delete(segment)
     }
-    this.log.sync.folderChanged()
+    this.log.sync.dirChanged()
     // Until now, sync results were ignored.
     if (hasHole && !this.hasHole) this.log.sync.syncWithoutJournal()
   }
@@ -366,7 +366,7 @@ export class LogTruncation {
     this.withdraw(segment)
     log.segments.splice(at, 1)
     log.sizeBytes -= segment.size
-    log.sync.folderChanged()
+    log.sync.dirChanged()
     return segment
   }
 

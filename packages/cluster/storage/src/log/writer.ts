@@ -82,7 +82,7 @@ export class LogWriter implements DelayedLog {
 
   private mustRoll(incoming: Incoming, nowMs: number): boolean {
     const { active, config, sync } = this.log
-    if (sync.mayRevive && active.canHold(incoming.lastOffset, incoming.bytes)) return false
+    if (sync.mayResurrect && active.canHold(incoming.lastOffset, incoming.bytes)) return false
     return shouldRoll(active, config, incoming, nowMs)
   }
 
@@ -161,7 +161,7 @@ export class LogWriter implements DelayedLog {
       // The epoch of a batch below the log start is not known.
       if (epoch >= 0 && epoch !== known && log.endOffset > log.logStart)
         throw new LogDamage(
-          log.folder,
+          log.dir,
           `the last batch has leader epoch ${epoch}, but leader-epoch-checkpoint has ${known}`,
         )
     })
@@ -241,15 +241,15 @@ export class LogWriter implements DelayedLog {
   makeReplacement(base: number): Segment {
     const { services } = this.log
     const segment = this.emptySegment(base, services.world.clock.wallMs())
-    const refused = attempted(() => this.createFile(segment))
-    if (refused !== null && !services.lacks(refused)) throw refused
+    const rejected = attempted(() => this.createFile(segment))
+    if (rejected !== null && !services.lacks(rejected)) throw rejected
     return segment
   }
 
   private emptySegment(base: number, nowMs: number): Segment {
     const { log } = this
-    const { folder, config, services } = log
-    const segment = Segment.empty(folder, base, nowMs)
+    const { dir, config, services } = log
+    const segment = Segment.empty(dir, base, nowMs)
     segment.writable = true
     if (log.truncation.isDelayed) segment.provisionalNumber = ++this.provisionals
     if (config.segmentJitterMs > 0) segment.jitter = services.world.random.below(2 ** 31) / 2 ** 31
@@ -284,7 +284,7 @@ export class LogWriter implements DelayedLog {
     this.spill(old)
     old.writable = false
     this.log.sync.wrote(old)
-    this.log.sync.folderChanged()
+    this.log.sync.dirChanged()
     this.log.segments.push(fresh)
     this.log.sync.rolled()
     this.log.snapshots?.take(fresh.baseOffset)
@@ -361,6 +361,6 @@ export class LogWriter implements DelayedLog {
   private writeIndex(segment: Segment): void {
     if (segment.provisional || segment.hasDelayedTruncation) return
     if (segment === this.log.active) this.writeOut()
-    if (segment.index.spill(this.log.services.world.disk)) this.log.sync.folderChanged()
+    if (segment.index.spill(this.log.services.world.disk)) this.log.sync.dirChanged()
   }
 }

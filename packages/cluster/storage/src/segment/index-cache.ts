@@ -156,8 +156,8 @@ export class IndexCache {
     const write = ({ index, temporary }: { index: IndexFile; temporary: string }, done: Done<void>): void => {
       this.disk.open(temporary, 'create', (error, file) => {
         if (error !== null) return done(error)
-        const refused = tryAppend(file, [index.tail.content])
-        if (refused !== null) return file.close(() => done(refused))
+        const rejected = tryAppend(file, [index.tail.content])
+        if (rejected !== null) return file.close(() => done(rejected))
         file.sync((unsynced) => file.close(() => done(unsynced)))
       })
     }
@@ -172,7 +172,7 @@ export class IndexCache {
         if (!(cause instanceof IoError)) throw cause
       }
       this.admit(segment)
-      this.disk.syncDir(segment.folder, () => undefined)
+      this.disk.syncDir(segment.dir, () => undefined)
     })
   }
 

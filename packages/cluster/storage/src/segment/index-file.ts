@@ -18,27 +18,27 @@ export class IndexFile {
   dirty = false
   private exists: boolean
   /** The file may have more bytes than the valid entries. */
-  private uncut: boolean
+  private untrimmed: boolean
 
   /** `bytes` is the size of the file, or null if it is missing. A missing file, or one of an invalid size, is rebuilt from the log. */
   constructor(path: string, width: number, bytes: number | null) {
     this.path = path
     this.width = width
     this.exists = bytes !== null
-    this.uncut = bytes !== null && bytes % width !== 0
-    this.fileCount = bytes === null || this.uncut ? 0 : bytes / width
+    this.untrimmed = bytes !== null && bytes % width !== 0
+    this.fileCount = bytes === null || this.untrimmed ? 0 : bytes / width
     this.loaded = bytes === 0 ? new IndexTable(width) : null
     this.tail = new IndexTable(width)
   }
 
   /** The file is missing, lacks entries, or has too many. Kafka's tools need the file even if it has no entries. */
   get isOutdated(): boolean {
-    return !this.exists || this.uncut || this.tail.count > 0
+    return !this.exists || this.untrimmed || this.tail.count > 0
   }
 
   /** The file has entries of records that were truncated. */
   get hasRemoved(): boolean {
-    return this.uncut && !this.isLost
+    return this.untrimmed && !this.isLost
   }
 
   /** The file is missing, or has an invalid size. */
@@ -52,7 +52,7 @@ export class IndexFile {
 
   /** The size of the file; null if it is missing, or has bytes that are not entries. */
   get fileBytes(): number | null {
-    return this.exists && !this.uncut ? this.fileCount * this.width : null
+    return this.exists && !this.untrimmed ? this.fileCount * this.width : null
   }
 
   /** The number of leading entries whose key at `at` is at most `key`; null if the file must be loaded first. */
@@ -86,9 +86,9 @@ export class IndexFile {
       if (this.tail.count > 0) this.append(file, bytes)
     })
     // A new file without entries needs no sync of its own; its name is synced with the directory.
-    this.dirty ||= this.uncut || this.tail.count > 0
+    this.dirty ||= this.untrimmed || this.tail.count > 0
     this.exists = true
-    this.uncut = false
+    this.untrimmed = false
     if (this.fileCount === 0) this.loaded = new IndexTable(this.width)
     if (this.tail.count === 0) return made
     this.fileCount += this.tail.count
@@ -112,16 +112,16 @@ export class IndexFile {
     this.tail.count = Math.max(0, Math.min(this.tail.count, count - this.fileCount))
     if (count >= this.fileCount) return
     this.fileCount = count
-    this.uncut = true
+    this.untrimmed = true
     this.loaded = count === 0 ? new IndexTable(this.width) : null
   }
 
   /** Removes the entries from the file that `keep` left there. Throws `IoError`. */
   trim(disk: Disk): void {
-    if (!this.uncut) return
+    if (!this.untrimmed) return
     withFile(disk, this.path, 'append', (file) => file.truncateNow(this.fileCount * this.width))
     this.exists = true
-    this.uncut = false
+    this.untrimmed = false
     this.dirty = true
   }
 
@@ -145,14 +145,14 @@ export class IndexFile {
 
   /** See `SegmentIndex.remember`. */
   remember(): () => void {
-    const { fileCount, loaded, uncut, width } = this
+    const { fileCount, loaded, untrimmed, width } = this
     const tail = Uint8Array.from(this.tail.content)
-    return () => Object.assign(this, { fileCount, loaded, uncut, tail: new IndexTable(width, tail) })
+    return () => Object.assign(this, { fileCount, loaded, untrimmed, tail: new IndexTable(width, tail) })
   }
 
   /** Drops all entries. The next write replaces the file's content. */
   forget(): void {
-    this.uncut ||= this.fileCount > 0
+    this.untrimmed ||= this.fileCount > 0
     this.fileCount = 0
     this.loaded = new IndexTable(this.width)
     this.tail = new IndexTable(this.width)
@@ -171,7 +171,7 @@ export class IndexFile {
   /** Call this after the file was replaced by one with all entries in memory. */
   published(): void {
     this.exists = true
-    this.uncut = false
+    this.untrimmed = false
     this.fileCount = this.tail.count
     this.loaded = new IndexTable(this.width, detachedBytes(this.tail.content))
     this.tail = new IndexTable(this.width)

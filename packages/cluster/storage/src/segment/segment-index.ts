@@ -157,10 +157,10 @@ export class SegmentIndex {
   spill(disk: Disk): boolean {
     this.version++
     let made = this.offsets.spill(disk)
-    const refused = attempted(() => (made = this.times.spill(disk) || made))
+    const rejected = attempted(() => (made = this.times.spill(disk) || made))
     // A full disk leaves the file missing or with an invalid size, so that startup rebuilds it.
-    this.lacksTimes = refused !== null && refused.code !== 'ENOSPC'
-    if (refused !== null) throw refused
+    this.lacksTimes = rejected !== null && rejected.code !== 'ENOSPC'
+    if (rejected !== null) throw rejected
     return made
   }
 

@@ -27,7 +27,7 @@ const MAX_RELATIVE = 2 ** 31 - 1
 
 export interface SegmentFiles {
   readonly baseOffset: number
-  readonly folder: string
+  readonly dir: string
   readonly size: number
   /** Bytes; null for a file that is missing. */
   readonly indexBytes: number | null
@@ -54,7 +54,7 @@ export interface BatchBoundary {
  */
 export class Segment implements FileOwner {
   readonly baseOffset: number
-  readonly folder: string
+  readonly dir: string
   /** Bytes of complete batches. The file is longer while a truncation waits for the journal. */
   size: number
   /** Bytes that are not in the file yet. Only the last segment of a log has any. */
@@ -94,8 +94,8 @@ export class Segment implements FileOwner {
 
   constructor(files: SegmentFiles) {
     this.baseOffset = files.baseOffset
-    this.folder = files.folder
-    this.path = `${files.folder}/${segmentFileName(files.baseOffset, 'log')}`
+    this.dir = files.dir
+    this.path = `${files.dir}/${segmentFileName(files.baseOffset, 'log')}`
     this.size = files.size
     this.modifiedMs = files.modifiedMs
     this.createdMs = files.modifiedMs
@@ -103,8 +103,8 @@ export class Segment implements FileOwner {
   }
 
   /** Creates a new, empty segment. The caller creates its files. */
-  static empty(folder: string, baseOffset: number, nowMs: number): Segment {
-    const segment = new Segment({ baseOffset, folder, ...NO_INDEXES, size: 0, modifiedMs: nowMs })
+  static empty(dir: string, baseOffset: number, nowMs: number): Segment {
+    const segment = new Segment({ baseOffset, dir, ...NO_INDEXES, size: 0, modifiedMs: nowMs })
     segment.awake = true
     segment.compressed = false
     segment.hasMarkers = false
@@ -117,8 +117,8 @@ export class Segment implements FileOwner {
   }
 
   get logPath(): string {
-    const { provisionalNumber: number, folder, baseOffset } = this
-    return number === null ? this.path : `${folder}/${provisionalFileName(baseOffset, number)}`
+    const { provisionalNumber: number, dir, baseOffset } = this
+    return number === null ? this.path : `${dir}/${provisionalFileName(baseOffset, number)}`
   }
 
   /** A provisional segment must keep its handle, too, because its file is going to be renamed. */
@@ -214,8 +214,8 @@ export class Segment implements FileOwner {
 
   private trimIndex(disk: Disk): void {
     // During a shortage the next write of the index removes the entries.
-    const refused = attempted(() => this.index.trim(disk))
-    if (refused !== null && !isShortage(refused)) throw refused
+    const rejected = attempted(() => this.index.trim(disk))
+    if (rejected !== null && !isShortage(rejected)) throw rejected
   }
 
   /**

@@ -296,7 +296,7 @@ export class LogTail {
   /** Removes everything at and above `offset`. */
   truncate(offset: number): void {
     for (let last = this.chunks.at(-1); last !== undefined; last = this.chunks.at(-1)) {
-      if (this.chunks.length === this.head || last.endOffset <= offset || cut(last, offset)) return
+      if (this.chunks.length === this.head || last.endOffset <= offset || truncateChunk(last, offset)) return
       this.chunks.pop()
       this.cache.drop(last)
     }
@@ -349,7 +349,7 @@ function walk({ slab, at, end }: Chunk, found: Progress): number {
 }
 
 /** Removes the batches that end above `offset` from the chunk's end. Returns false if no batch is left. */
-function cut(chunk: Chunk, offset: number): boolean {
+function truncateChunk(chunk: Chunk, offset: number): boolean {
   const { bytes } = chunk.slab
   let position = chunk.at
   let kept = -1

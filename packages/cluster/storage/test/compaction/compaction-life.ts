@@ -245,7 +245,7 @@ export class CompactionLife {
     this.opened.world.ask<void>((done) => this.opened.directory.close(done))
     const { disk } = this.opened.world
     assert.deepEqual(complaintsAbout(disk, '/data/topic-0'), [])
-    // Reads would mend spoiled batches, so look at the files.
+    // Reads would repair spoiled batches, so look at the files.
     for (const path of disk.paths().filter((one) => one.endsWith('.log')))
       splitBatches(disk.file(path).content).forEach(checkBatch)
     const end = this.log.endOffset

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { baseOffsetOfName, deletedFolderName, partitionOfFolder, strayFolderName } from '../../src/disk/file-names.ts'
+import { baseOffsetOfName, deletedDirName, partitionOfDir, strayDirName } from '../../src/disk/file-names.ts'
 import { EpochHistory } from '../../src/log/epoch-history.ts'
 import {
   encodeEpochs,
@@ -67,10 +67,10 @@ describe('checkpoint files', () => {
 
 describe('names', () => {
   it('of folders are recognised if they belong to partitions', () => {
-    expect(partitionOfFolder('a-b-3')).toEqual({ topic: 'a-b', partition: 3 })
-    expect(partitionOfFolder('__consumer_offsets-49')).toEqual({ topic: '__consumer_offsets', partition: 49 })
+    expect(partitionOfDir('a-b-3')).toEqual({ topic: 'a-b', partition: 3 })
+    expect(partitionOfDir('__consumer_offsets-49')).toEqual({ topic: '__consumer_offsets', partition: 49 })
     for (const name of ['a', 'a-', 'a-01', '-3', 'stray', 'a-99999999999', 'a b-1', 'a-0.0123-delete'])
-      expect(partitionOfFolder(name)).toBeNull()
+      expect(partitionOfDir(name)).toBeNull()
   })
 
   it('of segments have twenty digits', () => {
@@ -86,9 +86,9 @@ describe('names', () => {
 
   it('of deleted and stray folders are short enough for any file system', () => {
     const id = '0'.repeat(32)
-    expect(deletedFolderName('t', 0, id)).toBe(`t-0.${id}-delete`)
-    expect(deletedFolderName('t'.repeat(249), 12_345, id).length).toBe(255)
-    expect(strayFolderName('t'.repeat(249), 12_345, id).length).toBe(255)
+    expect(deletedDirName('t', 0, id)).toBe(`t-0.${id}-delete`)
+    expect(deletedDirName('t'.repeat(249), 12_345, id).length).toBe(255)
+    expect(strayDirName('t'.repeat(249), 12_345, id).length).toBe(255)
   })
 })
 

@@ -6,8 +6,8 @@ import type { SegmentedLog } from '../../src/log/partition-log.ts'
 import { batchAt, createLog, directoryOf, offsetsOf, openDirectory, readAll } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
-const FOLDER = '/data/topic-0'
-const FIRST_SEGMENT = `${FOLDER}/00000000000000000000.log`
+const DIR = '/data/topic-0'
+const FIRST_SEGMENT = `${DIR}/00000000000000000000.log`
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 0)
 
 /** A log whose first batches are in its segments only, and the batches that it should have. */
@@ -54,7 +54,7 @@ class Written {
 
   repair(): RepairOutcome {
     const { disk } = this
-    return new SimWorld(3, disk).ask((done) => repairLog({ disk, folder: FOLDER, dryRun: false }, done))
+    return new SimWorld(3, disk).ask((done) => repairLog({ disk, dir: DIR, dryRun: false }, done))
   }
 }
 
@@ -91,7 +91,7 @@ describe('the records that only the journal has of a quarantined log', () => {
   it('keep the log quarantined without its mark', () => {
     const written = damagedAfterPowerCut()
     written.startAndStop()
-    written.disk.drop(`${FOLDER}/quarantined`)
+    written.disk.drop(`${DIR}/quarantined`)
     expect(written.startAndStop()).toBe('quarantined by an earlier process')
   })
 
@@ -110,7 +110,7 @@ describe('the records that only the journal has of a quarantined log', () => {
     written.world.run(100_000)
     written.append(9, true)
     written.world.kill()
-    written.disk.put(`${FOLDER}/quarantined`, new TextEncoder().encode('a batch does not match its CRC'))
+    written.disk.put(`${DIR}/quarantined`, new TextEncoder().encode('a batch does not match its CRC'))
     written.startAndStop()
     expect(written.repair()).toMatchObject({ endOffset: 15, lost: [] })
     expectWhole(written)
@@ -171,7 +171,7 @@ describe('the records that only the journal has of a quarantined log', () => {
       crash(written.world)
       interrupt((world) => directoryOf(world).open(() => undefined))
       written.startAndStop()
-      interrupt(() => repairLog({ disk, folder: FOLDER, dryRun: false }, () => undefined))
+      interrupt(() => repairLog({ disk, dir: DIR, dryRun: false }, () => undefined))
       expect([seed, written.repair()]).toMatchObject([seed, { endOffset: log.endOffset, lost: [] }])
       expectWhole(written, seed)
     }

@@ -16,7 +16,7 @@ import {
 } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
-const FOLDER = '/data/topic-0'
+const DIR = '/data/topic-0'
 
 interface Stopped {
   readonly world: SimWorld
@@ -275,7 +275,7 @@ describe('after a crash, a log', () => {
         world.ask<TimestampHit | null>((done) => found.logs[0]?.offsetForTimestamp(time + at, done)),
       )
       expect(hits.map((hit) => hit?.offset)).toEqual(offsets)
-      expect(disk.has(`${FOLDER}/leader-epoch-checkpoint`)).toBe(true)
+      expect(disk.has(`${DIR}/leader-epoch-checkpoint`)).toBe(true)
     }
   })
 
@@ -302,7 +302,7 @@ describe('after a crash, a log', () => {
       const moved = stopped.world.disk.file(from.path).content.subarray(from.at, from.at + from.size)
       stopped.world.disk.file(to.path).content.set(moved, to.at)
       // Without the epochs the whole log is read.
-      stopped.world.disk.drop(`${FOLDER}/leader-epoch-checkpoint`)
+      stopped.world.disk.drop(`${DIR}/leader-epoch-checkpoint`)
       const { log } = reopen(stopped)
       expect([log.quarantined !== null, log.endOffset]).toEqual([quarantined, quarantined ? log.endOffset : 44])
     }
@@ -352,7 +352,7 @@ describe('after a crash, a log', () => {
     opened.world.kill()
     // The crash restored the first removed segment, and the epochs are missing, so that the whole log is read.
     stopped.world.disk.put(stopped.logs[0]!, kept.get(stopped.logs[0]!)!)
-    stopped.world.disk.drop(`${FOLDER}/leader-epoch-checkpoint`)
+    stopped.world.disk.drop(`${DIR}/leader-epoch-checkpoint`)
     const { log: found, world } = reopen({ ...stopped, world: opened.world })
     expect([found.logStart, found.endOffset, found.quarantined]).toEqual([150, 400, null])
     expect(found.epochEnd(4)).toEqual({ epoch: 4, endOffset: 400 })
@@ -387,7 +387,7 @@ describe('after a crash, a log', () => {
   it('has its epochs also if their checkpoint is wrong', () => {
     for (const content of ['0\n1\n9 0\n', '0\n2\n1 0\n9 30\n']) {
       const stopped = killed(40, 60)
-      stopped.world.disk.put(`${FOLDER}/leader-epoch-checkpoint`, Buffer.from(content))
+      stopped.world.disk.put(`${DIR}/leader-epoch-checkpoint`, Buffer.from(content))
       const { log, found } = reopen(stopped)
       expect([log.endOffset, log.lastEpoch, log.quarantined, found.torn]).toEqual([80, 4, null, []])
       expect(log.epochEnd(1)).toEqual({ epoch: 1, endOffset: 40 })
@@ -427,19 +427,19 @@ describe('a start', () => {
     const stopped = killed(10, 10)
     const { found, world } = openDirectory(new SimWorld(3, stopped.world.disk), { known: () => false })
     expect(found.logs).toEqual([])
-    expect(world.disk.has(FOLDER)).toBe(false)
+    expect(world.disk.has(DIR)).toBe(false)
     expect(world.disk.paths().filter((path) => path.startsWith('/data/stray/topic-0.')).length).toBeGreaterThan(2)
     expect(openDirectory(new SimWorld(4, world.disk)).found.logs).toEqual([])
   })
 
   it('moves folders without a topic id to stray, and removes empty ones', () => {
     const stopped = killed(10, 10)
-    stopped.world.disk.drop(`${FOLDER}/partition.metadata`)
+    stopped.world.disk.drop(`${DIR}/partition.metadata`)
     stopped.world.disk.put('/data/other-3/00000000000000000000.log', new Uint8Array(0))
     stopped.world.disk.put('/data/broken-4/partition.metadata', Buffer.from('version: 0\ntopic_id: x'))
     const { found, world } = openDirectory(new SimWorld(3, stopped.world.disk))
     expect(found.logs).toEqual([])
-    expect([world.disk.has(FOLDER), world.disk.has('/data/other-3'), world.disk.has('/data/broken-4')]).toEqual([
+    expect([world.disk.has(DIR), world.disk.has('/data/other-3'), world.disk.has('/data/broken-4')]).toEqual([
       false,
       false,
       false,
@@ -450,8 +450,8 @@ describe('a start', () => {
   it('deletes folders and files that were being deleted', () => {
     const stopped = killed(10, 10)
     stopped.world.disk.put('/data/old-1.0123-delete/00000000000000000000.log', new Uint8Array(9))
-    stopped.world.disk.put(`${FOLDER}/00000000000000000000.log.deleted`, new Uint8Array(9))
-    stopped.world.disk.put(`${FOLDER}/leader-epoch-checkpoint.tmp`, new Uint8Array(9))
+    stopped.world.disk.put(`${DIR}/00000000000000000000.log.deleted`, new Uint8Array(9))
+    stopped.world.disk.put(`${DIR}/leader-epoch-checkpoint.tmp`, new Uint8Array(9))
     const { found, world } = openDirectory(new SimWorld(3, stopped.world.disk))
     world.run(1_000_000)
     expect(found.logs.length).toBe(1)

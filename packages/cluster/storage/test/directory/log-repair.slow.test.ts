@@ -4,7 +4,7 @@ import { type PartitionLog, repairLog, type RepairOutcome } from '../../src/inde
 import { batchAt, createLog, openDirectory, readAll, SMALL } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
-const FOLDER = '/data/topic-0'
+const DIR = '/data/topic-0'
 const BATCHES = 60
 const END = 2 * BATCHES
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 0)
@@ -19,7 +19,7 @@ function quarantined(logStart = 0): SimWorld {
   if (logStart > 0) log.advanceLogStart(logStart)
   world.run(5_000_000)
   world.ask<void>((done) => directory.close(done))
-  world.disk.put(`${FOLDER}/quarantined`, new TextEncoder().encode('a batch does not match its CRC'))
+  world.disk.put(`${DIR}/quarantined`, new TextEncoder().encode('a batch does not match its CRC'))
   const later = openDirectory(new SimWorld(2, world.disk))
   later.world.ask<void>((done) => later.directory.close(done))
   return later.world
@@ -28,13 +28,13 @@ function quarantined(logStart = 0): SimWorld {
 function segmentsOf({ disk }: SimWorld): string[] {
   return disk
     .paths()
-    .filter((path) => path.startsWith(FOLDER) && path.endsWith('.log'))
+    .filter((path) => path.startsWith(DIR) && path.endsWith('.log'))
     .toSorted()
 }
 
 function repair({ disk }: SimWorld, dryRun = false): RepairOutcome {
   const world = new SimWorld(3, disk)
-  return world.ask<RepairOutcome>((done) => repairLog({ disk, folder: FOLDER, dryRun }, done))
+  return world.ask<RepairOutcome>((done) => repairLog({ disk, dir: DIR, dryRun }, done))
 }
 
 function reopened({ disk }: SimWorld): { log: PartitionLog; batches: Uint8Array[] } {
@@ -97,7 +97,7 @@ describe('the repair of a quarantined log', () => {
     for (let seed = 0; seed < 24; seed++) {
       const disk = world.disk.copy()
       const killed = new SimWorld(seed, disk)
-      repairLog({ disk, folder: FOLDER, dryRun: false }, () => undefined)
+      repairLog({ disk, dir: DIR, dryRun: false }, () => undefined)
       killed.until(() => !damaged.equals(disk.file(path).content))
       killed.kill()
       disk.crash(new TestRandom(seed))
@@ -136,7 +136,7 @@ describe('the repair of a quarantined log', () => {
 
   it('changes nothing if every record can be read', () => {
     const world = quarantined()
-    world.disk.drop(`${FOLDER}/quarantined`)
+    world.disk.drop(`${DIR}/quarantined`)
     const before = world.disk.paths()
     expect(repair(world)).toEqual({ kind: 'whole' })
     expect(world.disk.paths()).toEqual(before)
@@ -174,11 +174,11 @@ describe('the repair of a quarantined log', () => {
       damage(world, path, (content) => flip(content, 500))
       const killed = new SimWorld(steps + 10, world.disk)
       let ended = false
-      repairLog({ disk: world.disk, folder: FOLDER, dryRun: false }, () => (ended = true))
+      repairLog({ disk: world.disk, dir: DIR, dryRun: false }, () => (ended = true))
       for (let step = 0; step < steps; step++) killed.step()
       killed.kill()
       world.disk.crash(new TestRandom(steps))
-      const isDone = ended || world.disk.file(`${FOLDER}/quarantined`).content.includes('was repaired')
+      const isDone = ended || world.disk.file(`${DIR}/quarantined`).content.includes('was repaired')
       const outcome = isDone ? null : repair(world)
       const copies = world.disk.paths().filter((one) => one.endsWith('.damaged'))
       const from = baseOffset(world.disk.file(path).content, 0) + 2

@@ -3,7 +3,7 @@ import type { FlushMode, PartitionLog } from '../../src/index.ts'
 import { batchAt, createLog, type Opened, openDirectory, readAll, SMALL } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
-const FOLDER = '/data/topic-0'
+const DIR = '/data/topic-0'
 const STARTS = '/data/log-start-offset-checkpoint'
 const MODES: readonly FlushMode[] = ['fsync', 'pagecache']
 
@@ -29,7 +29,7 @@ function filled(flushMode: FlushMode): Opened & { log: PartitionLog } {
 function segmentsOf({ world }: Opened): string[] {
   return world.disk
     .paths()
-    .filter((path) => path.startsWith(FOLDER) && path.endsWith('.log'))
+    .filter((path) => path.startsWith(DIR) && path.endsWith('.log'))
     .toSorted()
 }
 

@@ -4,7 +4,7 @@ import { BatchList } from '../batch-list.ts'
 import { batchAt, createLog, openDirectory, type Opened, SMALL } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
-const FOLDER = '/data/topic-0'
+const DIR = '/data/topic-0'
 const lists = { observe: (): BatchList => new BatchList() }
 
 function withLog(seed = 1): Opened & { log: PartitionLog } {
@@ -27,7 +27,7 @@ function numbers(end: number): number[] {
 
 function names({ world }: Opened): string[] {
   return world
-    .ask<readonly { name: string }[]>((done) => world.disk.list(FOLDER, done))
+    .ask<readonly { name: string }[]>((done) => world.disk.list(DIR, done))
     .map(({ name }) => name)
     .filter((name) => name.endsWith('.snapshot'))
     .toSorted()
@@ -52,7 +52,7 @@ function reopen(
 }
 
 function write({ world }: Opened, name: string, content: Uint8Array): void {
-  const file = world.disk.openNow(`${FOLDER}/${name}`, 'create')
+  const file = world.disk.openNow(`${DIR}/${name}`, 'create')
   file.appendNow([content])
   file.close(() => undefined)
 }
@@ -100,7 +100,7 @@ describe('producer snapshots', () => {
       append(opened.log, 10)
       stop(opened)
       if (content !== null) write(opened, nameOf(10), content)
-      else opened.world.ask<void>((done) => opened.world.disk.remove(`${FOLDER}/${nameOf(10)}`, done))
+      else opened.world.ask<void>((done) => opened.world.disk.remove(`${DIR}/${nameOf(10)}`, done))
       const { log } = reopen(opened)
       expect(listOfLog(log)).toMatchObject({ offsets: numbers(10), loaded: 1, replayed: 2 })
     }
@@ -110,8 +110,7 @@ describe('producer snapshots', () => {
     const opened = withLog()
     append(opened.log, 10)
     stop(opened)
-    for (const name of names(opened))
-      opened.world.ask<void>((done) => opened.world.disk.remove(`${FOLDER}/${name}`, done))
+    for (const name of names(opened)) opened.world.ask<void>((done) => opened.world.disk.remove(`${DIR}/${name}`, done))
     const again = reopen(opened)
     expect(listOfLog(again.log)).toMatchObject({ offsets: numbers(10), loaded: 0, replayed: 10 })
     stop(again)
@@ -215,8 +214,8 @@ describe('a log whose batches cannot be read again', () => {
     const opened = withLog()
     append(opened.log, 3)
     stop(opened)
-    opened.world.ask<void>((done) => opened.world.disk.remove(`${FOLDER}/${nameOf(3)}`, done))
-    const file = opened.world.disk.file(`${FOLDER}/${'0'.repeat(20)}.log`)
+    opened.world.ask<void>((done) => opened.world.disk.remove(`${DIR}/${nameOf(3)}`, done))
+    const file = opened.world.disk.file(`${DIR}/${'0'.repeat(20)}.log`)
     file.volatile.fill(0, 0, 200)
     const { log, found } = reopen(opened)
     expect(log.quarantined).toContain('there is no valid record batch')

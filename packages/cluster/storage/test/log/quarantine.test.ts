@@ -3,8 +3,8 @@ import { type LogSlice, type PartitionLog, repairLog, type RepairOutcome } from 
 import { batchAt, createLog, type Opened, openDirectory } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
-const FOLDER = '/data/topic-0'
-const FIRST_SEGMENT = `${FOLDER}/00000000000000000000.log`
+const DIR = '/data/topic-0'
+const FIRST_SEGMENT = `${DIR}/00000000000000000000.log`
 
 /** Appends batches in one group of the journal, and writes the checkpoints. */
 function commit({ world, directory }: Opened, log: PartitionLog, count: number): void {
@@ -67,7 +67,7 @@ describe('what a quarantine has found', () => {
     const { world, directory, found } = openDirectory(new SimWorld(2, disk))
     expect(found.logs[0]?.quarantined).toMatch(/end at offset 2/)
     world.ask<void>((done) => directory.close(done))
-    const outcome = world.ask<RepairOutcome>((done) => repairLog({ disk, folder: FOLDER, dryRun: false }, done))
+    const outcome = world.ask<RepairOutcome>((done) => repairLog({ disk, dir: DIR, dryRun: false }, done))
     expect(outcome).toMatchObject({ endOffset: 5, lost: [{ from: 2, to: 5 }] })
   })
 })

@@ -5,14 +5,14 @@ import { batchAt, createLog, type Opened, openDirectory, SMALL } from '../log-fi
 import { SimWorld } from '../sim-world.ts'
 
 const T0 = 1_700_000_000_000
-const FOLDER = '/data/topic-0'
+const DIR = '/data/topic-0'
 const CONFIG = { ...SMALL, segmentBytes: 1 << 24 }
 
 const indexes = ({ world }: Opened): string[] =>
   world.disk
     .paths()
     .filter((path) => path.endsWith('index'))
-    .map((path) => path.slice(FOLDER.length + 1))
+    .map((path) => path.slice(DIR.length + 1))
 
 /** Segments that begin at offsets 0, 1 and 2 and hold one batch each: none has an entry in its offset index. */
 function shortSegments(): { opened: Opened; log: PartitionLog } {
@@ -44,7 +44,7 @@ describe('the index files of a segment', () => {
   it('exist from the beginning, also without entries', () => {
     const { opened, log } = shortSegments()
     expect(indexes(opened)).toHaveLength(6)
-    expect(complaintsAbout(opened.world.disk, FOLDER)).toEqual([])
+    expect(complaintsAbout(opened.world.disk, DIR)).toEqual([])
     log.restart(50)
     opened.world.run(2_000_000)
     expect(indexes(opened)).toEqual(['00000000000000000050.index', '00000000000000000050.timeindex'])
@@ -52,11 +52,11 @@ describe('the index files of a segment', () => {
 
   it('are created when a log without them is opened', () => {
     const opened = reopened(shortSegments().opened, (remove) => {
-      for (const base of [0, 1, 2]) remove(`${FOLDER}/${String(base).padStart(20, '0')}.index`)
+      for (const base of [0, 1, 2]) remove(`${DIR}/${String(base).padStart(20, '0')}.index`)
     })
     opened.found.logs[0]?.configure(SMALL)
     expect(indexes(opened)).toHaveLength(6)
-    expect(complaintsAbout(opened.world.disk, FOLDER)).toEqual([])
+    expect(complaintsAbout(opened.world.disk, DIR)).toEqual([])
   })
 
   it('are rebuilt for a large segment', () => {
@@ -64,11 +64,11 @@ describe('the index files of a segment', () => {
     const { log } = createLog(first, { ...CONFIG, segmentBytes: 3_000_000 })
     for (let at = 0; at < 70; at++) log.append([batchAt({ at, bytes: 50_000, timestamp: T0 + at })], T0)
     const names = ['00000000000000000000.index', '00000000000000000000.timeindex']
-    const before = names.map((name) => Buffer.from(first.world.disk.file(`${FOLDER}/${name}`).content))
-    const opened = reopened(first, (remove) => names.forEach((name) => remove(`${FOLDER}/${name}`)))
+    const before = names.map((name) => Buffer.from(first.world.disk.file(`${DIR}/${name}`).content))
+    const opened = reopened(first, (remove) => names.forEach((name) => remove(`${DIR}/${name}`)))
     opened.found.logs[0]?.configure(CONFIG)
     opened.world.run(10_000_000)
-    const after = names.map((name) => opened.world.disk.file(`${FOLDER}/${name}`).content)
+    const after = names.map((name) => opened.world.disk.file(`${DIR}/${name}`).content)
     expect(after.map((bytes) => Buffer.from(bytes))).toEqual(before)
     expect(before[0]?.length).toBeGreaterThan(100)
   })
@@ -76,7 +76,7 @@ describe('the index files of a segment', () => {
   it('are removed by a start if their log file is missing after a power cut', () => {
     const opened = reopened(shortSegments().opened, () => undefined)
     opened.world.kill()
-    opened.world.disk.put(`${FOLDER}/00000000000000000777.index`, new Uint8Array(16))
+    opened.world.disk.put(`${DIR}/00000000000000000777.index`, new Uint8Array(16))
     const again = openDirectory(new SimWorld(4, opened.world.disk))
     again.world.run(1_000_000)
     expect(indexes(again)).toHaveLength(6)
@@ -84,7 +84,7 @@ describe('the index files of a segment', () => {
 
   it('are synced by a start after a crash, because the last process may not have done it', () => {
     const before = crashed(20, (at) => T0 + at)
-    const files = indexes(before).map((name) => before.world.disk.file(`${FOLDER}/${name}`))
+    const files = indexes(before).map((name) => before.world.disk.file(`${DIR}/${name}`))
     for (const file of files) file.durable = Buffer.alloc(0)
     openDirectory(new SimWorld(2, before.world.disk))
     expect(files.map(({ durable }) => durable)).toEqual(files.map(({ content }) => Buffer.from(content)))
@@ -93,8 +93,8 @@ describe('the index files of a segment', () => {
 
   it('are rebuilt if a power cut left zeros in them', () => {
     const before = crashed(3, (at) => (at === 0 ? T0 + 100 : T0))
-    before.world.disk.put(`${FOLDER}/00000000000000000000.index`, new Uint8Array(8))
-    before.world.disk.put(`${FOLDER}/00000000000000000000.timeindex`, new Uint8Array(12))
+    before.world.disk.put(`${DIR}/00000000000000000000.index`, new Uint8Array(8))
+    before.world.disk.put(`${DIR}/00000000000000000000.timeindex`, new Uint8Array(12))
     const { world, found } = openDirectory(new SimWorld(2, before.world.disk))
     const hit = world.ask<TimestampHit | null>((done) => found.logs[0]?.offsetForTimestamp(T0 + 100, done))
     expect(hit?.offset).toBe(0)
@@ -125,7 +125,7 @@ describe('the index files of a segment', () => {
       opened.world.run(delay)
       log.truncate(1)
       opened.world.run(2_000_000)
-      expect(complaintsAbout(opened.world.disk, FOLDER)).toEqual([])
+      expect(complaintsAbout(opened.world.disk, DIR)).toEqual([])
     }
   })
 })

@@ -1,6 +1,6 @@
 import { IoError } from '@millrace/base'
 import type { Done, Random } from '@millrace/base'
-import { answerWith, type System } from '@millrace/runtime'
+import { completeWith, type System } from '@millrace/runtime'
 import { CHANCES, FaultyDisk, type FaultyDiskParts } from '../faults/disk.ts'
 import type { Ailment, DiskFaults, Life } from '../interfaces.ts'
 import type { FileContent } from './file-content.ts'
@@ -86,7 +86,7 @@ export class Machine extends FaultyDisk {
   answer<T>(caller: Caller, done: Done<T>, work: () => T): void {
     const extraUs = this.ailmentOf(caller.path)?.extraUs ?? 0
     if (extraUs === Infinity) this.hanging.push(() => this.answer(caller, done, work))
-    else this.schedule.post(this.delayUs() + extraUs, caller.life, () => answerWith(done, work))
+    else this.schedule.post(this.delayUs() + extraUs, caller.life, () => completeWith(done, work))
   }
 
   /** Replaces the ailment of the disk. Calls that hang start again. */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { diskContract, raftStoreContract } from '@millrace/runtime'
-import type { ContractCase, DiskHost, RaftStoreHost, System } from '@millrace/runtime'
+import type { ContractCase, DiskEnv, RaftStoreEnv, System } from '@millrace/runtime'
 import { Bench, SYSTEM_NAMES } from './fixture.ts'
 
 function holdTo(what: string, cases: readonly ContractCase[]): void {
@@ -11,13 +11,13 @@ function holdTo(what: string, cases: readonly ContractCase[]): void {
   })
 }
 
-async function diskHost(system: System['name']): Promise<DiskHost> {
+async function diskEnv(system: System['name']): Promise<DiskEnv> {
   const bench = new Bench('disk', { system })
   const until = async (condition: () => boolean, what: string): Promise<void> => bench.until(condition, what)
   return { disk: bench.disk, root: '', until, end: async () => {} }
 }
 
-async function raftHost(): Promise<RaftStoreHost> {
+async function raftEnv(): Promise<RaftStoreEnv> {
   const bench = new Bench('raft')
   const until = async (condition: () => boolean, what: string): Promise<void> => bench.until(condition, what)
   const spoil = (): void => {
@@ -29,6 +29,6 @@ async function raftHost(): Promise<RaftStoreHost> {
 for (const system of SYSTEM_NAMES)
   holdTo(
     `the simulated disk of ${system}`,
-    diskContract(() => diskHost(system)),
+    diskContract(() => diskEnv(system)),
   )
-holdTo('the simulated Raft store', raftStoreContract(raftHost))
+holdTo('the simulated Raft store', raftStoreContract(raftEnv))

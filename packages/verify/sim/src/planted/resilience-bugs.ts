@@ -29,9 +29,9 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
   rare(
     ['odd-names', 'names that differ only in case'],
     bug('topics that differ only in case share a folder', [
-      'cluster/storage/src/directory/folder-claims.ts',
-      'if (!isUsableFolderName(name) || this.held.has(plain.toLowerCase())) return marked()',
-      'if (this.held.has(plain.toLowerCase())) return done(null, plain)\n    if (!isUsableFolderName(name)) return marked()',
+      'cluster/storage/src/directory/dir-claims.ts',
+      'if (!isUsableDirName(name) || this.held.has(plain.toLowerCase())) return marked()',
+      'if (this.held.has(plain.toLowerCase())) return done(null, plain)\n    if (!isUsableDirName(name)) return marked()',
     ]),
   ),
   rare(

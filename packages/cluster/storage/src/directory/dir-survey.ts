@@ -1,12 +1,12 @@
 import { baseName, type DirEntry, type Disk, type Done, readSmallFile, topicNameProblem } from '@millrace/base'
 import {
-  folderName,
+  dirName,
   isDated,
-  isDeletedFolder,
+  isDeletedDir,
   isDirectoryEntry,
   type NamedPartition,
-  partitionOfFolder,
-  partitionOfMarkedFolder,
+  partitionOfDir,
+  partitionOfMarkedDir,
   TOPIC_NAME,
 } from '../disk/file-names.ts'
 import type { Checkpoints } from './checkpoints.ts'
@@ -26,13 +26,13 @@ export interface Survey {
 export function survey(entries: readonly DirEntry[], checkpoints: Checkpoints): Survey {
   const [known, unknown, deleted, foreign] = [[], [], [], []] as [Names, Names, Names, Names]
   for (const { name, kind } of entries) {
-    const isFolder = kind === 'directory'
-    const marked = isFolder ? partitionOfMarkedFolder(name) : null
-    const isPlain = isFolder && partitionOfFolder(name) !== null
-    if (isFolder && isDeletedFolder(name)) deleted.push(name)
+    const isDir = kind === 'directory'
+    const marked = isDir ? partitionOfMarkedDir(name) : null
+    const isPlain = isDir && partitionOfDir(name) !== null
+    if (isDir && isDeletedDir(name)) deleted.push(name)
     else if (marked !== null) {
       // A shortened name may be that of any log.
-      const isKnown = marked.isShortened || isMentioned(checkpoints, folderName(marked.topic, marked.partition))
+      const isKnown = marked.isShortened || isMentioned(checkpoints, dirName(marked.topic, marked.partition))
       if (isKnown) known.push(name)
       else unknown.push(name)
     } else if (isPlain && isMentioned(checkpoints, name)) known.push(name)
@@ -43,11 +43,11 @@ export function survey(entries: readonly DirEntry[], checkpoints: Checkpoints): 
 }
 
 /** Marked directories before plain ones. Those that may have the same partition are in different rounds. */
-function roundsOf(folders: Names): Names[] {
-  const marked = folders.filter((name) => name.includes('+'))
+function roundsOf(dirs: Names): Names[] {
+  const marked = dirs.filter((name) => name.includes('+'))
   const alike = [...Map.groupBy(marked, (name) => name.slice(0, name.indexOf('+'))).values()]
-  const rivals = alike.flatMap((names) => names.slice(1).map((name) => [name]))
-  return [alike.flatMap((names) => names.slice(0, 1)), ...rivals, folders.filter((name) => !name.includes('+'))]
+  const duplicates = alike.flatMap((names) => names.slice(1).map((name) => [name]))
+  return [alike.flatMap((names) => names.slice(0, 1)), ...duplicates, dirs.filter((name) => !name.includes('+'))]
 }
 
 type Names = string[]
@@ -58,12 +58,12 @@ export function isMentioned({ highWatermarks, recoveryPoints, sizes }: Checkpoin
 }
 
 /** The partition whose log a directory holds according to its name; null if the name is not that of a log. */
-export function readPartitionOf(disk: Disk, folder: string, done: Done<NamedPartition | null>): void {
-  const name = baseName(folder)
-  const marked = partitionOfMarkedFolder(name)
-  if (marked === null) return done(null, partitionOfFolder(name))
+export function readPartitionOf(disk: Disk, dir: string, done: Done<NamedPartition | null>): void {
+  const name = baseName(dir)
+  const marked = partitionOfMarkedDir(name)
+  if (marked === null) return done(null, partitionOfDir(name))
   if (!marked.isShortened) return done(null, marked)
-  readSmallFile(disk, `${folder}/${TOPIC_NAME}`, (error, bytes) => {
+  readSmallFile(disk, `${dir}/${TOPIC_NAME}`, (error, bytes) => {
     const topic = new TextDecoder().decode(bytes ?? new Uint8Array(0))
     const isValid = topic.startsWith(marked.topic) && topicNameProblem(topic) === null
     // Without the full name no replica claims the log, and it is moved aside.

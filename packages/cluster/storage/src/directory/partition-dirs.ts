@@ -1,13 +1,13 @@
 import { type Done, IoError, isShortage, LIMITS } from '@millrace/base'
 import type { CreateLog, PartitionLog } from '../types.ts'
-import { deletedFolderName, folderName, STRAY, strayFolderName } from '../disk/file-names.ts'
+import { deletedDirName, dirName, STRAY, strayDirName } from '../disk/file-names.ts'
 import { attempted, inOrder, shared, type Step } from '../disk/flow.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
-import { FolderClaims, randomHex } from './folder-claims.ts'
+import { PartitionDirClaims, randomHex } from './dir-claims.ts'
 import { createLog, type CreationServices, NO_LOG } from './log-creation.ts'
 
 /** The parent log directory. */
-export interface FolderServices extends CreationServices {
+export interface PartitionDirServices extends CreationServices {
   readonly closing: boolean
   /** Returns the step that removes an earlier log with this name from the log directory's files; null if they mention none. */
   forgetting(name: string): Step | null
@@ -17,11 +17,11 @@ export interface FolderServices extends CreationServices {
  * The logs of a log directory, and their partition directories. A deleted log releases its name at once, unless a shortage prevents that, and a
  * new log can then reuse it.
  */
-export class LogFolders {
-  private readonly directory: FolderServices
+export class PartitionDirs {
+  private readonly directory: PartitionDirServices
   /** Syncs all earlier name changes. */
   private readonly syncNames: Step
-  private readonly claims: FolderClaims
+  private readonly claims: PartitionDirClaims
   private readonly open = new Map<string, SegmentedLog>()
   /** The logs being created, each with the callbacks that wait for it. */
   private readonly creating = new Set<(() => void)[]>()
@@ -29,9 +29,9 @@ export class LogFolders {
   /** The names of deleted logs whose directories could not be renamed yet, each with the shortage. */
   private readonly leaving = new Map<string, IoError>()
 
-  constructor(directory: FolderServices) {
+  constructor(directory: PartitionDirServices) {
     this.directory = directory
-    this.claims = new FolderClaims(directory.world, directory.path)
+    this.claims = new PartitionDirClaims(directory.world, directory.path)
     this.syncNames = shared((done) => directory.world.disk.syncDir(directory.path, done))
   }
 
@@ -45,11 +45,11 @@ export class LogFolders {
 
   adopt(log: SegmentedLog): void {
     this.open.set(log.name, log)
-    this.claims.hold(log.folder)
+    this.claims.hold(log.dir)
   }
 
   create(request: CreateLog, done: Done<PartitionLog>): void {
-    const problem = this.refusal(folderName(request.topic, request.partition))
+    const problem = this.rejection(dirName(request.topic, request.partition))
     if (problem !== null) return void this.directory.world.timers.after(0, () => done(problem, NO_LOG))
     const begin = (): void => {
       const ended: (() => void)[] = []
@@ -75,7 +75,7 @@ export class LogFolders {
     for (const ended of this.creating) ended.push(() => --missing === 0 && done(null))
   }
 
-  private refusal(name: string): IoError | null {
+  private rejection(name: string): IoError | null {
     const { failed, path } = this.directory
     if (failed !== null) return failed
     if (this.open.has(name)) return new IoError('EEXIST', `${path}/${name}`, 'the log already exists')
@@ -83,20 +83,20 @@ export class LogFolders {
   }
 
   private createNow(request: CreateLog, done: Done<PartitionLog>): void {
-    const name = folderName(request.topic, request.partition)
+    const name = dirName(request.topic, request.partition)
     // The on-disk state of a deleted log with the same name must be removed first.
     const forget = this.directory.forgetting(name)
     if (forget !== null)
       return forget((error) => {
-        const refused = error ?? this.refusal(name)
-        if (refused === null) this.createNow(request, done)
-        else done(refused, NO_LOG)
+        const rejected = error ?? this.rejection(name)
+        if (rejected === null) this.createNow(request, done)
+        else done(rejected, NO_LOG)
       })
     createLog(this.directory, { claims: this.claims, syncNames: this.syncNames }, request, (error, log) => {
-      const refused = error ?? this.refusal(name)
-      if (refused !== null) {
+      const rejected = error ?? this.rejection(name)
+      if (rejected !== null) {
         if (error === null) log.release()
-        return done(refused, NO_LOG)
+        return done(rejected, NO_LOG)
       }
       this.adopt(log)
       done(null, log)
@@ -107,17 +107,17 @@ export class LogFolders {
     const { directory } = this
     const { world, space, remover, path } = directory
     const own = this.retire(log)
-    const target = `${path}/${deletedFolderName(own.topic, own.partition, randomHex(world))}`
+    const target = `${path}/${deletedDirName(own.topic, own.partition, randomHex(world))}`
     const rename = (): IoError | null => {
-      const refused = attempted(() => space.withReserve(() => world.disk.renameNow(own.folder, target)))
-      if (refused === null) this.leaving.delete(own.name)
-      else this.leaving.set(own.name, refused)
-      return refused
+      const rejected = attempted(() => space.withReserve(() => world.disk.renameNow(own.dir, target)))
+      if (rejected === null) this.leaving.delete(own.name)
+      else this.leaving.set(own.name, rejected)
+      return rejected
     }
     const steps = [
       directory.untilRoom((ended) => ended(rename())),
       (ended: Done<void>) => {
-        this.claims.release(own.folder)
+        this.claims.release(own.dir)
         remover.removeLater([target], own.config.fileDeleteDelayMs)
         ended(null)
       },
@@ -140,14 +140,14 @@ export class LogFolders {
   }
 
   /** Moves the directory of a log into `stray/`, and syncs the names. */
-  putAside({ folder, topic, partition }: Pick<SegmentedLog, 'folder' | 'topic' | 'partition'>, done: Done<void>): void {
+  putAside({ dir, topic, partition }: Pick<SegmentedLog, 'dir' | 'topic' | 'partition'>, done: Done<void>): void {
     const { world, path } = this.directory
     const { disk, log } = world
     const stray = `${path}/${STRAY}`
-    const target = `${stray}/${strayFolderName(topic, partition, randomHex(world))}`
+    const target = `${stray}/${strayDirName(topic, partition, randomHex(world))}`
     const steps: readonly Step[] = [
       (ended) => disk.mkdir(stray, ended),
-      (ended) => disk.rename(folder, target, ended),
+      (ended) => disk.rename(dir, target, ended),
       (ended) => disk.syncDir(stray, ended),
       this.syncNames,
     ]
@@ -155,9 +155,9 @@ export class LogFolders {
       // Retry each step separately: once the directory is moved, a retry would not find it.
       steps.map((step) => this.directory.untilRoom(step)),
       (error) => {
-        const fields = { path: folder, to: target }
-        if (error === null) this.claims.release(folder)
-        if (error !== null) log.error({ ...fields, error }, `cannot move ${folder} to ${stray}`)
+        const fields = { path: dir, to: target }
+        if (error === null) this.claims.release(dir)
+        if (error !== null) log.error({ ...fields, error }, `cannot move ${dir} to ${stray}`)
         else log.warn(fields, 'partition directory moved to stray/; delete it when you no longer need its records')
         done(error)
       },

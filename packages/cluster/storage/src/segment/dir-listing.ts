@@ -22,7 +22,7 @@ export type RescuedFile = RescuedName & { readonly size: number }
 const UNFINISHED = [PROVISIONAL_FILE, CLEANED_FILE, '.tmp']
 
 /** The contents of a partition directory. */
-export interface FolderListing {
+export interface DirListing {
   /** By base offset. */
   readonly segments: readonly SegmentFiles[]
   readonly snapshots: readonly SnapshotName[]
@@ -44,12 +44,12 @@ export interface FolderListing {
 }
 
 /** Classifies the files of a partition directory. */
-export function readListing(folder: string, entries: readonly DirEntry[]): FolderListing {
-  return allSteps(listingOf(folder, entries))
+export function readListing(dir: string, entries: readonly DirEntry[]): DirListing {
+  return allSteps(listingOf(dir, entries))
 }
 
 /** The same in steps, because a directory can have hundreds of thousands of files. */
-export function* listingOf(folder: string, entries: readonly DirEntry[]): Steps<FolderListing> {
+export function* listingOf(dir: string, entries: readonly DirEntry[]): Steps<DirListing> {
   const files = new Map<string, DirEntry>()
   const foreign: string[] = []
   for (const entry of entries) {
@@ -68,7 +68,7 @@ export function* listingOf(folder: string, entries: readonly DirEntry[]): Steps<
     else if (baseOffset !== null) {
       const indexBytes = files.get(segmentFileName(baseOffset, 'index'))?.size ?? null
       const timeIndexBytes = files.get(segmentFileName(baseOffset, 'timeindex'))?.size ?? null
-      segments.push({ baseOffset, folder, size, indexBytes, timeIndexBytes, modifiedMs })
+      segments.push({ baseOffset, dir, size, indexBytes, timeIndexBytes, modifiedMs })
     } else if (snapshot !== null) snapshots.push(snapshot)
     else if (swap !== null) swaps.push(swap)
     else if (name.endsWith(DELETED_FILE)) leftovers.push(name)
@@ -83,7 +83,7 @@ export function* listingOf(folder: string, entries: readonly DirEntry[]): Steps<
   return { segments, snapshots, leftovers, provisional, swaps, rescued, foreign, ...marks }
 }
 
-export function* segmentsOf(listing: FolderListing): Steps<Segment[]> {
+export function* segmentsOf(listing: DirListing): Steps<Segment[]> {
   const segments: Segment[] = []
   for (const files of listing.segments) {
     segments.push(new Segment(files))

@@ -5,7 +5,7 @@ import type { Done } from '@millrace/base'
 const steadyNow = performance.now.bind(performance)
 
 /** The lifecycle of a node's process. It gates every external callback: none runs while the process is paused, or after it has exited. */
-export class Life {
+export class Lifecycle {
   private alive = true
   private paused = false
   /** Callbacks queued while the process was paused, or while the queue was draining. */
@@ -113,26 +113,26 @@ export class Path {
 }
 
 /** Where callbacks enter a process, after a {@link Path}. */
-export class Entrance {
+export class CallbackGate {
   private readonly path: Path
-  private readonly life: Life
+  private readonly lifecycle: Lifecycle
 
-  constructor(path: Path, life: Life) {
+  constructor(path: Path, lifecycle: Lifecycle) {
     this.path = path
-    this.life = life
+    this.lifecycle = lifecycle
   }
 
   /** Whether callbacks run at once. */
   get isOpen(): boolean {
-    return this.path.isFree && !this.life.holds
+    return this.path.isFree && !this.lifecycle.holds
   }
 
   enter(callback: () => void): void {
-    this.path.pass(() => this.life.enter(callback))
+    this.path.pass(() => this.lifecycle.enter(callback))
   }
 
   run(callback: () => void): () => void {
-    const run = this.life.run(callback)
+    const run = this.lifecycle.run(callback)
     return () => this.path.pass(run)
   }
 

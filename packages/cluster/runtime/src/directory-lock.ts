@@ -5,10 +5,10 @@ import { MillraceError } from '@millrace/base'
 import { ioError } from './io-error.ts'
 
 /** The subdirectory that holds the lock: an empty LevelDB database. */
-export const FOLDER_LOCK = '.millrace-lock'
+export const DIRECTORY_LOCK = '.millrace-lock'
 
 /** A directory that no other process can lock. */
-export interface FolderLock {
+export interface DirectoryLock {
   /** Unlocks the directory. The operating system does so too when the process exits. */
   release(): Promise<void>
 }
@@ -17,8 +17,8 @@ export interface FolderLock {
  * Locks a directory, and creates it if it does not exist. Node has no file locks. LevelDB uses those of the kernel, so the lock of a killed process is
  * gone with it. Rejects with a `MillraceError` DIRECTORY_LOCKED if the directory is locked already, by this process or another one.
  */
-export async function lockFolder(path: string): Promise<FolderLock> {
-  const at = join(path, FOLDER_LOCK)
+export async function lockDirectory(path: string): Promise<DirectoryLock> {
+  const at = join(path, DIRECTORY_LOCK)
   try {
     await mkdir(at, { recursive: true })
   } catch (error) {
@@ -28,7 +28,7 @@ export async function lockFolder(path: string): Promise<FolderLock> {
 }
 
 /** Returns null if the database cannot be opened for another reason than its lock. */
-async function open(path: string, at: string): Promise<FolderLock | null> {
+async function open(path: string, at: string): Promise<DirectoryLock | null> {
   const level = new Level(at)
   try {
     await level.open()
@@ -44,7 +44,7 @@ async function open(path: string, at: string): Promise<FolderLock | null> {
 }
 
 /** A damaged database is deleted and created again, since it has no content. */
-async function recreate(path: string, at: string): Promise<FolderLock> {
+async function recreate(path: string, at: string): Promise<DirectoryLock> {
   try {
     await rm(at, { recursive: true, force: true })
   } catch (error) {

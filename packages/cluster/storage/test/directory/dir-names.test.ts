@@ -9,7 +9,7 @@ import { SimWorld, TestRandom } from '../sim-world.ts'
 const OPTIONS = { journalFileBytes: 8192, tailCacheBytes: 0 }
 const NOTE = Buffer.from('kept by the operator')
 
-function folderOf(log: PartitionLog): string {
+function dirOf(log: PartitionLog): string {
   return log.inspection.segments[0]!.logPath.replace(/\/[^/]+$/, '')
 }
 
@@ -78,8 +78,8 @@ class Directory {
     for (const path of this.filesIn(from)) this.disk.put(to + path.slice(from.length), this.disk.file(path).content)
   }
 
-  filesIn(folder: string): string[] {
-    return this.disk.paths().filter((path) => path.startsWith(`${folder}/`))
+  filesIn(dir: string): string[] {
+    return this.disk.paths().filter((path) => path.startsWith(`${dir}/`))
   }
 
   get names(): string[] {
@@ -104,10 +104,10 @@ describe('the folder of a log', () => {
   it('of a topic "journal" that an earlier release has made is used, and the journal avoids its name', () => {
     const one = new Directory()
     const [log] = one.create(['journal', 1])
-    const folder = folderOf(log!)
+    const dir = dirOf(log!)
     one.restart('stop', () => {
-      one.copy(folder, '/data/journal-1')
-      one.disk.drop(folder)
+      one.copy(dir, '/data/journal-1')
+      one.disk.drop(dir)
     })
     one.write(one.logs[0]!, 8)
     expect(one.names).toContain('journal-2')
@@ -150,7 +150,7 @@ describe('a start', () => {
   it('does not touch a copy that is named after a date, also if the original is gone', () => {
     const one = new Directory()
     const [log] = one.create(['orders', 0])
-    one.restart('stop', () => one.copy(folderOf(log!), '/data/backup-20261226'))
+    one.restart('stop', () => one.copy(dirOf(log!), '/data/backup-20261226'))
     one.delete(one.logs[0]!)
     one.disk.fault = (_, path) => (path.includes('backup') ? 'EACCES' : undefined)
     one.restart('crash')
@@ -177,7 +177,7 @@ describe('a start', () => {
     const other = one.opened.world.ask<PartitionLog>((done) => one.opened.directory.create(request, done))
     one.write(other, 2)
     one.opened.world.kill()
-    one.copy(folderOf(log!), folderOf(log!).replace('Orders', 'saved-Orders'))
+    one.copy(dirOf(log!), dirOf(log!).replace('Orders', 'saved-Orders'))
     const { logs } = openDirectory(new SimWorld(2, one.disk), OPTIONS).found
     expect(logs.filter(({ topic }) => topic === 'Orders')).toHaveLength(2)
     expect(logs).toHaveLength(opened)
@@ -186,7 +186,7 @@ describe('a start', () => {
   it('moves a second marked folder of a partition aside, so that it cannot displace a later log', () => {
     const one = new Directory()
     const [log] = one.create(['journal', 5])
-    one.restart('stop', () => one.copy(folderOf(log!), '/data/journal-5+ffffffffffffffff'))
+    one.restart('stop', () => one.copy(dirOf(log!), '/data/journal-5+ffffffffffffffff'))
     one.delete(one.logs[0]!)
     one.restart('stop')
     expect(one.filesIn('/data/stray').filter((path) => path.endsWith('.log'))).toHaveLength(1)
@@ -213,7 +213,7 @@ describe('with drawn names and foreign files', () => {
     'to-delete/note',
     'lost+found/#1',
   ]
-  const IN_FOLDER = ['note.tmp', 'note.deleted', 'note.new', 'note.cleaned', '00000000000000000000.log.bak', 'old/note']
+  const IN_DIR = ['note.tmp', 'note.deleted', 'note.new', 'note.cleaned', '00000000000000000000.log.bak', 'old/note']
   const first = Number(process.env['MILLRACE_SEED'] ?? 1)
 
   it.each(Array.from({ length: 2 * inject('depth') }, (_, at) => first + at))('nothing is lost, seed %i', (seed) => {
@@ -233,15 +233,15 @@ describe('with drawn names and foreign files', () => {
         if (!one.logs.some((other) => other.topic === topic && other.partition === partition))
           one.create([topic, partition])
       } else if (roll < 7) {
-        const path = log.inspection.segments[0]!.logPath.replace(/[^/]+$/, pick(IN_FOLDER))
+        const path = log.inspection.segments[0]!.logPath.replace(/[^/]+$/, pick(IN_DIR))
         if (!one.disk.has(path)) put(path)
       } else if (roll < 8) one.delete(log)
       else one.restart(pick(['stop', 'crash']))
       expect(one.names.filter((name) => name.length > 255)).toEqual([])
     }
     one.restart('crash')
-    const folders = one.logs.map((log) => log.inspection.segments[0]!.logPath.toLowerCase())
-    expect(new Set(folders).size).toBe(folders.length)
+    const dirs = one.logs.map((log) => log.inspection.segments[0]!.logPath.toLowerCase())
+    expect(new Set(dirs).size).toBe(dirs.length)
     const kept = one.disk.paths().filter((path) => {
       try {
         return notes.has(one.disk.file(path)) && NOTE.equals(one.disk.file(path).content)
