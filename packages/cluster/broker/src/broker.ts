@@ -22,7 +22,7 @@ import { NodeStreams } from './node-streams/node-streams.ts'
 import { PartitionLogger } from './partition-logger.ts'
 import { PeriodicTasks, type PeriodicTasksParts } from './periodic-tasks.ts'
 import { acceptRelay } from './relay/relay.ts'
-import { Answers } from './replicas/answers.ts'
+import { AppendResponses } from './replicas/append-responses.ts'
 import { FullDirectories } from './replicas/full-directories.ts'
 import { PendingReplicas } from './replicas/pending-replicas.ts'
 import type { BrokerReplica } from './replicas/replica.ts'
@@ -33,7 +33,7 @@ import { ReplicaSlots } from './replicas/replica-slots.ts'
 import { ReplicaTicks } from './replicas/replica-ticks.ts'
 import { ServedReplicas } from './replicas/served-replicas.ts'
 import { ReplicationStreams } from './replication/replication-streams.ts'
-import type { PartitionQuestion } from './transactions/partition-questions.ts'
+import type { Verification } from './transactions/transaction-verifier.ts'
 import { TransactionServices } from './transactions/transaction-services.ts'
 import { Turn } from './turn.ts'
 import type { BrokerConfig, BrokerContext } from './types.ts'
@@ -117,13 +117,13 @@ class BrokerNode implements Broker, BrokerInspection {
     const replicaParts = {
       ...shared,
       ...disks,
-      answers: new Answers(schedule),
+      responses: new AppendResponses(schedule),
       pending: new PendingReplicas(schedule),
       reads: new ReplicaReads(world, counters, membership.outOfRangeCheck),
       send: (replica: BrokerReplica, message: PartitionMessage): void => streams.send(replica, message),
       writeRefused: (replica: BrokerReplica, error: IoError): void =>
         disks.fullDirectories.writeRefused(replica, error),
-      askCoordinator: (question: PartitionQuestion): void => transactions.ask(question),
+      verifyTransaction: (verification: Verification): void => transactions.ask(verification),
       roleChanged: (replica: BrokerReplica): void => {
         streams.roleChanged(replica)
         groups.replicaChanged(replica)
@@ -294,22 +294,22 @@ function createDiskParts(shared: PeriodicTasksParts & MembershipParts): DiskPart
   const appended = (): number => counters.leaderAppends + counters.followerAppends
   const stamps = new DirectoryStamps({ world, appended, stamped: heartbeatSoon }, directories.list)
   const tasks = new PeriodicTasks(shared)
-  const hurryRetention = (): void => tasks.hurryRetention()
+  const expediteRetention = (): void => tasks.expediteRetention()
   const { image } = membership
-  const fullDirectories = new FullDirectories({ world, image, directories, replicas, hurryRetention, heartbeatSoon })
+  const fullDirectories = new FullDirectories({ world, image, directories, replicas, expediteRetention, heartbeatSoon })
   const usedProducerIds = new UsedProducerIds(world, directories.list)
   return { directories, stamps, usedProducerIds, tasks, fullDirectories }
 }
 
-type StageParts = Pick<LifecycleParts, 'turn' | 'pending' | 'membership' | 'streams' | 'answers'> &
+type StageParts = Pick<LifecycleParts, 'turn' | 'pending' | 'membership' | 'streams' | 'responses'> &
   Pick<MembershipParts, 'partitionLogger'>
 
 /** What happens at the end of each turn, in this order. */
-function addStages({ turn, pending, membership, streams, answers, partitionLogger }: StageParts): void {
+function addStages({ turn, pending, membership, streams, responses, partitionLogger }: StageParts): void {
   turn.stage(() => pending.write())
   turn.stage(() => membership.alterRequests.flush())
   turn.stage(() => streams.flush())
-  turn.stage(() => answers.give())
+  turn.stage(() => responses.deliver())
   turn.stage(() => pending.notify())
   turn.stage(() => partitionLogger.flush())
 }

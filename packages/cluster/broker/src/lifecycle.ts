@@ -8,7 +8,7 @@ import type { UsedProducerIds } from './directories/used-producer-ids.ts'
 import type { LagService } from './lag/lag-service.ts'
 import type { BrokerStatus } from './metrics.ts'
 import type { PeriodicTasks } from './periodic-tasks.ts'
-import type { Answers } from './replicas/answers.ts'
+import type { AppendResponses } from './replicas/append-responses.ts'
 import type { FullDirectories } from './replicas/full-directories.ts'
 import type { PendingReplicas } from './replicas/pending-replicas.ts'
 import type { ReplicaSet } from './replicas/replica-set.ts'
@@ -36,7 +36,7 @@ export interface LifecycleParts {
   readonly membership: Membership
   readonly replicaSet: ReplicaSet
   readonly pending: PendingReplicas
-  readonly answers: Answers
+  readonly responses: AppendResponses
   readonly streams: ReplicationStreams
   readonly groups: GroupCoordinator
   readonly transactions: TransactionServices
@@ -182,7 +182,7 @@ export class Lifecycle {
   private finish(): void {
     if (this.phase === 'stopped') return
     this.phase = 'stopped'
-    const { turn, tasks, directories, membership, replicaSet, pending, answers, streams, groups, lags } = this.parts
+    const { turn, tasks, directories, membership, replicaSet, pending, responses, streams, groups, lags } = this.parts
     membership.stopServing()
     directories.stop()
     tasks.end()
@@ -197,7 +197,7 @@ export class Lifecycle {
     streams.end('this broker is shutting down')
     membership.end()
     turn.end()
-    answers.give()
+    responses.deliver()
     pending.notify()
     this.started(null)
     this.later(() => this.silent?.())

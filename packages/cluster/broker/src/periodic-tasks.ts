@@ -2,7 +2,7 @@ import { BUDGETS, LIMITS, type Steps, type Timer, type World } from '@millrace/b
 import { brokerConfigValue, parseBoolean, parseWhole, type Properties } from '@millrace/settings'
 import { LeaderlessReport } from '@millrace/metadata'
 import type { CompactionSettings } from '@millrace/storage'
-import { BelievedTime } from './believed-time.ts'
+import { RetentionClock } from './retention-clock.ts'
 import type { Membership } from './controller-link/membership.ts'
 import { SteadyTime } from './coordinators/runtime/steady-time.ts'
 import type { LogDirectories } from './directories/log-directories.ts'
@@ -18,7 +18,7 @@ const TRANSACTIONS_CHECK_US = 5_000_000
 /** The maximum interval of retention checks while a disk is full. */
 const RETENTION_WHEN_FULL_US = 30_000_000
 /** Looking for logs to compact visits every log. */
-const SHORTEST_COMPACTION_INTERVAL_MS = 100
+const MIN_COMPACTION_INTERVAL_MS = 100
 /** A longer compaction interval is read again after this time, because it may have been shortened. */
 const COMPACTION_RECHECK_US = 15_000_000
 const TICKS_PER_DISK_CHECK = 10
@@ -48,7 +48,7 @@ export class PeriodicTasks {
   private readonly timers = new Map<string, Timer>()
   private readonly leaderless = new LeaderlessReport()
   private readonly longTransactions: LongTransactions
-  private readonly believedTime: BelievedTime
+  private readonly retentionClock: RetentionClock
   private readonly producerTime: SteadyTime
   private lastTickUs = 0
   private ticks = 0
@@ -56,7 +56,7 @@ export class PeriodicTasks {
   constructor(parts: PeriodicTasksParts) {
     this.parts = parts
     this.longTransactions = new LongTransactions(parts.world)
-    this.believedTime = new BelievedTime(parts.world.clock)
+    this.retentionClock = new RetentionClock(parts.world.clock)
     this.producerTime = new SteadyTime(parts.world.clock)
   }
 
@@ -84,7 +84,7 @@ export class PeriodicTasks {
   }
 
   /** Applies retention now, and more often than usual, because a disk is full. */
-  hurryRetention(): void {
+  expediteRetention(): void {
     if (!this.timers.has('retention')) return
     this.timers.get('retention')?.cancel()
     this.startRetention()
@@ -126,8 +126,8 @@ export class PeriodicTasks {
   }
 
   private applyRetention(): void {
-    const now = this.believedTime.nowMs()
-    for (const replica of this.parts.replicas.all()) replica.applyRetention(now, this.believedTime.rightMs)
+    const now = this.retentionClock.nowMs()
+    for (const replica of this.parts.replicas.all()) replica.applyRetention(now, this.retentionClock.rightMs)
   }
 
   /** Does one step in each turn. A pass that is still in progress when the next one is due continues instead. */
@@ -176,7 +176,7 @@ export class PeriodicTasks {
 
   private compact(): void {
     const settings = compactionSettings(this.properties)
-    if (settings !== null) this.parts.directories.compact({ ...settings, nowMs: () => this.believedTime.nowMs() })
+    if (settings !== null) this.parts.directories.compact({ ...settings, nowMs: () => this.retentionClock.nowMs() })
   }
 
   /** The current settings of this broker: some can be changed while it runs. */
@@ -209,5 +209,5 @@ function compactionSettings(properties: Properties): CompactionSettings | null {
 }
 
 function compactionIntervalMs(properties: Properties): number {
-  return Math.max(SHORTEST_COMPACTION_INTERVAL_MS, parseWhole(brokerConfigValue(properties, 'log.cleaner.backoff.ms')))
+  return Math.max(MIN_COMPACTION_INTERVAL_MS, parseWhole(brokerConfigValue(properties, 'log.cleaner.backoff.ms')))
 }

@@ -6,7 +6,7 @@ import type { EpochEnd, FlushMode, LogSlice, ReadMemory, TimestampHit } from '@m
 import type { ProducerIdentity, ProducerView } from '@millrace/transactions'
 import type { BrokerFailures } from './controller-link/broker-failures.ts'
 import type { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
-import type { AppendAnswer } from './replicas/answers.ts'
+import type { AppendCallback } from './replicas/append-responses.ts'
 import type { ProducedTransaction, ReplicaTransactions, Transactions } from './transactions/types.ts'
 
 /** The configuration of a broker. Values are validated already; times are in milliseconds. */
@@ -81,14 +81,14 @@ export interface OffsetLimits {
   readonly isolation: 0 | 1
 }
 
-export interface OffsetAnswer {
+export interface OffsetResult {
   readonly error: ErrorCode
   readonly offset: number
   readonly leaderEpoch: number
 }
 
 /** The response to OffsetForLeaderEpoch. */
-export interface EpochAnswer {
+export interface EpochEndResult {
   readonly error: ErrorCode
   readonly epoch: number
   readonly endOffset: number
@@ -137,7 +137,7 @@ export interface Replica {
    * once, and never during this call. `isSerial`: the client has only one batch of the partition in flight.
    */
   // oxlint-disable-next-line max-params -- a batch, what the client wants, and how it sends.
-  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, isSerial?: boolean): void
+  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, isSerial?: boolean): void
   /**
    * Whether appended batches wait in memory because the disk does not keep up. Then `done` is called when they were written or rejected. A
    * client with acks=0 gets no responses that could apply backpressure, so nothing more should be read from it until then.
@@ -151,8 +151,8 @@ export interface Replica {
   /** Reads complete batches that the client may read, like `PartitionLog.read`. Call `fetchState` first. */
   read(offset: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null
   /** OFFSET_NOT_AVAILABLE while a new leader doesn't know what is committed. Handlers translate it for old request versions. */
-  latestOffset(currentLeaderEpoch: number, isolation: 0 | 1): OffsetAnswer
-  earliestOffset(currentLeaderEpoch: number): OffsetAnswer
+  latestOffset(currentLeaderEpoch: number, isolation: 0 | 1): OffsetResult
+  earliestOffset(currentLeaderEpoch: number): OffsetResult
   /** Finds the first record with this timestamp or a later one; null if there is none that the client may read. */
   offsetForTimestamp(
     timestamp: number,
@@ -161,7 +161,7 @@ export interface Replica {
   ): void
   maxTimestamp(limits: OffsetLimits, done: (error: ErrorCode, hit: TimestampHit | null) => void): void
   /** For OffsetForLeaderEpoch. `epoch` and `endOffset` are -1 if the epoch is unknown. */
-  epochEnd(epoch: number, currentLeaderEpoch: number): EpochAnswer
+  epochEnd(epoch: number, currentLeaderEpoch: number): EpochEndResult
   /** For DeleteRecords; an offset of -1 is the high watermark. Calls `done` when every in-sync replica has moved its log start. The caller handles the timeout, and cancels what is returned. */
   deleteRecords(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer
   /** The idempotent producers that the leader knows; an error if this replica doesn't lead. */
@@ -236,15 +236,15 @@ export interface ForwardRequest {
   readonly timeoutMs: number
 }
 
-/** A request to the coordinator of a group. Either `answered` or `failed` is called once, possibly at once; neither after it was cancelled. */
-export interface GroupQuestion<R> {
+/** A request to the coordinator of a group. Either `completed` or `failed` is called once, possibly at once; neither after it was cancelled. */
+export interface GroupCall<R> {
   readonly groupId: string
   /** Waits some seconds while the coordinator loads its groups, instead of failing at once. */
   readonly waitsForLoading?: boolean
   /** How many bytes of the request the coordinator retains. Clients get a retriable error while members use too much memory. */
   readonly keptBytes?: number
   request(reply: Reply<R>): GroupRequest
-  answered(response: R): void
+  completed(response: R): void
   /** COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
   failed(error: ErrorCode): void
 }
@@ -259,16 +259,12 @@ export type ListedGroups = readonly {
 /** The groups that this broker coordinates, as the handlers of Kafka's protocol see them. */
 export interface Groups {
   /** Sends a request to the coordinator, if that is this broker. The returned function cancels the request. */
-  ask<R>(question: GroupQuestion<R>): () => void
+  ask<R>(call: GroupCall<R>): () => void
   /**
    * The same for offsets in the transaction of a producer, once its coordinator has confirmed that the group's partition belongs to it. `failed` may also get
    * the error of that coordinator.
    */
-  askInTransaction<R>(
-    question: GroupQuestion<R>,
-    producer: ProducerIdentity,
-    transaction: ProducedTransaction,
-  ): () => void
+  askInTransaction<R>(call: GroupCall<R>, producer: ProducerIdentity, transaction: ProducedTransaction): () => void
   /** The number of the partition of `__consumer_offsets` that stores the group, which is known before the topic exists. */
   partitionOf(groupId: string): number
   /** The partition whose leader coordinates the group. Null if `__consumer_offsets` doesn't exist; then it is being created. */
@@ -297,4 +293,4 @@ export interface BrokerContext {
   readonly failures: BrokerFailures
 }
 
-export type { AppendAnswer, PartitionImage }
+export type { AppendCallback, PartitionImage }

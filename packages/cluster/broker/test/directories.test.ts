@@ -2,7 +2,7 @@ import { type DirEntry, type Disk, ErrorCode, IoError, readSmallFile, replaceSma
 import { describe, expect, it } from 'vitest'
 import { Cluster, eventually, type TestBroker } from './cluster.ts'
 import { promised } from './promised.ts'
-import { FolderQueues, type LogDirectories } from '../src/directories/log-directories.ts'
+import { DirectoryQueues, type LogDirectories } from '../src/directories/log-directories.ts'
 import type { LogDirectory } from '../src/directories/log-directory.ts'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
 
@@ -280,7 +280,7 @@ describe('a broker with two directories', () => {
 
 describe('tasks on folders', () => {
   it('run one after another for the same folder, and in parallel for different ones', () => {
-    const queues = new FolderQueues()
+    const queues = new DirectoryQueues()
     const order: string[] = []
     const ends: (() => void)[] = []
     for (const name of ['a', 'a', 'b', 'a'])

@@ -25,7 +25,7 @@ function ask<R>(cluster: Cluster, request: (reply: Reply<R>) => TransactionReque
       transactionalId: 'x',
       waitsForLoading: true,
       request,
-      answered: resolve,
+      completed: resolve,
       failed: (error) => reject(new Error(`the coordinator answered ${error}`)),
     }),
   )

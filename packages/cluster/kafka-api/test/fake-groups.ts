@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import type { GroupQuestion, Groups, ListedGroups } from '@millrace/broker'
+import type { GroupCall, Groups, ListedGroups } from '@millrace/broker'
 import type { GroupRequest, GroupView, Reply } from '@millrace/groups'
 import { harness } from './harness.ts'
 import type { Harness, HarnessOptions, TestClient } from './harness.ts'
@@ -16,13 +16,13 @@ export class FakeGroups implements Groups {
   /** What this broker knows about every group. */
   group: GroupView | null = null
 
-  ask<R>(question: GroupQuestion<R>): () => void {
-    if (this.error === ErrorCode.NONE) this.asked.push(question.request((response) => question.answered(response)))
+  ask<R>(question: GroupCall<R>): () => void {
+    if (this.error === ErrorCode.NONE) this.asked.push(question.request((response) => question.completed(response)))
     else question.failed(this.error)
     return () => void this.dropped++
   }
 
-  askInTransaction<R>(question: GroupQuestion<R>): () => void {
+  askInTransaction<R>(question: GroupCall<R>): () => void {
     return this.ask(question)
   }
 

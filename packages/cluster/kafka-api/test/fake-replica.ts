@@ -2,11 +2,11 @@ import { ErrorCode } from '@millrace/base'
 import type { Done, Timer, Uuid, World } from '@millrace/base'
 import type {
   AbortedTransaction,
-  AppendAnswer,
+  AppendCallback,
   CoordinatedTransactions,
   FetchState,
   InSyncFollower,
-  OffsetAnswer,
+  OffsetResult,
   OffsetLimits,
   ProducedTransaction,
   ReadLimits,
@@ -96,7 +96,7 @@ export class FakeReplica implements Replica {
     },
     confirm: (_producer, _transaction, done) => done(ErrorCode.NONE),
     appendOffsets: (batch, answer) => this.append(batch, -1, answer),
-    refusalOfEnd: () => this.error,
+    markerError: () => this.error,
     end: (marker, done) => {
       const type = marker.commit ? 'commit' : 'abort'
       const batch = encodeMarker({ ...marker, type, offset: 0, leaderEpoch: 0, timestamp: 0 })
@@ -128,7 +128,7 @@ export class FakeReplica implements Replica {
     return this.behind !== null
   }
 
-  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer): void {
+  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendCallback): void {
     const error = this.error === ErrorCode.NONE ? this.appendError : this.error
     if (error !== ErrorCode.NONE) {
       this.world.timers.endOfTurn(() => answer(error, -1, -1, -1))
@@ -209,12 +209,12 @@ export class FakeReplica implements Replica {
     return null
   }
 
-  latestOffset(currentLeaderEpoch: number): OffsetAnswer {
+  latestOffset(currentLeaderEpoch: number): OffsetResult {
     const error = this.latestError === ErrorCode.NONE ? this.epochError(currentLeaderEpoch) : this.latestError
     return { error, offset: this.highWatermark, leaderEpoch: this.leaderEpoch }
   }
 
-  earliestOffset(currentLeaderEpoch: number): OffsetAnswer {
+  earliestOffset(currentLeaderEpoch: number): OffsetResult {
     return { error: this.epochError(currentLeaderEpoch), offset: this.logStart, leaderEpoch: this.leaderEpoch }
   }
 

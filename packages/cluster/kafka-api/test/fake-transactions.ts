@@ -1,5 +1,5 @@
 import { ErrorCode, type Reply } from '@millrace/base'
-import type { TransactionQuestion, Transactions } from '@millrace/broker'
+import type { TransactionCall, Transactions } from '@millrace/broker'
 import type { PartitionImage } from '@millrace/metadata'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@millrace/protocol'
 import type { TransactionRequest, TransactionView } from '@millrace/transactions'
@@ -15,8 +15,8 @@ export class FakeTransactions implements Transactions {
   listed: readonly TransactionView[] | ErrorCode = []
   readonly markers: WriteTxnMarkersRequest[] = []
 
-  ask<R>(question: TransactionQuestion<R>): () => void {
-    if (this.error === ErrorCode.NONE) this.asked.push(question.request((response) => question.answered(response)))
+  ask<R>(question: TransactionCall<R>): () => void {
+    if (this.error === ErrorCode.NONE) this.asked.push(question.request((response) => question.completed(response)))
     else question.failed(this.error)
     return () => {}
   }

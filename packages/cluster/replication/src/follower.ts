@@ -5,11 +5,11 @@ import { Backoff } from './tick-clock.ts'
 import type { AppendHeader, EpochRange, FromLeader, PartitionState } from './types.ts'
 
 const FIRST_RETRY_US = 20_000
-const LONGEST_RETRY_US = 1_000_000
+const MAX_RETRY_US = 1_000_000
 /** A Follow without a response is resent after this time. */
 const ANSWER_TIMEOUT_US = 2_000_000
 /** An idle follower resends its ack at this interval. A leader that does not know the session rejects it, and the follower begins a new one. */
-const ACK_REPEAT_US = 5_000_000
+const ACK_RESEND_US = 5_000_000
 
 /**
  * following: a Follow was sent and has no response yet. accepted: the log is a prefix of the leader's, and batches arrive. truncating: the node
@@ -25,7 +25,7 @@ export class Follower {
   private state: PartitionState
   private phase: Phase = 'stopped'
   private session = 0
-  private readonly backoff = new Backoff(FIRST_RETRY_US, LONGEST_RETRY_US)
+  private readonly backoff = new Backoff(FIRST_RETRY_US, MAX_RETRY_US)
   private askedAtUs = 0
   /** The leader epoch of the last record in the log. */
   private lastEpoch = -1
@@ -118,7 +118,7 @@ export class Follower {
   }
 
   private accepted(message: FromLeader & { readonly kind: 'accepted' }): void {
-    if (this.beginsTooLate(message.logStart)) return this.copyAnew(message.logStart)
+    if (this.beginsTooLate(message.logStart)) return this.restartLog(message.logStart)
     this.phase = 'accepted'
     this.replica.out.adoptPurge = message.purgedEnd ?? null
     // After an unclean election the new leader determines which records are committed.
@@ -204,7 +204,7 @@ export class Follower {
   private refused({ code, restartAt = null }: FromLeader & { readonly kind: 'refused' }): void {
     const { log, out } = this.replica
     if (code !== 'outOfRange') this.retryLater()
-    else if (restartAt !== null) this.copyAnew(restartAt)
+    else if (restartAt !== null) this.restartLog(restartAt)
     else
       out.quarantine = `the log has records of leader epoch ${log.lastEpoch()}, but leader ${this.leader} is in epoch ${this.epoch}`
   }
@@ -213,7 +213,7 @@ export class Follower {
    * A replica that may be elected must not become empty, so it leaves ISR and ELR first. It has missed a purge only if it is an older copy
    * that was not detected.
    */
-  private copyAnew(from: number): void {
+  private restartLog(from: number): void {
     const { log, out } = this.replica
     if (this.mayBeElected) {
       out.quarantine = `the log ends at offset ${log.endOffset}, and leader ${this.leader} has removed later tombstones or transaction markers`
@@ -285,7 +285,7 @@ export class Follower {
   private ack(): void {
     const { clock, log, out } = this.replica
     const known = log.ackableEnd === this.ackedEnd && log.logStart === this.ackedLogStart
-    if (known && clock.nowUs - this.ackedAtUs < ACK_REPEAT_US) return
+    if (known && clock.nowUs - this.ackedAtUs < ACK_RESEND_US) return
     this.ackedAtUs = clock.nowUs
     this.ackedEnd = log.ackableEnd
     if (this.ackedEnd > this.acknowledged) this.acknowledged = this.ackedEnd

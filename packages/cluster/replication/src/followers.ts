@@ -3,13 +3,13 @@ import type { Replica } from './replica.ts'
 import { FollowerSession } from './session.ts'
 import type { FollowerProgress } from './types.ts'
 
-const NOBODY: readonly FollowerSession[] = Object.freeze([])
+const EMPTY: readonly FollowerSession[] = Object.freeze([])
 
 /** What the leader knows of the other replicas: one entry for each, also before its first message. */
 export class Followers {
-  all: readonly FollowerSession[] = NOBODY
+  all: readonly FollowerSession[] = EMPTY
   /** Accepted followers with an open stream. */
-  streaming: readonly FollowerProgress[] = NOBODY
+  streaming: readonly FollowerProgress[] = EMPTY
   private readonly replica: Replica
 
   constructor(replica: Replica) {
@@ -86,6 +86,6 @@ export class Followers {
 
   updateStreaming(): void {
     const streaming = this.all.filter((follower) => follower.connected)
-    this.streaming = streaming.length === 0 ? NOBODY : streaming
+    this.streaming = streaming.length === 0 ? EMPTY : streaming
   }
 }

@@ -3,7 +3,7 @@ import { Backoff } from './tick-clock.ts'
 import type { AlterPartition, AlterResult } from './types.ts'
 
 const FIRST_RETRY_US = 100_000
-const LONGEST_RETRY_US = 5_000_000
+const MAX_RETRY_US = 5_000_000
 
 interface Pending {
   request: AlterPartition
@@ -33,7 +33,7 @@ export class InSyncSet {
   /** The partition epoch of `committed`. */
   partitionEpoch: number
   pending: Pending | null = null
-  readonly backoff = new Backoff(FIRST_RETRY_US, LONGEST_RETRY_US)
+  readonly backoff = new Backoff(FIRST_RETRY_US, MAX_RETRY_US)
   private readonly nextRequestId: () => number
 
   constructor(isr: readonly number[], partitionEpoch: number, nextRequestId: () => number) {

@@ -268,8 +268,8 @@ export class Leader {
   /** A follower that the controller rejected before is proposed separately, so that it cannot keep another one out of the ISR. */
   private expand(): void {
     if (!this.mayPropose()) return
-    const least = Math.max(this.replica.log.highWatermark, this.epochStart)
-    const isReady = (follower: FollowerSession): boolean => follower.durableEnd >= least && this.mayJoin(follower)
+    const minEnd = Math.max(this.replica.log.highWatermark, this.epochStart)
+    const isReady = (follower: FollowerSession): boolean => follower.durableEnd >= minEnd && this.mayJoin(follower)
     if (!this.followers.all.some(isReady)) return
     const ready = this.followers.all.filter(isReady)
     const fresh = ready.filter((follower) => follower.joinBackoff.attempts === 0)

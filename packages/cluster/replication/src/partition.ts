@@ -21,7 +21,7 @@ import type {
   ReplicaIdentity,
 } from './types.ts'
 
-const NOBODY: readonly never[] = Object.freeze([])
+const EMPTY: readonly never[] = Object.freeze([])
 
 /**
  * Creates the state machine of one replica of a partition. It works with offsets and epochs, never with the records.
@@ -112,11 +112,11 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
   }
 
   get isr(): readonly number[] {
-    return this.leader?.isr.committed ?? NOBODY
+    return this.leader?.isr.committed ?? EMPTY
   }
 
   get followers(): readonly FollowerProgress[] {
-    return this.leader?.streaming ?? NOBODY
+    return this.leader?.streaming ?? EMPTY
   }
 
   get inspection(): PartitionInspection {
@@ -136,15 +136,15 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
   }
 
   get confirmedIsr(): readonly number[] {
-    return this.leader?.isr.confirmed ?? NOBODY
+    return this.leader?.isr.confirmed ?? EMPTY
   }
 
   get maximalIsr(): readonly number[] {
-    return this.leader?.isr.maximal ?? NOBODY
+    return this.leader?.isr.maximal ?? EMPTY
   }
 
   get promises(): readonly FollowerPromise[] {
-    return this.leader?.promises ?? NOBODY
+    return this.leader?.promises ?? EMPTY
   }
 
   get acknowledged(): number {

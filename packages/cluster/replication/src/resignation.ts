@@ -4,7 +4,7 @@ import type { FollowerSession } from './session.ts'
 /** A follower that reaches its leader connects again within this time. */
 const RECONNECT_US = 2_000_000
 /** A late tick counts for no more than this, because what arrived during a pause of this process has not been read yet. */
-const LONGEST_TICK_US = RECONNECT_US / 4
+const MAX_TICK_US = RECONNECT_US / 4
 
 /**
  * Decides when a leader offers its leadership to the followers that it cannot reach. The controller does not see network partitions between brokers, so without this the
@@ -39,7 +39,7 @@ export class Resignation {
   tick(followers: readonly FollowerSession[], minInsyncReplicas: number): readonly number[] | null {
     if (this.shrunkAt === null) return null
     const { brokers, clock, log } = this.replica
-    const passedUs = Math.min(clock.nowUs - this.lastUs, LONGEST_TICK_US)
+    const passedUs = Math.min(clock.nowUs - this.lastUs, MAX_TICK_US)
     this.lastUs = clock.nowUs
     const reached = followers.filter(({ connected }) => connected)
     const unreached = followers.filter(({ connected, brokerId }) => !connected && brokers.get(brokerId)?.eligible)

@@ -3,7 +3,7 @@ import { Backoff } from './tick-clock.ts'
 import type { FollowerProgress } from './types.ts'
 
 const FIRST_JOIN_RETRY_US = 200_000
-const LONGEST_JOIN_RETRY_US = 5_000_000
+const MAX_JOIN_RETRY_US = 5_000_000
 
 /** A session number that is unique on this node: 53 random bits, never 0. */
 export function newSession(random: Random): number {
@@ -41,7 +41,7 @@ export class FollowerSession implements FollowerProgress {
   caughtUpUs: number
   sentHighWatermark = -1
   sentLogStart = -1
-  readonly joinBackoff = new Backoff(FIRST_JOIN_RETRY_US, LONGEST_JOIN_RETRY_US)
+  readonly joinBackoff = new Backoff(FIRST_JOIN_RETRY_US, MAX_JOIN_RETRY_US)
 
   constructor(brokerId: number, caughtUpUs: number) {
     this.brokerId = brokerId

@@ -4,19 +4,19 @@
  */
 export class TickClock {
   nowUs = 0
-  private readonly longestTickUs: number
+  private readonly maxTickUs: number
   private lastUs: number | null = null
 
-  constructor(longestTickUs: number) {
-    this.longestTickUs = longestTickUs
+  constructor(maxTickUs: number) {
+    this.maxTickUs = maxTickUs
   }
 
   /** Returns false for a late tick, at which no follower may be removed from the ISR. */
   tick(nowUs: number): boolean {
     const passed = this.lastUs === null ? 0 : Math.max(0, nowUs - this.lastUs)
     this.lastUs = nowUs
-    this.nowUs += Math.min(passed, this.longestTickUs)
-    return passed <= this.longestTickUs
+    this.nowUs += Math.min(passed, this.maxTickUs)
+    return passed <= this.maxTickUs
   }
 }
 
@@ -25,15 +25,15 @@ export class Backoff {
   retryAtUs = 0
   attempts = 0
   private readonly firstUs: number
-  private readonly longestUs: number
+  private readonly maxUs: number
 
-  constructor(firstUs: number, longestUs: number) {
+  constructor(firstUs: number, maxUs: number) {
     this.firstUs = firstUs
-    this.longestUs = longestUs
+    this.maxUs = maxUs
   }
 
   failed(nowUs: number): void {
-    this.retryAtUs = nowUs + Math.min(this.firstUs * 2 ** Math.min(this.attempts, 30), this.longestUs)
+    this.retryAtUs = nowUs + Math.min(this.firstUs * 2 ** Math.min(this.attempts, 30), this.maxUs)
     this.attempts += 1
   }
 

@@ -61,16 +61,16 @@ export class AlterRequests {
     this.unsent = false
   }
 
-  replies(answers: readonly AlterPartitionAnswer[]): void {
+  replies(replies: readonly AlterPartitionAnswer[]): void {
     const byPartition = new Map<string, Request>()
     for (const request of this.requests.values())
       byPartition.set(`${request.replica.topicId}/${request.replica.partition}`, request)
-    for (const answer of answers) {
-      const request = byPartition.get(`${answer.topicId}/${answer.partition}`)
-      if (request === undefined || request.alter.requestId !== answer.requestId) continue
+    for (const reply of replies) {
+      const request = byPartition.get(`${reply.topicId}/${reply.partition}`)
+      if (request === undefined || request.alter.requestId !== reply.requestId) continue
       if (this.requests.get(request.replica) === request) this.requests.delete(request.replica)
-      if (answer.error === ErrorCode.NONE) this.parts.counters.isrChanges++
-      request.replica.step({ kind: 'alterReply', requestId: answer.requestId, result: resultOf(answer) })
+      if (reply.error === ErrorCode.NONE) this.parts.counters.isrChanges++
+      request.replica.step({ kind: 'alterReply', requestId: reply.requestId, result: resultOf(reply) })
     }
   }
 

@@ -24,7 +24,7 @@ export interface BrokerFailuresParts {
  * `suspect`: a connection to the broker broke less than a second ago, and the controller may be electing new leaders.
  * `lost`: a second later it was neither fenced nor connected again.
  */
-export type Standing = 'alive' | 'suspect' | 'lost'
+export type Liveness = 'alive' | 'suspect' | 'lost'
 
 /**
  * Whether this broker, which has had no controller for a session timeout, is isolated. `certain`: another broker has a controller, so this
@@ -57,7 +57,7 @@ export class BrokerFailures {
   connectionBroke(brokerId: number): void {
     const broker = this.parts.image.brokers.get(brokerId)
     if (brokerId === this.parts.brokerId || broker === undefined || broker.fenced) return
-    if (this.standing(brokerId) === 'alive') this.suspects.set(brokerId, this.parts.clock.monotonicUs())
+    if (this.liveness(brokerId) === 'alive') this.suspects.set(brokerId, this.parts.clock.monotonicUs())
   }
 
   connectionOpened(brokerId: number): void {
@@ -93,7 +93,7 @@ export class BrokerFailures {
    * Whether clients may be sent to a broker. Without a controller a suspected broker is lost for a few seconds only: this broker may be the one
    * behind a network partition, and then it must not keep clients away from leaders that they can reach.
    */
-  standing(brokerId: number): Standing {
+  liveness(brokerId: number): Liveness {
     const since = this.suspects.get(brokerId)
     if (since === undefined) return 'alive'
     const age = this.parts.clock.monotonicUs() - since

@@ -40,7 +40,7 @@ export interface ControllerSessionHandler {
   broke(controllerId: number): void
   /** The controller confirmed the broker epoch in an exchange that began after the last pause of this process. */
   epochConfirmed(): void
-  heartbeatAnswered(): void
+  heartbeatAcknowledged(): void
   mayShutDown(): void
   received(frame: SessionFrame): void
 }
@@ -82,7 +82,7 @@ export class ControllerSession {
   private heartbeatWanted = false
   private sent = 0
   /** When the outstanding heartbeats were sent, the oldest first. */
-  private unansweredUs: number[] = []
+  private outstandingUs: number[] = []
   /** Heartbeats sent since the controller last sent anything. */
   private silentHeartbeats = 0
   /** The process was paused, and the controller has not confirmed the broker epoch since. */
@@ -119,8 +119,8 @@ export class ControllerSession {
 
   /** Whether this controller responds to heartbeats and knows of no other active one. */
   hasOnlyController(id: number): boolean {
-    const isAnswered = this.target === id && this.confirmedUs > Number.NEGATIVE_INFINITY
-    return isAnswered && this.controllers.all.every((controller) => controller.id === id)
+    const isAcknowledged = this.target === id && this.confirmedUs > Number.NEGATIVE_INFINITY
+    return isAcknowledged && this.controllers.all.every((controller) => controller.id === id)
   }
 
   start(): void {
@@ -188,7 +188,7 @@ export class ControllerSession {
     this.registerTimer = afterTicks(this.world.timers, timeoutUs, () => {
       this.log.warn({ controller: this.target }, 'controller does not respond: trying the next one')
       this.failures++
-      this.disconnect('no answer')
+      this.disconnect('no response')
       this.retry()
     })
   }
@@ -292,7 +292,7 @@ export class ControllerSession {
   }
 
   private heartbeatReply(frame: ControllerFrameOf<'heartbeatReply'>): void {
-    const sentUs = this.unansweredUs.shift()
+    const sentUs = this.outstandingUs.shift()
     if (frame.error !== ErrorCode.NONE) {
       this.log.warn(
         { controller: this.target, error: frame.error },
@@ -305,14 +305,14 @@ export class ControllerSession {
     // The response may overtake a long backlog of metadata, in which other brokers lead the partitions of this one.
     if (sentUs !== undefined && this.handler.image.index >= frame.committedIndex) this.confirmed(sentUs)
     this.controllers.learn(frame.controllers)
-    this.handler.heartbeatAnswered()
+    this.handler.heartbeatAcknowledged()
     if (frame.mayShutDown) this.handler.mayShutDown()
   }
 
   private confirmed(sentUs: number): void {
     this.confirmedUs = sentUs
-    const answered = this.sent - this.unansweredUs.length
-    if (this.confirmingHeartbeat === 0 || answered < this.confirmingHeartbeat) return
+    const responded = this.sent - this.outstandingUs.length
+    if (this.confirmingHeartbeat === 0 || responded < this.confirmingHeartbeat) return
     this.pausePending = false
     this.confirmingHeartbeat = 0
     this.handler.epochConfirmed()
@@ -324,7 +324,7 @@ export class ControllerSession {
     this.heartbeatTimer?.cancel()
     this.heartbeatTimer = this.world.timers.after(this.handler.heartbeatMs() * 1000, () => this.heartbeatDue())
     this.sent++
-    this.unansweredUs.push(this.world.clock.monotonicUs())
+    this.outstandingUs.push(this.world.clock.monotonicUs())
     if (this.pausePending && this.confirmingHeartbeat === 0) this.confirmingHeartbeat = this.sent
     this.send({ kind: 'heartbeat', ...this.handler.heartbeat() })
   }
@@ -365,7 +365,7 @@ export class ControllerSession {
     this.heartbeatTimer?.cancel()
     this.heartbeatWanted = false
     this.sent = 0
-    this.unansweredUs = []
+    this.outstandingUs = []
     this.confirmedUs = Number.NEGATIVE_INFINITY
     this.endSilence()
     this.confirmingHeartbeat = 0

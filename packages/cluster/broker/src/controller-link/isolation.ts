@@ -49,8 +49,8 @@ export class IsolationWatch {
   /** For how long another broker has had a controller. After a session timeout this one is fenced, whatever becomes of the others. */
   private excludedTicks = 0
   /** Whether witnesses have a controller, by `keyOf`. Unresponsive ones are missing. */
-  private readonly answers = new Map<string, boolean>()
-  private readonly questions = new Map<string, PeerStream>()
+  private readonly results = new Map<string, boolean>()
+  private readonly probes = new Map<string, PeerStream>()
 
   constructor(parts: IsolationWatchParts) {
     this.parts = parts
@@ -75,7 +75,7 @@ export class IsolationWatch {
     this.doubtTicks = 0
     this.excludedTicks = 0
     this.endSurvey()
-    this.answers.clear()
+    this.results.clear()
     this.set('none')
   }
 
@@ -86,7 +86,7 @@ export class IsolationWatch {
     if (this.excludedTicks >= TICKS_PER_SESSION) return this.set('certain')
     if (this.silentTicks % TICKS_PER_SURVEY === 0) this.survey()
     if (this.noBrokerHasController || this.noMajorityIsLeft) this.doubtTicks = 0
-    const isExcluded = this.brokers.some((broker) => this.answerOf(broker) === true)
+    const isExcluded = this.brokers.some((broker) => this.resultOf(broker) === true)
     this.excludedTicks = isExcluded ? this.excludedTicks + 1 : 0
     if (this.doubtTicks < TICKS_PER_SESSION) return this.set('none')
     this.set(isExcluded ? 'certain' : 'possible')
@@ -95,13 +95,13 @@ export class IsolationWatch {
   /** A broker that was fenced before need not respond. One that has no metadata yet does not know the others. */
   private get noBrokerHasController(): boolean {
     const { brokers } = this.parts.image
-    const mayHaveOne = (broker: Witness): boolean => this.answerOf(broker) ?? brokers.get(broker.id)?.fenced === false
+    const mayHaveOne = (broker: Witness): boolean => this.resultOf(broker) ?? brokers.get(broker.id)?.fenced === false
     return brokers.size > 0 && !this.brokers.some(mayHaveOne)
   }
 
   private get noMajorityIsLeft(): boolean {
     const { voters } = this
-    return voters.filter((voter) => this.answerOf(voter) !== false).length * 2 <= voters.length
+    return voters.filter((voter) => this.resultOf(voter) !== false).length * 2 <= voters.length
   }
 
   private get brokers(): readonly Witness[] {
@@ -116,8 +116,8 @@ export class IsolationWatch {
     return this.parts.session.voters.map(({ id, address }) => ({ purpose: 'broker', id, address }))
   }
 
-  private answerOf(witness: Witness): boolean | undefined {
-    return this.answers.get(keyOf(witness))
+  private resultOf(witness: Witness): boolean | undefined {
+    return this.results.get(keyOf(witness))
   }
 
   private survey(): void {
@@ -126,36 +126,36 @@ export class IsolationWatch {
   }
 
   private endSurvey(): void {
-    for (const [key, stream] of this.questions) {
-      this.answers.delete(key)
-      stream.close('no answer')
+    for (const [key, stream] of this.probes) {
+      this.results.delete(key)
+      stream.close('no response')
     }
-    this.questions.clear()
+    this.probes.clear()
   }
 
   private ask(witness: Witness): void {
     const { peers } = this.parts.world
     const { address, purpose } = witness
     const key = keyOf(witness)
-    if (this.questions.has(key)) return
-    const answered = (hasController: boolean | null): void => {
-      if (hasController === null || this.questions.get(key) !== stream) return
-      this.questions.delete(key)
-      this.answers.set(key, hasController)
+    if (this.probes.has(key)) return
+    const responded = (hasController: boolean | null): void => {
+      if (hasController === null || this.probes.get(key) !== stream) return
+      this.probes.delete(key)
+      this.results.set(key, hasController)
       stream.close('probe completed')
     }
     const stream = peers.open(address, 'control', Hello.encode({ ...this.parts.membership.hello(), purpose }), {
-      opened: (bytes) => answered(namesController(bytes, purpose)),
+      opened: (bytes) => responded(namesController(bytes, purpose)),
       frame: () => {},
       drained: () => {},
       closed: (why) => {
         // A node rejects the stream while it starts or stops.
-        if (why === 'refused') answered(false)
-        else if (this.questions.get(key) === stream)
-          peers.probe(address, (seen) => answered(seen === 'refused' ? false : null))
+        if (why === 'refused') responded(false)
+        else if (this.probes.get(key) === stream)
+          peers.probe(address, (seen) => responded(seen === 'refused' ? false : null))
       },
     })
-    this.questions.set(key, stream)
+    this.probes.set(key, stream)
   }
 
   private set(isolation: Isolation): void {

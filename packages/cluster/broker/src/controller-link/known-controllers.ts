@@ -51,7 +51,7 @@ export class KnownControllers {
 
   /** Reads what an earlier process of this broker has learned. */
   load(done: () => void): void {
-    readControllers(this.disk, this.folders, (controllers, text) => {
+    readControllers(this.disk, this.paths, (controllers, text) => {
       this.learned = controllers
       this.stored = text
       const { all } = this
@@ -109,7 +109,7 @@ export class KnownControllers {
     if (isNew) {
       this.learned = controllers.map(knownAt)
       this.stored = text
-      this.outdated = this.folders
+      this.outdated = this.paths
     }
     if (this.outdated.length > 0) this.write(isNew)
   }
@@ -119,24 +119,24 @@ export class KnownControllers {
     const content = new TextEncoder().encode(this.stored)
     const failed: string[] = []
     this.writing = true
-    const next = ([folder, ...others]: readonly string[]): void => {
-      if (folder === undefined) {
+    const next = ([path, ...others]: readonly string[]): void => {
+      if (path === undefined) {
         this.outdated = failed
         this.writing = false
         return
       }
       const written: Done<void> = (error) => {
-        if (error !== null) failed.push(folder)
+        if (error !== null) failed.push(path)
         if (error !== null && isFirst)
-          this.log.warn({ directory: folder, error }, `cannot write the addresses of the controllers to ${folder}`)
+          this.log.warn({ directory: path, error }, `cannot write the addresses of the controllers to ${path}`)
         next(others)
       }
-      replaceSmallFile(this.disk, folder, NAME, content)(written)
+      replaceSmallFile(this.disk, path, NAME, content)(written)
     }
     next(this.outdated)
   }
 
-  private get folders(): readonly string[] {
+  private get paths(): readonly string[] {
     return this.config.logDirs.filter(({ failure }) => (failure ?? null) === null).map(({ path }) => path)
   }
 }
@@ -144,11 +144,11 @@ export class KnownControllers {
 /** Reads the controllers that an earlier process has stored in one of these directories, and the text of the file. There are none if it is missing. */
 export function readControllers(
   disk: Disk,
-  [folder, ...others]: readonly string[],
+  [path, ...others]: readonly string[],
   done: (controllers: readonly KnownController[], text: string) => void,
 ): void {
-  if (folder === undefined) return done([], '')
-  readSmallFile(disk, `${folder}/${NAME}`, (error, content) => {
+  if (path === undefined) return done([], '')
+  readSmallFile(disk, `${path}/${NAME}`, (error, content) => {
     const text = error === null && content !== null ? new TextDecoder().decode(content) : ''
     const controllers = parse(text)
     if (controllers === null) readControllers(disk, others, done)

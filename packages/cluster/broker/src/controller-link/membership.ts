@@ -299,7 +299,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.failures.connectionBroke(controllerId)
   }
 
-  heartbeatAnswered(): void {
+  heartbeatAcknowledged(): void {
     this.isolationWatch.heard()
     this.outOfRangeCheck.recheck()
   }

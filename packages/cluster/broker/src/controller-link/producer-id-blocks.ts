@@ -25,9 +25,9 @@ export class ProducerIdBlocks {
 
   /** Handles InitProducerId without a transactional id. Until the first block arrives clients get a retriable error, and each of their retries requests a block. */
   init(identity: ProducerIdentity): InitProducerIdAnswer {
-    const answer = initIdempotentProducer(identity, { take: () => this.ids.take(this.first()) })
+    const result = initIdempotentProducer(identity, { take: () => this.ids.take(this.first()) })
     if (this.ids.wanted) this.ask()
-    return answer
+    return result
   }
 
   /** An id for a transactional producer; null until the next block arrives. */

@@ -13,17 +13,17 @@ export function writeBrokerEpoch(
   epoch: number,
   done: () => void,
 ): void {
-  const folder = directories.usable[0]?.path
-  if (folder === undefined || epoch === -1) return done()
+  const path = directories.usable[0]?.path
+  if (path === undefined || epoch === -1) return done()
   const content = new TextEncoder().encode(`${epoch}\n`)
   replaceSmallFile(
     disk,
-    folder,
+    path,
     NAME,
     content,
   )((error) => {
-    const event = `cannot write the broker epoch to ${folder}: the next start treats this shutdown as a crash`
-    if (error !== null) log.error({ directory: folder, error }, event)
+    const event = `cannot write the broker epoch to ${path}: the next start treats this shutdown as a crash`
+    if (error !== null) log.error({ directory: path, error }, event)
     done()
   })
 }

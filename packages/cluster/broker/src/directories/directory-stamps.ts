@@ -5,7 +5,7 @@ import { readNumber, writeNumber } from './number-file.ts'
 
 const NAME = 'directory-stamp'
 /** Stamps are advanced no more often than this. */
-const SHORTEST_INTERVAL_US = 1_000_000
+const MIN_INTERVAL_US = 1_000_000
 /** How often stamps are advanced while records are being appended. */
 const USUAL_INTERVAL_US = 60_000_000
 
@@ -84,9 +84,9 @@ export class DirectoryStamps {
   raise(): void {
     const { clock, timers } = this.parts.world
     if (!this.running || this.timer !== null) return
-    const waitUs = this.stampedUs + SHORTEST_INTERVAL_US - clock.monotonicUs()
+    const waitUs = this.stampedUs + MIN_INTERVAL_US - clock.monotonicUs()
     if (waitUs <= 0 && !this.stamping) return this.stamp(() => {})
-    this.timer = timers.after(Math.max(waitUs, SHORTEST_INTERVAL_US / 10), () => {
+    this.timer = timers.after(Math.max(waitUs, MIN_INTERVAL_US / 10), () => {
       this.timer = null
       this.raise()
     })

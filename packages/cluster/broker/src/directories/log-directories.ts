@@ -23,9 +23,9 @@ const NO_EVENTS: LogEvents = { durable: () => {}, failed: () => {} }
 const RETRY_US = 1_000_000
 
 /** An operation on a partition directory, which is retried while the disk is full or the process lacks resources. */
-interface FolderTask {
+interface DirectoryTask {
   readonly directory: LogDirectory
-  readonly folder: string
+  readonly name: string
   /** Returning false stops the retries. */
   readonly wanted: () => boolean
   readonly isRetry?: boolean
@@ -58,7 +58,7 @@ export class LogDirectories {
   private readonly unclaimed = new UnclaimedLogs()
   /** The log directories with an unreadable partition directory, by `<topic>-<partition>`. */
   private readonly unreadable = new Map<string, string>()
-  private readonly folders = new FolderQueues()
+  private readonly queues = new DirectoryQueues()
   private events: LogDirectoriesEvents | null = null
   private stopped = false
   private closing = false
@@ -163,7 +163,7 @@ export class LogDirectories {
 
   /** The log directory in which this partition's directory was unreadable at startup; null if there is none. */
   unreadableIn(image: PartitionImage): string | null {
-    return this.unreadable.get(folderOf(image)) ?? null
+    return this.unreadable.get(directoryNameOf(image)) ?? null
   }
 
   /** Where to create a log: the directory that the metadata assigns, else the one with the fewest replicas, if possible one that accepts records. Null if none is usable. */
@@ -193,10 +193,10 @@ export class LogDirectories {
       ({ log, directory: at }) =>
         log.partition === request.partition && log.topic === request.topic && at === directory,
     )
-    this.folders.run(pathOf(directory, request), (ended) =>
+    this.queues.run(pathOf(directory, request), (ended) =>
       this.attempt(
-        { directory, folder: folderOf(request), wanted },
-        (answer: Done<PartitionLog>) => directory.logs.create({ ...request, events: NO_EVENTS }, answer),
+        { directory, name: directoryNameOf(request), wanted },
+        (callback: Done<PartitionLog>) => directory.logs.create({ ...request, events: NO_EVENTS }, callback),
         (log) => {
           // First, because it deletes the log again if it is no longer wanted. The next task needs the directory's name.
           done(log === null ? null : { directory, log })
@@ -226,7 +226,7 @@ export class LogDirectories {
 
   /** Uses a repaired log from now on. A new topic with the same name waits for it. */
   acceptRepair({ directory, log }: FoundLog, done: () => void): void {
-    this.folders.run(pathOf(directory, log), (ended) =>
+    this.queues.run(pathOf(directory, log), (ended) =>
       log.acceptRepair((error) => {
         if (error !== null) this.fail(directory, error)
         done()
@@ -250,10 +250,10 @@ export class LogDirectories {
   }
 
   private moveAside({ directory, log }: FoundLog, wanted: () => boolean, done: (moved: boolean) => void): void {
-    this.folders.run(pathOf(directory, log), (ended) =>
+    this.queues.run(pathOf(directory, log), (ended) =>
       this.attempt(
-        { directory, folder: folderOf(log), wanted },
-        (answer: Done<boolean>) => directory.logs.moveAside(log, (error) => answer(error, true)),
+        { directory, name: directoryNameOf(log), wanted },
+        (callback: Done<boolean>) => directory.logs.moveAside(log, (error) => callback(error, true)),
         (moved) => {
           done(moved !== null)
           ended()
@@ -298,15 +298,15 @@ export class LogDirectories {
   }
 
   /** Retries `call` after transient failures. Any other failure takes the directory offline. */
-  private attempt<T>(task: FolderTask, call: (answer: Done<T>) => void, done: (value: T | null) => void): void {
-    const { directory, folder, wanted, isRetry = false } = task
+  private attempt<T>(task: DirectoryTask, call: (callback: Done<T>) => void, done: (value: T | null) => void): void {
+    const { directory, name, wanted, isRetry = false } = task
     const { world } = this
     if (this.closing || directory.failure !== null || !wanted()) return done(null)
     call((error, value) => {
       if (error === null) return done(value)
       const retries = isShortage(error)
-      const fields = { directory: directory.path, folder, reason: error.message }
-      const event = `cannot create or move directory ${folder}${retries ? ': retrying every second' : ''}`
+      const fields = { directory: directory.path, folder: name, reason: error.message }
+      const event = `cannot create or move directory ${name}${retries ? ': retrying every second' : ''}`
       // On Windows a deleted log keeps its name for a moment. The directory reports it if that lasts.
       if (!isRetry && error.code !== 'EBUSY') world.log.error(fields, event)
       if (retries) return void world.timers.after(RETRY_US, () => this.attempt({ ...task, isRetry: true }, call, done))
@@ -330,21 +330,21 @@ export class LogDirectories {
  * Runs tasks on directories of the same name one after another. A topic that is recreated uses the same directory names, so
  * creating, moving and replacing them must not overlap.
  */
-export class FolderQueues {
+export class DirectoryQueues {
   private readonly waiting = new Map<string, (() => void)[]>()
 
   /** Calls `task` once no other task works on the partition directory. The next one starts when `ended` is called. */
-  run(folder: string, task: (ended: () => void) => void): void {
-    const start = (): void => task(() => this.next(folder))
-    const queue = this.waiting.get(folder)
+  run(name: string, task: (ended: () => void) => void): void {
+    const start = (): void => task(() => this.next(name))
+    const queue = this.waiting.get(name)
     if (queue !== undefined) return void queue.push(start)
-    this.waiting.set(folder, [])
+    this.waiting.set(name, [])
     start()
   }
 
-  private next(folder: string): void {
-    const start = this.waiting.get(folder)?.shift()
-    if (start === undefined) this.waiting.delete(folder)
+  private next(name: string): void {
+    const start = this.waiting.get(name)?.shift()
+    if (start === undefined) this.waiting.delete(name)
     else start()
   }
 }
@@ -361,11 +361,11 @@ function journalSize(properties: ReadonlyMap<string, string>): { journalFileByte
   return set === undefined ? {} : { journalFileBytes: parseWhole(set) }
 }
 
-function folderOf({ topic, partition }: Pick<CreateLog, 'topic' | 'partition'>): string {
+function directoryNameOf({ topic, partition }: Pick<CreateLog, 'topic' | 'partition'>): string {
   return `${topic}-${partition}`
 }
 
 /** Tasks wait only for those in the same log directory, because the disk of another one may hang. */
 function pathOf({ path }: LogDirectory, log: Pick<CreateLog, 'topic' | 'partition'>): string {
-  return `${path}/${folderOf(log)}`
+  return `${path}/${directoryNameOf(log)}`
 }

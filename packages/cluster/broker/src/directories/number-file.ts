@@ -13,8 +13,8 @@ export function readNumber(disk: Disk, path: string, done: (value: number | null
 
 /** Returns the step that replaces the file. */
 // oxlint-disable-next-line max-params -- those of `replaceSmallFile`.
-export function writeNumber(disk: Disk, folder: string, name: string, value: number): (done: Done<void>) => void {
-  return replaceSmallFile(disk, folder, name, new TextEncoder().encode(textOf(value)))
+export function writeNumber(disk: Disk, path: string, name: string, value: number): (done: Done<void>) => void {
+  return replaceSmallFile(disk, path, name, new TextEncoder().encode(textOf(value)))
 }
 
 function textOf(value: number): string {

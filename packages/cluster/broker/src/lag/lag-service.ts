@@ -10,7 +10,7 @@ import { brokerProperties, topicSettings } from '../replicas/topic-settings.ts'
 import { FirstRecords } from './first-records.ts'
 import { LogReads, timeWithin } from './log-reads.ts'
 import { type LogFacts, positionOf, reportOf, type Retention } from './lag-report.ts'
-import { acceptQuestions, type OffsetStreamsParts } from './offset-streams.ts'
+import { acceptOffsetRequests, type OffsetStreamsParts } from './offset-streams.ts'
 import type { GroupLag, GroupLags } from './types.ts'
 import { Slices } from './slices.ts'
 import { Survey } from './survey.ts'
@@ -79,7 +79,7 @@ export class LagService implements GroupLags {
   /** Another broker opens a stream to ask about logs that this one leads. */
   accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
     const { world, membership, replicas } = this.parts
-    return acceptQuestions({ world, membership, replicas, firstRecords: this.firstRecords }, hello, stream)
+    return acceptOffsetRequests({ world, membership, replicas, firstRecords: this.firstRecords }, hello, stream)
   }
 
   rebalanced(rebalance: Rebalance): void {

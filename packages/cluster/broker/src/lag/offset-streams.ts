@@ -61,7 +61,7 @@ export function askLeader(
     done()
   }
   const reachable = hello !== null && address !== null
-  const timer = timers.after(reachable ? TIMEOUT_US : 0, () => finish('no answer'))
+  const timer = timers.after(reachable ? TIMEOUT_US : 0, () => finish('no response'))
   if (!reachable) return () => end('given up')
   const handler: PeerHandler = {
     opened: () => {},
@@ -74,7 +74,7 @@ export function askLeader(
         if (!(error instanceof RpcDecodeError)) throw error
         log.error({ leader: leaderId, error }, 'cannot decode the offsets that a leader sent')
       }
-      finish('answered')
+      finish('completed')
     },
     drained: () => {},
     closed: () => finish('closed'),
@@ -88,12 +88,12 @@ export function askLeader(
   return () => end('given up')
 }
 
-interface AnswerParts extends OffsetStreamsParts {
+interface OffsetServerParts extends OffsetStreamsParts {
   readonly firstRecords: FirstRecords
 }
 
 /** The server side: responds for those of the partitions that this broker leads. */
-export function acceptQuestions(parts: AnswerParts, hello: Hello, stream: PeerStream): Accepted | Refusal {
+export function acceptOffsetRequests(parts: OffsetServerParts, hello: Hello, stream: PeerStream): Accepted | Refusal {
   const own = parts.membership.replicationHello()
   if (own === null) return { refused: 'this broker is not registered yet' }
   if (hello.clusterId !== own.clusterId) return { refused: `another cluster: ${hello.clusterId}` }
@@ -101,7 +101,7 @@ export function acceptQuestions(parts: AnswerParts, hello: Hello, stream: PeerSt
     opened: () => {},
     frame: (bytes) => {
       try {
-        stream.send(OffsetsAnswer.encode({ partitions: answersTo(parts, OffsetsQuestion.decode(bytes)) }))
+        stream.send(OffsetsAnswer.encode({ partitions: responseTo(parts, OffsetsQuestion.decode(bytes)) }))
       } catch (error) {
         if (!(error instanceof RpcDecodeError)) throw error
         parts.world.log.error(
@@ -117,8 +117,8 @@ export function acceptQuestions(parts: AnswerParts, hello: Hello, stream: PeerSt
   return { hello: Hello.encode({ ...own, purpose: 'offsets' }), handler }
 }
 
-function answersTo(
-  { replicas, firstRecords }: AnswerParts,
+function responseTo(
+  { replicas, firstRecords }: OffsetServerParts,
   { partitions }: OffsetsQuestion,
 ): OffsetsAnswer['partitions'] {
   return partitions.flatMap(({ topicId, partition, offsets }) => {

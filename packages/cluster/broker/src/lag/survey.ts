@@ -61,13 +61,13 @@ export class Survey {
     let open = this.remote.size
     if (open === 0) return done()
     const { found } = this
-    const answered = (): void => {
+    const completed = (): void => {
       if (--open > 0) return
       this.cancels = []
       done()
     }
     this.cancels = [...this.remote].map(([leader, partitions]) =>
-      askLeader(this.parts, leader, partitions.map(questionFor), { found, done: answered }),
+      askLeader(this.parts, leader, partitions.map(requestFor), { found, done: completed }),
     )
     this.remote.clear()
   }
@@ -78,6 +78,6 @@ export class Survey {
   }
 }
 
-function questionFor({ topicId, partition, offsets }: Surveyed): AskedPartition {
+function requestFor({ topicId, partition, offsets }: Surveyed): AskedPartition {
   return { topicId, partition, offsets: [...offsets].sort((a, b) => b - a).slice(0, MAX_OFFSETS) }
 }

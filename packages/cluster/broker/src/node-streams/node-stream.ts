@@ -98,10 +98,10 @@ export class NodeStream implements ByteStream {
   }
 
   /** Takes bytes out of the queue. */
-  private next(mostBytes: number): readonly [data: Uint8Array, written: readonly (() => void)[]] {
+  private next(maxBytes: number): readonly [data: Uint8Array, written: readonly (() => void)[]] {
     const parts: Uint8Array[] = []
     const written: (() => void)[] = []
-    let room = mostBytes
+    let room = maxBytes
     let sent = 0
     for (const one of this.unsent) {
       const part = one.bytes.subarray(0, room)

@@ -71,7 +71,7 @@ export class RoutedStream implements PeerStream {
   private openDirectly(): void {
     const { to, lane, hello } = this.destination
     const route = this.parts.world.peers.open(to, lane, Hello.encode(hello), {
-      opened: (answer) => this.choose(route, answer),
+      opened: (peerHello) => this.choose(route, peerHello),
       frame: (bytes) => void (this.chosen === route && this.handler.frame(bytes)),
       drained: () => void (this.chosen === route && this.handler.drained()),
       closed: (why, detail) => {
@@ -106,8 +106,8 @@ export class RoutedStream implements PeerStream {
     const { lane, hello } = this.destination
     const request = Hello.encode({ ...hello, purpose: 'requests', user: null, relayTo: ids.broker })
     const route = peers.open(address, lane, request, {
-      opened: (answer) => {
-        if (isRelay(answer)) route.send(Hello.encode(hello))
+      opened: (peerHello) => {
+        if (isRelay(peerHello)) route.send(Hello.encode(hello))
         else route.close('this broker does not support relaying')
       },
       frame: (bytes) => {

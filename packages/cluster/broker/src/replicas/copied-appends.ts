@@ -57,7 +57,7 @@ export class CopiedAppends implements CopiedLog {
   append(batches: readonly Uint8Array[]): ErrorCode {
     const { replica, services, log } = this
     const { machine, directory } = replica
-    const error = this.refusal()
+    const error = this.appendRejection()
     if (error !== ErrorCode.NONE) return error
     if (log.held || directory.overloaded || replica.log.truncating) return ErrorCode.REQUEST_TIMED_OUT
     let next = replica.log.endOffset
@@ -72,7 +72,7 @@ export class CopiedAppends implements CopiedLog {
     return ErrorCode.NONE
   }
 
-  private refusal(): ErrorCode {
+  private appendRejection(): ErrorCode {
     const { replica } = this
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return error

@@ -8,7 +8,7 @@ import type { ReplicaSlots } from './replica-slots.ts'
 /** The controller considers a directory full until it has accepted records for this long, so that leadership does not flap. */
 const SETTLED_US = 10_000_000
 /** A disk may stall only under load. So the time doubles, up to this, for one that stalls again within this time after its return. */
-const LONGEST_SETTLED_US = 600_000_000
+const MAX_SETTLED_US = 600_000_000
 
 interface Probation {
   /** Until when the directory is reported. */
@@ -22,7 +22,7 @@ export interface FullDirectoriesParts {
   readonly replicas: ReplicaSlots
   readonly image: ClusterImage
   /** Applies retention now, which may free disk space. */
-  hurryRetention(): void
+  expediteRetention(): void
   /** Reports the full directories to the controller. */
   heartbeatSoon(): void
 }
@@ -72,8 +72,8 @@ export class FullDirectories {
     const last = this.probations.get(directory)
     let lengthUs = SETTLED_US
     if (last !== undefined && now < last.untilUs) lengthUs = last.lengthUs
-    else if (last !== undefined && directory.stalled && now - last.untilUs < LONGEST_SETTLED_US)
-      lengthUs = Math.min(LONGEST_SETTLED_US, last.lengthUs * 2)
+    else if (last !== undefined && directory.stalled && now - last.untilUs < MAX_SETTLED_US)
+      lengthUs = Math.min(MAX_SETTLED_US, last.lengthUs * 2)
     this.probations.set(directory, { untilUs: now + lengthUs, lengthUs })
   }
 
@@ -99,7 +99,7 @@ export class FullDirectories {
       replica.setUnfit(obstacle !== null)
       if (obstacle === 'stalled') replica.produced.failAll(ErrorCode.KAFKA_STORAGE_ERROR)
     }
-    if (obstacle === 'full') this.parts.hurryRetention()
+    if (obstacle === 'full') this.parts.expediteRetention()
   }
 
   private report(now: number): void {

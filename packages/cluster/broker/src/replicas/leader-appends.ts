@@ -1,19 +1,19 @@
 import { assert, ErrorCode, type Timer, type World } from '@millrace/base'
 import type { BatchOrigin, ProducerVerdict } from '@millrace/transactions'
 import type { BrokerCounters } from '../metrics.ts'
-import type { Answers, AppendAnswer } from './answers.ts'
+import type { AppendCallback, AppendResponses } from './append-responses.ts'
 import type { GuardedLog } from './guarded-log.ts'
 import type { PendingReplicas } from './pending-replicas.ts'
 import { type BatchStamp, ProduceQueue } from './produce-queue.ts'
 import type { LeaderReplica } from './replica-state.ts'
 
 /** How long batches wait for a disk that does not keep up. By then their clients have timed out, and may retry. */
-const LONGEST_WAIT_US = 30_000_000
+const MAX_WAIT_US = 30_000_000
 
 export interface LeaderServices {
   readonly world: World
   readonly counters: BrokerCounters
-  readonly answers: Answers
+  readonly responses: AppendResponses
   readonly pending: PendingReplicas
 }
 
@@ -35,7 +35,7 @@ export class LeaderAppends {
     this.replica = replica
     this.services = services
     this.log = log
-    this.queue = new ProduceQueue(services.answers)
+    this.queue = new ProduceQueue(services.responses)
   }
 
   /** How many produce requests wait for the high watermark. */
@@ -44,7 +44,7 @@ export class LeaderAppends {
   }
 
   /** Why an append would be rejected now, or NONE. */
-  refusal(acks: 0 | 1 | -1): ErrorCode {
+  appendRejection(acks: 0 | 1 | -1): ErrorCode {
     const { replica } = this
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return error
@@ -55,37 +55,37 @@ export class LeaderAppends {
   }
 
   // oxlint-disable-next-line max-params -- a batch, what the client wants, and the rules for its sequence numbers.
-  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, origin: BatchOrigin = 'client'): void {
+  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, origin: BatchOrigin = 'client'): void {
     const { replica, services, queue } = this
-    const error = this.refusal(acks)
+    const error = this.appendRejection(acks)
     if (error !== ErrorCode.NONE) {
       services.counters.refusedAppends++
       replica.producers.refused(batch)
-      if (replica.settings.mirror === null) return services.answers.fail(answer, error)
+      if (replica.settings.mirror === null) return services.responses.fail(callback, error)
       const message = `topic ${replica.topic} is still being copied from another cluster: retry after it has been promoted`
-      return services.answers.refuse({ answer, error, message, logStart: replica.machine.logStart })
+      return services.responses.reject({ callback, error, message, logStart: replica.machine.logStart })
     }
     const verdict = replica.producers.check(batch, origin)
-    if (verdict.outcome !== 'accepted') return this.answerWithoutWrite(verdict, batch, acks, answer)
-    queue.stage(batch, acks, answer)
+    if (verdict.outcome !== 'accepted') return this.respondWithoutWrite(verdict, batch, acks, callback)
+    queue.stage(batch, acks, callback)
     if (queue.stagedCount === 1) services.pending.addProduced(this)
   }
 
   /** A batch of an idempotent producer that is in the log already, or whose sequence numbers don't continue those in the log. */
   // oxlint-disable-next-line max-params -- the parameters of an append, and the verdict.
-  private answerWithoutWrite(
+  private respondWithoutWrite(
     verdict: ProducerVerdict,
     batch: Uint8Array,
     acks: 0 | 1 | -1,
-    answer: AppendAnswer,
+    callback: AppendCallback,
   ): void {
     const { queue } = this
-    const { answers, counters } = this.services
-    if (verdict.outcome === 'staged') return queue.repeat(batch, acks, answer)
+    const { responses, counters } = this.services
+    if (verdict.outcome === 'staged') return queue.addRetry(batch, acks, callback)
     if (verdict.outcome === 'refused') {
       counters.refusedAppends++
       const { error, message } = verdict
-      return answers.refuse({ answer, error, message, logStart: this.replica.machine.logStart })
+      return responses.reject({ callback, error, message, logStart: this.replica.machine.logStart })
     }
     if (verdict.outcome === 'accepted' || acks === 0) return
     // The same response as the first time, with the time of the append if the topic has log-append time.
@@ -95,10 +95,10 @@ export class LeaderAppends {
     // A duplicate that cannot be acknowledged yet waits like one with acks=all.
     if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {
       // If the first request had acks=all, the batch may still be in memory only.
-      if (!this.log.preserve(lastOffset + 1)) return answers.fail(answer, ErrorCode.KAFKA_STORAGE_ERROR)
-      return answers.succeed({ answer, baseOffset, logAppendTimeMs }, logStart)
+      if (!this.log.preserve(lastOffset + 1)) return responses.fail(callback, ErrorCode.KAFKA_STORAGE_ERROR)
+      return responses.succeed({ callback, baseOffset, logAppendTimeMs }, logStart)
     }
-    queue.park({ answer, baseOffset, endOffset: lastOffset + 1, logAppendTimeMs })
+    queue.park({ callback, baseOffset, endOffset: lastOffset + 1, logAppendTimeMs })
     queue.passed(highWatermark, enoughReplicas, logStart)
   }
 
@@ -143,7 +143,7 @@ export class LeaderAppends {
 
   private delay(): void {
     this.services.pending.delay(this)
-    this.timer ??= this.services.world.timers.after(LONGEST_WAIT_US, () => this.failStaged(ErrorCode.REQUEST_TIMED_OUT))
+    this.timer ??= this.services.world.timers.after(MAX_WAIT_US, () => this.failStaged(ErrorCode.REQUEST_TIMED_OUT))
   }
 
   /** Nothing is staged any more. */

@@ -9,26 +9,26 @@ import {
   setLeaderEpoch,
   stampLogAppendTime,
 } from '@millrace/records'
-import type { Answers } from './answers.ts'
-import type { AppendAnswer } from '../types.ts'
+import type { AppendResponses } from './append-responses.ts'
+import type { AppendCallback } from '../types.ts'
 
 /** A produced batch, until it is written at the end of this turn. */
 interface Staged {
   readonly batch: Uint8Array
   readonly acks: 0 | 1 | -1
-  readonly answer: AppendAnswer
+  readonly callback: AppendCallback
   /** Retries of the same batch that arrived in this turn. */
-  repeats: Repeat[] | null
+  retries: Retry[] | null
 }
 
-interface Repeat {
+interface Retry {
   readonly acks: 0 | 1 | -1
-  readonly answer: AppendAnswer
+  readonly callback: AppendCallback
 }
 
 /** A produce request with acks=all that waits for the high watermark. */
 export interface Waiter {
-  readonly answer: AppendAnswer
+  readonly callback: AppendCallback
   readonly baseOffset: number
   readonly endOffset: number
   readonly logAppendTimeMs: number
@@ -56,14 +56,14 @@ export interface BatchStamp {
  * them. All have the same leader epoch, because a change of leadership empties the queue.
  */
 export class ProduceQueue {
-  private readonly answers: Answers
+  private readonly responses: AppendResponses
   private staged: Staged[] = []
   private waiters: Waiter[] = []
   /** Waiters before this index are completed. */
   private head = 0
 
-  constructor(answers: Answers) {
-    this.answers = answers
+  constructor(responses: AppendResponses) {
+    this.responses = responses
   }
 
   get stagedCount(): number {
@@ -74,16 +74,16 @@ export class ProduceQueue {
     return this.waiters.length - this.head
   }
 
-  stage(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer): void {
-    this.staged.push({ batch, acks, answer, repeats: null })
+  stage(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void {
+    this.staged.push({ batch, acks, callback, retries: null })
   }
 
   /** A retry of a batch that is staged: it gets the same response. */
-  repeat(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer): void {
+  addRetry(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void {
     const first = this.staged.findLast((staged) => isSame(staged.batch, batch))
     assert(first !== undefined, `producer ${producerId(batch, 0)} retries a batch that is not staged`)
-    first.repeats ??= []
-    first.repeats.push({ acks, answer })
+    first.retries ??= []
+    first.retries.push({ acks, callback })
   }
 
   /** A retry of a batch that was written earlier, and is not committed yet. */
@@ -100,13 +100,13 @@ export class ProduceQueue {
     let next = stamp.baseOffset
     let bytes = 0
     let atOnce = false
-    for (const { batch, acks, repeats } of this.staged) {
+    for (const { batch, acks, retries } of this.staged) {
       setBaseOffset(batch, 0, next)
       setLeaderEpoch(batch, 0, stamp.leaderEpoch)
       if (stamp.logAppendTimeMs >= 0) stampLogAppendTime(batch, 0, stamp.logAppendTimeMs)
       next = nextOffset(batch, 0)
       bytes += batch.length
-      atOnce ||= acks === 1 || (repeats !== null && repeats.some((again) => again.acks === 1))
+      atOnce ||= acks === 1 || (retries !== null && retries.some((retry) => retry.acks === 1))
       batches.push(batch)
     }
     return { batches, baseOffset: stamp.baseOffset, endOffset: next, bytes, atOnce }
@@ -116,11 +116,11 @@ export class ProduceQueue {
   written(stamp: BatchStamp, logStart: number): void {
     const { logAppendTimeMs } = stamp
     let baseOffset = stamp.baseOffset
-    for (const { batch, acks, answer, repeats } of this.staged) {
+    for (const { batch, acks, callback, retries } of this.staged) {
       const endOffset = nextOffset(batch, 0)
-      this.settle(acks, { answer, baseOffset, endOffset, logAppendTimeMs }, logStart)
-      for (const again of repeats ?? [])
-        this.settle(again.acks, { answer: again.answer, baseOffset, endOffset, logAppendTimeMs }, logStart)
+      this.settle(acks, { callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
+      for (const retry of retries ?? [])
+        this.settle(retry.acks, { callback: retry.callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
       baseOffset = endOffset
     }
     this.staged = []
@@ -128,7 +128,7 @@ export class ProduceQueue {
 
   private settle(acks: 0 | 1 | -1, waiter: Waiter, logStart: number): void {
     if (acks === -1) this.waiters.push(waiter)
-    else if (acks === 1) this.answers.succeed(waiter, logStart)
+    else if (acks === 1) this.responses.succeed(waiter, logStart)
   }
 
   /** Completes everything below the high watermark; with NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR is smaller than `min.insync.replicas`. */
@@ -137,8 +137,8 @@ export class ProduceQueue {
     for (let waiter = this.waiters[this.head]; waiter !== undefined; waiter = this.waiters[this.head]) {
       if (waiter.endOffset > highWatermark) break
       this.head++
-      if (error === ErrorCode.NONE) this.answers.succeed(waiter, logStart)
-      else this.answers.fail(waiter.answer, error)
+      if (error === ErrorCode.NONE) this.responses.succeed(waiter, logStart)
+      else this.responses.fail(waiter.callback, error)
     }
     this.compact()
   }
@@ -146,7 +146,7 @@ export class ProduceQueue {
   failAll(error: ErrorCode): void {
     this.failStaged(error)
     for (let at = this.head; at < this.waiters.length; at++)
-      this.answers.fail((this.waiters[at] as Waiter).answer, error)
+      this.responses.fail((this.waiters[at] as Waiter).callback, error)
     this.waiters = []
     this.head = 0
   }
@@ -154,9 +154,9 @@ export class ProduceQueue {
   failStaged(error: ErrorCode): void {
     const staged = this.staged
     this.staged = []
-    for (const { answer, repeats } of staged) {
-      this.answers.fail(answer, error)
-      for (const again of repeats ?? []) this.answers.fail(again.answer, error)
+    for (const { callback, retries } of staged) {
+      this.responses.fail(callback, error)
+      for (const retry of retries ?? []) this.responses.fail(retry.callback, error)
     }
   }
 

@@ -2,7 +2,7 @@ import { type Done, ErrorCode, firstIndex, type IoError, type World } from '@mil
 import type { EpochEnd, LogSlice, TimestampHit } from '@millrace/storage'
 import type { CheckedReplica, OutOfRangeCheck } from '../controller-link/out-of-range-check.ts'
 import type { BrokerCounters } from '../metrics.ts'
-import type { EpochAnswer, FetchState, OffsetAnswer, OffsetLimits, ReadLimits, ReplicaSelector } from '../types.ts'
+import type { EpochEndResult, FetchState, OffsetResult, OffsetLimits, ReadLimits, ReplicaSelector } from '../types.ts'
 import type { ReplicaState } from './replica-state.ts'
 
 /**
@@ -63,7 +63,7 @@ export class ReplicaReads {
 
   read(replica: ReplicaState, offset: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null {
     const { maxBytes, memory, isolation } = limits
-    const answer: Done<LogSlice> = (error, late) => {
+    const callback: Done<LogSlice> = (error, late) => {
       if (error === null) this.counters.fetchedBytes += late.bytes
       else this.readFailed(replica, error)
       done(error, late)
@@ -74,14 +74,14 @@ export class ReplicaReads {
       directory.refuse(done)
       return null
     }
-    let ended = answer
+    let ended = callback
     const slice = log.read(offset, maxBytes, end, (error, late) => ended(error, late), memory)
-    if (slice === null) ended = directory.untilStalled(answer)
+    if (slice === null) ended = directory.untilStalled(callback)
     else this.counters.fetchedBytes += slice.bytes
     return slice
   }
 
-  latestOffset(replica: ReplicaState, currentLeaderEpoch: number, isolation: 0 | 1): OffsetAnswer {
+  latestOffset(replica: ReplicaState, currentLeaderEpoch: number, isolation: 0 | 1): OffsetResult {
     const { machine } = replica
     const error = readError(replica, currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return { error, offset: -1, leaderEpoch: -1 }
@@ -89,7 +89,7 @@ export class ReplicaReads {
     return { error, offset: readableEnd(replica, isolation), leaderEpoch: machine.leaderEpoch }
   }
 
-  earliestOffset(replica: ReplicaState, currentLeaderEpoch: number): OffsetAnswer {
+  earliestOffset(replica: ReplicaState, currentLeaderEpoch: number): OffsetResult {
     const error = readError(replica, currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return { error, offset: -1, leaderEpoch: -1 }
     const { logStart } = replica.machine
@@ -100,7 +100,7 @@ export class ReplicaReads {
   find(
     replica: ReplicaState,
     { currentLeaderEpoch, isolation }: OffsetLimits,
-    search: (answer: Done<TimestampHit | null>) => void,
+    search: (callback: Done<TimestampHit | null>) => void,
     done: (error: ErrorCode, hit: TimestampHit | null) => void,
   ): void {
     const error = readError(replica, currentLeaderEpoch)
@@ -118,7 +118,7 @@ export class ReplicaReads {
     else search(replica.directory.untilStalled(found))
   }
 
-  epochEnd(replica: ReplicaState, epoch: number, currentLeaderEpoch: number, leaderOnly = true): EpochAnswer {
+  epochEnd(replica: ReplicaState, epoch: number, currentLeaderEpoch: number, leaderOnly = true): EpochEndResult {
     const error = readError(replica, currentLeaderEpoch, leaderOnly)
     if (error !== ErrorCode.NONE) return { error, epoch: -1, endOffset: -1 }
     const { machine, log } = replica

@@ -28,7 +28,7 @@ const RESTART_US = 1_000_000
 const KEPT_AFTER_UNCLEAN_ELECTION_US = 2_000_000
 
 // These reasons are sent to the controller and appear in its log.
-const NO_FOLDER = 'its log directory does not contain it'
+const LOG_MISSING = 'its log directory does not contain it'
 const REPAIRED = 'its log was repaired, and other replicas may have the records that it lacks'
 
 /** Creates, replaces and removes the replicas of this broker, according to the committed metadata. */
@@ -183,7 +183,7 @@ export class ReplicaSet implements ReplicaOwner {
     // The log is in a directory that is offline or was removed. The replica waits for the directory, or for the assignment of another one.
     if (directory !== null && !isUnassigned && !this.directories.has(directory)) slot.phase = 'offline'
     else if (this.lacksLog(image))
-      this.enterQuarantine(slot, { reason: NO_FOLDER, blank: this.directories.areAllOnline && hiddenIn === null })
+      this.enterQuarantine(slot, { reason: LOG_MISSING, blank: this.directories.areAllOnline && hiddenIn === null })
     else if (hiddenIn !== null && image.replicas.length === 1) this.leaveOffline(slot, hiddenIn)
     // An empty log would displace the directory that can't be read, and be treated as blank. So it waits for a leader to copy from.
     else if (!isUnassigned && hiddenIn === null) this.create(slot)

@@ -1,11 +1,11 @@
 import type { BrokerConfig } from '../types.ts'
 
-const LONGEST_INTERVAL_MS = 100
-const SHORTEST_INTERVAL_MS = 5
+const MAX_INTERVAL_MS = 100
+const MIN_INTERVAL_MS = 5
 /** An idle replica gets a tick at this interval, or more often if `replica.lag.time.max.ms` is short. */
 const IDLE_INTERVAL_MS = 5_000
 /** A follower may seem to lag by the time between two ticks of its idle leader. */
-const IDLE_PART_OF_LAG = 6
+const IDLE_TICKS_PER_LAG_TIME = 6
 const MIN_TURNS = 10
 
 /** What a replica needs to get ticks. */
@@ -29,9 +29,9 @@ export class ReplicaTicks {
   private lastTurn: number
 
   constructor({ replicaLagTimeMaxMs, sessionTimeoutMs }: BrokerConfig, nowUs: number) {
-    const longestMs = Math.min(LONGEST_INTERVAL_MS, replicaLagTimeMaxMs / 50, sessionTimeoutMs / 20)
-    this.intervalUs = Math.max(SHORTEST_INTERVAL_MS, Math.floor(longestMs)) * 1000
-    const idleUs = Math.min(IDLE_INTERVAL_MS, replicaLagTimeMaxMs / IDLE_PART_OF_LAG) * 1000
+    const maxMs = Math.min(MAX_INTERVAL_MS, replicaLagTimeMaxMs / 50, sessionTimeoutMs / 20)
+    this.intervalUs = Math.max(MIN_INTERVAL_MS, Math.floor(maxMs)) * 1000
+    const idleUs = Math.min(IDLE_INTERVAL_MS, replicaLagTimeMaxMs / IDLE_TICKS_PER_LAG_TIME) * 1000
     const turns = Math.max(MIN_TURNS, Math.floor(idleUs / this.intervalUs))
     this.turns = Array.from({ length: turns }, () => new Set())
     this.lastTurn = this.turnAt(nowUs)

@@ -15,10 +15,10 @@ import type { Membership } from '../controller-link/membership.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import type {
-  AppendAnswer,
-  EpochAnswer,
+  AppendCallback,
+  EpochEndResult,
   FetchState,
-  OffsetAnswer,
+  OffsetResult,
   OffsetLimits,
   ReadLimits,
   Replica,
@@ -168,8 +168,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   // Requests of clients.
 
   // oxlint-disable-next-line max-params -- a batch, what the client wants, and how it sends.
-  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, isSerial = false): void {
-    this.produced.append(batch, acks, answer, isSerial ? 'serial' : 'client')
+  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, isSerial = false): void {
+    this.produced.append(batch, acks, callback, isSerial ? 'serial' : 'client')
   }
 
   fetchState(offset: number, limits: ReadLimits): FetchState {
@@ -180,11 +180,11 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.services.reads.read(this, offset, limits, done)
   }
 
-  latestOffset(currentLeaderEpoch: number, isolation: 0 | 1): OffsetAnswer {
+  latestOffset(currentLeaderEpoch: number, isolation: 0 | 1): OffsetResult {
     return this.services.reads.latestOffset(this, currentLeaderEpoch, isolation)
   }
 
-  earliestOffset(currentLeaderEpoch: number): OffsetAnswer {
+  earliestOffset(currentLeaderEpoch: number): OffsetResult {
     return this.services.reads.earliestOffset(this, currentLeaderEpoch)
   }
 
@@ -193,15 +193,15 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     limits: OffsetLimits,
     done: (error: ErrorCode, hit: TimestampHit | null) => void,
   ): void {
-    const search = (answer: Done<TimestampHit | null>): void => this.log.offsetForTimestamp(timestamp, answer)
+    const search = (callback: Done<TimestampHit | null>): void => this.log.offsetForTimestamp(timestamp, callback)
     this.services.reads.find(this, limits, search, done)
   }
 
   maxTimestamp(limits: OffsetLimits, done: (error: ErrorCode, hit: TimestampHit | null) => void): void {
-    this.services.reads.find(this, limits, (answer) => this.log.maxTimestamp(answer), done)
+    this.services.reads.find(this, limits, (callback) => this.log.maxTimestamp(callback), done)
   }
 
-  epochEnd(epoch: number, currentLeaderEpoch: number): EpochAnswer {
+  epochEnd(epoch: number, currentLeaderEpoch: number): EpochEndResult {
     return this.services.reads.epochEnd(this, epoch, currentLeaderEpoch)
   }
 
@@ -237,8 +237,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   /** Why an append would be rejected now, or NONE. */
-  appendRefusal(acks: 0 | 1 | -1): ErrorCode {
-    return this.produced.refusal(acks)
+  appendRejection(acks: 0 | 1 | -1): ErrorCode {
+    return this.produced.appendRejection(acks)
   }
 
   // Events of the broker and the log.

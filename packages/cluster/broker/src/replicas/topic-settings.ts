@@ -65,10 +65,10 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
       minCleanableDirtyRatio,
       // A promoted mirror topic may be far larger than its source until it is compacted.
       compactsFirst: mirrorOrigin(configs) !== null,
-      ...(mirror === null ? {} : KEPT_WHOLE),
+      ...(mirror === null ? {} : NO_CLEANUP),
     },
   }
 }
 
 /** A mirror topic has the same records as its source: it follows the source's log start, and is not compacted locally. */
-const KEPT_WHOLE = { retentionMs: -1, retentionBytes: -1, cleanupPolicy: ['delete'] } as const
+const NO_CLEANUP = { retentionMs: -1, retentionBytes: -1, cleanupPolicy: ['delete'] } as const

@@ -1,22 +1,22 @@
 import { ErrorCode, type World } from '@millrace/base'
 import { encodeMarker, producerEpoch, producerId } from '@millrace/records'
 import type { AbortedTransaction, ProducerIdentity } from '@millrace/transactions'
-import type { PartitionQuestion } from '../transactions/partition-questions.ts'
+import type { Verification } from '../transactions/transaction-verifier.ts'
 import type {
   CoordinatedTransactions,
   ProducedTransaction,
   ReplicaTransactions,
   TransactionMarker,
 } from '../transactions/types.ts'
-import type { Answers, AppendAnswer } from './answers.ts'
+import type { AppendCallback, AppendResponses } from './append-responses.ts'
 import type { LeaderAppends } from './leader-appends.ts'
 import type { ReplicaState } from './replica-state.ts'
 
 export interface TransactionalServices {
   readonly world: World
-  readonly answers: Answers
+  readonly responses: AppendResponses
   /** Asks the coordinator whether a partition belongs to a transaction, and adds it if the client leaves that to the broker. */
-  askCoordinator(question: PartitionQuestion): void
+  verifyTransaction(verification: Verification): void
 }
 
 /** The pending verification of one producer's transaction with its coordinator, and the callbacks that wait for it. */
@@ -47,16 +47,16 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   // oxlint-disable-next-line max-params -- the parameters of an append, and the transaction.
-  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, transaction: ProducedTransaction): void {
+  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void {
     // A mirror topic rejects the batch. It must not become part of the transaction, whose marker it would reject, too.
-    if (this.replica.settings.mirror !== null) return this.appends.append(batch, acks, answer)
+    if (this.replica.settings.mirror !== null) return this.appends.append(batch, acks, callback)
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
     const client = transaction.isSerial === true ? 'serial' : 'client'
     const origin = transaction.raisesEpoch ? 'transaction' : client
     this.confirm(producer, transaction, (error) => {
-      if (error === ErrorCode.NONE) return this.appends.append(batch, acks, answer, origin)
+      if (error === ErrorCode.NONE) return this.appends.append(batch, acks, callback, origin)
       this.replica.producers.refused(batch)
-      this.services.answers.fail(answer, error)
+      this.services.responses.fail(callback, error)
     })
   }
 
@@ -73,13 +73,13 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
     this.ask(confirmation)
   }
 
-  appendOffsets(batch: Uint8Array, answer: AppendAnswer): void {
-    this.appends.append(batch, -1, answer, 'coordinator')
+  appendOffsets(batch: Uint8Array, callback: AppendCallback): void {
+    this.appends.append(batch, -1, callback, 'coordinator')
   }
 
-  refusalOfEnd(marker: TransactionMarker): ErrorCode {
-    const refusal = this.appends.refusal(-1)
-    return refusal === ErrorCode.NONE ? this.replica.producers.checkMarker(marker) : refusal
+  markerError(marker: TransactionMarker): ErrorCode {
+    const appendRejection = this.appends.appendRejection(-1)
+    return appendRejection === ErrorCode.NONE ? this.replica.producers.checkMarker(marker) : appendRejection
   }
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
@@ -87,8 +87,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
     // A mirror topic accepts no marker and needs none: the transaction has written to a deleted topic of this name.
     if (replica.settings.mirror !== null && !replica.producers.hasOpenTransaction(marker.producerId))
       return done(replica.leaderError())
-    const error = this.refusalOfEnd(marker)
-    if (error !== ErrorCode.NONE) return services.answers.fail((code) => done(code), error)
+    const error = this.markerError(marker)
+    if (error !== ErrorCode.NONE) return services.responses.fail((code) => done(code), error)
     for (const confirmation of this.confirmations.values())
       if (confirmation.producer.producerId === marker.producerId) confirmation.isOutdated = true
     const timestamp = services.world.clock.wallMs()
@@ -104,11 +104,11 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   private ask(confirmation: Confirmation): void {
     const { topic, partition } = this.replica
     const { producer, transaction } = confirmation
-    const answered = (error: ErrorCode): void => this.answered(confirmation, error)
-    this.services.askCoordinator({ ...transaction, ...producer, topic, partition, answered })
+    const completed = (error: ErrorCode): void => this.completed(confirmation, error)
+    this.services.verifyTransaction({ ...transaction, ...producer, topic, partition, completed })
   }
 
-  private answered(confirmation: Confirmation, error: ErrorCode): void {
+  private completed(confirmation: Confirmation, error: ErrorCode): void {
     if (confirmation.isOutdated && error === ErrorCode.NONE) {
       confirmation.isOutdated = false
       return this.ask(confirmation)

@@ -118,8 +118,8 @@ export class FollowerStream {
     const follow = takeValues(this.follows)
     const ack = takeValues(this.acks)
     this.unfollows = []
-    const most = Math.max(unfollow.length, follow.length, ack.length)
-    for (let from = 0; from < most; from += LIMITS.followerFrameMessages) {
+    const max = Math.max(unfollow.length, follow.length, ack.length)
+    for (let from = 0; from < max; from += LIMITS.followerFrameMessages) {
       const frame = {
         unfollow: oneFrameOf(unfollow, from),
         follow: oneFrameOf(follow, from),
@@ -301,6 +301,6 @@ function takeValues<T>(map: Map<number, T>): readonly T[] {
 }
 
 function oneFrameOf<T>(messages: readonly T[], from: number): readonly T[] {
-  const most = LIMITS.followerFrameMessages
-  return from === 0 && messages.length <= most ? messages : messages.slice(from, from + most)
+  const max = LIMITS.followerFrameMessages
+  return from === 0 && messages.length <= max ? messages : messages.slice(from, from + max)
 }

@@ -106,7 +106,7 @@ export class ReplicationThrottle {
 /** Not frozen: V8 does not optimize loops over frozen arrays, and every append passes two. */
 const NONE: readonly Bucket[] = []
 /** With a rate near 0 the session retries after this time. */
-const LONGEST_WAIT_US = 1_000_000
+const MAX_WAIT_US = 1_000_000
 
 /** A token bucket with the bytes of one second. A batch of any size may be sent while the bucket isn't empty; the next one waits until the debt is paid. */
 class Bucket {
@@ -131,7 +131,7 @@ class Bucket {
     if (this.bytesPerSecond === Number.POSITIVE_INFINITY) return 0
     this.fill()
     if (this.bytes > 0) return 0
-    return Math.min(LONGEST_WAIT_US, Math.ceil(((1 - this.bytes) / this.bytesPerSecond) * 1e6))
+    return Math.min(MAX_WAIT_US, Math.ceil(((1 - this.bytes) / this.bytesPerSecond) * 1e6))
   }
 
   take(bytes: number): void {

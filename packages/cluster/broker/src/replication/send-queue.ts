@@ -10,7 +10,7 @@ const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
 /** What a partition may send before the next one does. A frame with more batches is not small: the next one follows at once. */
 const shareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
 /** Reads in progress are limited for each log directory, so that a disk that hangs does not stop the reads of others. */
-const mostReads = (): number => catchUpWindowBytes() / shareBytes()
+const maxReads = (): number => catchUpWindowBytes() / shareBytes()
 /** The two windows in production. */
 export const WINDOW_BYTES: number = LIMITS.replicationWindowBytes
 export const CATCH_UP_WINDOW_BYTES: number = catchUpWindowBytes()
@@ -26,7 +26,7 @@ const READ_RETRY_US = 1_000_000
  */
 const GATHER_US = 1_000
 /** The maximum delay of a throttled session, because its rate may change in between. */
-const LONGEST_THROTTLE_US = 100_000
+const MAX_THROTTLE_US = 100_000
 
 /** Limits the rate of replication. */
 export interface SendThrottle {
@@ -71,7 +71,7 @@ export class SendQueue {
     // Buffers are held by the reads in flight when the window filled up, and by those in flight when its reserve did.
     retains('the send queue', () => {
       const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
-      return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(mostReads()) }
+      return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(maxReads()) }
     })
   }
 
@@ -183,7 +183,7 @@ export class SendQueue {
   }
 
   private mayCatchUp(session: SendSession): boolean {
-    if (session.slice === null && this.readsOf(session) >= mostReads()) return false
+    if (session.slice === null && this.readsOf(session) >= maxReads()) return false
     return (
       fits(session, this.inFlight, LIMITS.replicationWindowBytes) &&
       fits(session, this.catchUpInFlight, catchUpWindowBytes())
@@ -200,7 +200,7 @@ export class SendQueue {
     if (waitUs === 0) return false
     this.throttled.push(session)
     if (this.throttled.length > 1) return true
-    this.parts.timers.after(Math.min(waitUs, LONGEST_THROTTLE_US), () => {
+    this.parts.timers.after(Math.min(waitUs, MAX_THROTTLE_US), () => {
       const { throttled } = this
       this.throttled = []
       for (const one of throttled) {

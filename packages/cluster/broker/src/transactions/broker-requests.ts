@@ -70,15 +70,15 @@ export class BrokerRequests {
   ): void {
     const [, version] = api.versions
     const body = encodeToBytes(api.request, version, request)
-    const finish = (answer: Uint8Array | null): void =>
-      done(answer === null || answer.length === 0 ? null : this.decoded(api, version, answer))
+    const finish = (reply: Uint8Array | null): void =>
+      done(reply === null || reply.length === 0 ? null : this.decoded(api, version, reply))
     const connection = brokerId === this.brokerId ? null : this.connect(brokerId)
     if (connection === null && brokerId !== this.brokerId) return void this.world.timers.after(0, () => done(null))
     const requestId = this.nextId++
     const open = connection?.open ?? this.own
     open.set(requestId, { done: finish })
     this.timeouts.add(new WaitingIn(open, requestId, () => done(null)))
-    if (connection === null) this.serveOwn(api.key, version, body, (answer) => this.finish(open, requestId, answer))
+    if (connection === null) this.serveOwn(api.key, version, body, (reply) => this.finish(open, requestId, reply))
     else
       connection.stream.send(
         BrokerRequest.encode({ requestId, apiKey: api.key, apiVersion: version, body, topics: this.identify(topics) }),
@@ -116,8 +116,8 @@ export class BrokerRequests {
       frame: (bytes) => {
         try {
           const { requestId, apiKey, apiVersion, body, topics } = BrokerRequest.decode(bytes)
-          const respond = (answer: Uint8Array): void => {
-            if (isOpen) stream.send(BrokerResponse.encode({ requestId, body: answer }))
+          const respond = (reply: Uint8Array): void => {
+            if (isOpen) stream.send(BrokerResponse.encode({ requestId, body: reply }))
           }
           const serve = this.handlers.get(apiKey)
           const isOfOtherTopic = topics.some(({ name, id }) => (this.idOf(name) ?? id) !== id)
@@ -180,7 +180,7 @@ export class BrokerRequests {
       opened: () => {},
       frame: (bytes) => {
         try {
-          this.answered(open, bytes)
+          this.completed(open, bytes)
         } catch (error) {
           if (!(error instanceof RpcDecodeError)) throw error
           const event = 'cannot decode a response of another broker: closing the connection'
@@ -199,7 +199,7 @@ export class BrokerRequests {
     return connection
   }
 
-  private answered(open: Connection['open'], bytes: Uint8Array): void {
+  private completed(open: Connection['open'], bytes: Uint8Array): void {
     const { requestId, body } = BrokerResponse.decode(bytes)
     this.finish(open, requestId, body)
   }

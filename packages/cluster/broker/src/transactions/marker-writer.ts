@@ -94,9 +94,9 @@ export class MarkerWriter {
   private sendTo(leader: number, markers: readonly SentMarker[]): void {
     const request = { markers: markers.map(({ marker }) => marker) }
     const topics = request.markers.flatMap((marker) => marker.topics.map(({ name }) => name))
-    const answered = (response: WriteTxnMarkersResponse | null): void =>
-      markers.forEach(({ ending }, at) => this.answered(ending, response?.markers[at] ?? null))
-    this.requests.send(leader, WriteTxnMarkersApi, request, answered, topics)
+    const completed = (response: WriteTxnMarkersResponse | null): void =>
+      markers.forEach(({ ending }, at) => this.completed(ending, response?.markers[at] ?? null))
+    this.requests.send(leader, WriteTxnMarkersApi, request, completed, topics)
   }
 
   /** One marker for each leader, with its partitions. */
@@ -137,7 +137,7 @@ export class MarkerWriter {
     })
   }
 
-  private answered(ending: Ending, result: MarkerResult | null): void {
+  private completed(ending: Ending, result: MarkerResult | null): void {
     if (result === null) ending.isAlone = true
     for (const { name, partitions } of result?.topics ?? [])
       for (const { partitionIndex, errorCode } of partitions) {

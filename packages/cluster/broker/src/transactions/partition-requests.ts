@@ -36,14 +36,14 @@ function ask(coordinator: TransactionCoordinator, transaction: Transaction, done
     coordinator.ask<VerifyPartitionsResponse>({
       transactionalId,
       request: (reply) => ({ kind: 'verifyPartitions', ...common, reply }),
-      answered: (verified) => done(resultOf(transaction, verified)),
+      completed: (verified) => done(resultOf(transaction, verified)),
       failed,
     })
   else
     coordinator.ask<{ readonly error: ErrorCode }>({
       transactionalId,
       request: (reply) => ({ kind: 'addPartitions', ...common, raisesEpoch: true, reply }),
-      answered: ({ error }) => failed(error),
+      completed: ({ error }) => failed(error),
       failed,
     })
 }

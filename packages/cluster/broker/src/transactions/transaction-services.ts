@@ -12,7 +12,7 @@ import type { Replicas } from '../types.ts'
 import { BrokerRequests } from './broker-requests.ts'
 import { writeMarkers } from './marker-requests.ts'
 import { MarkerWriter } from './marker-writer.ts'
-import { type PartitionQuestion, PartitionQuestions } from './partition-questions.ts'
+import { type Verification, TransactionVerifier } from './transaction-verifier.ts'
 import { addPartitions } from './partition-requests.ts'
 import type { Transactions } from './types.ts'
 
@@ -28,7 +28,7 @@ export interface TransactionServicesParts {
 export class TransactionServices {
   readonly coordinator: TransactionCoordinator
   private readonly requests: BrokerRequests
-  private readonly questions: PartitionQuestions
+  private readonly verifier: TransactionVerifier
 
   constructor({ broker, membership, producerIds, groups, replicas }: TransactionServicesParts) {
     const { world, image, config } = broker
@@ -41,11 +41,11 @@ export class TransactionServices {
     requests.serve(WriteTxnMarkersApi, endTransactions)
     this.coordinator = coordinator
     this.requests = requests
-    this.questions = new PartitionQuestions(world, requests, (transactionalId) => coordinator.homeOf(transactionalId))
+    this.verifier = new TransactionVerifier(world, requests, (transactionalId) => coordinator.homeOf(transactionalId))
   }
 
-  ask(question: PartitionQuestion): void {
-    this.questions.ask(question)
+  ask(verification: Verification): void {
+    this.verifier.ask(verification)
   }
 
   accept(hello: Hello, stream: PeerStream): Accepted | Refusal {

@@ -1,5 +1,5 @@
 import type { ErrorCode, Reply } from '@millrace/base'
-import type { AppendAnswer } from '../replicas/answers.ts'
+import type { AppendCallback } from '../replicas/append-responses.ts'
 import type { PartitionImage } from '@millrace/metadata'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@millrace/protocol'
 import type {
@@ -10,13 +10,13 @@ import type {
   TransactionView,
 } from '@millrace/transactions'
 
-/** A request to the coordinator of a transactional id. Either `answered` or `failed` is called once, possibly at once; neither after it was cancelled. */
-export interface TransactionQuestion<R> {
+/** A request to the coordinator of a transactional id. Either `completed` or `failed` is called once, possibly at once; neither after it was cancelled. */
+export interface TransactionCall<R> {
   readonly transactionalId: string
   /** Waits some seconds while the coordinator loads its transactions, instead of failing at once. */
   readonly waitsForLoading?: boolean
   request(reply: Reply<R>): TransactionRequest
-  answered(response: R): void
+  completed(response: R): void
   /** COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
   failed(error: ErrorCode): void
 }
@@ -24,7 +24,7 @@ export interface TransactionQuestion<R> {
 /** The transactions that this broker coordinates, as the handlers of Kafka's protocol see them. */
 export interface Transactions {
   /** Sends a request to the coordinator, if that is this broker. The returned function cancels the request. */
-  ask<R>(question: TransactionQuestion<R>): () => void
+  ask<R>(call: TransactionCall<R>): () => void
   /** The partition whose leader coordinates the transactional id. Null if `__transaction_state` doesn't exist; then it is being created. */
   homeOf(transactionalId: string): PartitionImage | null
   /** The transactions of this broker; COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded. */
@@ -56,9 +56,9 @@ export interface CoordinatedTransactions {
    */
   confirm(producer: ProducerIdentity, transaction: ProducedTransaction, done: (error: ErrorCode) => void): void
   /** Appends the records of a group coordinator, which have no sequence numbers. The transaction must be confirmed. */
-  appendOffsets(batch: Uint8Array, answer: AppendAnswer): void
+  appendOffsets(batch: Uint8Array, callback: AppendCallback): void
   /** Why `end` would be rejected now. */
-  refusalOfEnd(marker: TransactionMarker): ErrorCode
+  markerError(marker: TransactionMarker): ErrorCode
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void
 }
@@ -70,7 +70,7 @@ export interface ReplicaTransactions {
    * late batch could open a hanging transaction (KIP-890).
    */
   // oxlint-disable-next-line max-params -- the parameters of an append, and the transaction.
-  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, transaction: ProducedTransaction): void
+  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void
   /**

@@ -34,12 +34,12 @@ describe('a broker whose connection broke', () => {
   test('is suspected until it is fenced', () => {
     const member = new Member()
     member.failures.connectionBroke(2)
-    expect(member.failures.standing(2)).toBe('suspect')
-    expect(member.failures.standing(3)).toBe('alive')
+    expect(member.failures.liveness(2)).toBe('suspect')
+    expect(member.failures.liveness(3)).toBe('alive')
     member.changed([3])
     expect(member.decisions).toBe(0)
     member.fence(2)
-    expect(member.failures.standing(2)).toBe('alive')
+    expect(member.failures.liveness(2)).toBe('alive')
     expect(member.decisions).toBe(1)
   })
 
@@ -47,7 +47,7 @@ describe('a broker whose connection broke', () => {
     const member = new Member()
     member.failures.connectionBroke(2)
     member.failures.connectionOpened(2)
-    expect(member.failures.standing(2)).toBe('alive')
+    expect(member.failures.liveness(2)).toBe('alive')
     expect(member.decisions).toBe(1)
   })
 
@@ -55,10 +55,10 @@ describe('a broker whose connection broke', () => {
     const member = new Member()
     member.failures.connectionBroke(2)
     member.clock.pass(999)
-    expect(member.failures.standing(2)).toBe('suspect')
+    expect(member.failures.liveness(2)).toBe('suspect')
     expect(member.failures.electionWaitUs(2)).toBe(1000)
     member.clock.pass(1)
-    expect(member.failures.standing(2)).toBe('alive')
+    expect(member.failures.liveness(2)).toBe('alive')
   })
 
   test('is suspected again after an earlier failure that nobody asked about', () => {
@@ -66,7 +66,7 @@ describe('a broker whose connection broke', () => {
     member.failures.connectionBroke(2)
     member.clock.pass(10_000)
     member.failures.connectionBroke(2)
-    expect(member.failures.standing(2)).toBe('suspect')
+    expect(member.failures.liveness(2)).toBe('suspect')
   })
 
   test('is lost after a second if the controller is not connected to it either', () => {
@@ -77,12 +77,12 @@ describe('a broker whose connection broke', () => {
     member.clock.pass(900)
     member.failures.connectionBroke(2)
     member.failures.connectionOpened(2)
-    expect(member.failures.standing(2)).toBe('suspect')
+    expect(member.failures.liveness(2)).toBe('suspect')
     member.clock.pass(60_000)
-    expect(member.failures.standing(2)).toBe('lost')
+    expect(member.failures.liveness(2)).toBe('lost')
     expect(member.decisions).toBe(0)
     member.failures.controllerLost([])
-    expect(member.failures.standing(2)).toBe('alive')
+    expect(member.failures.liveness(2)).toBe('alive')
     expect(member.decisions).toBe(1)
   })
 
@@ -91,9 +91,9 @@ describe('a broker whose connection broke', () => {
     member.connected = false
     member.failures.connectionBroke(2)
     member.clock.pass(4_999)
-    expect(member.failures.standing(2)).toBe('lost')
+    expect(member.failures.liveness(2)).toBe('lost')
     member.clock.pass(1)
-    expect(member.failures.standing(2)).toBe('alive')
+    expect(member.failures.liveness(2)).toBe('alive')
   })
 
   test('is not suspected if it was fenced before, or is this broker', () => {
@@ -102,17 +102,17 @@ describe('a broker whose connection broke', () => {
     member.failures.connectionBroke(1)
     member.failures.connectionBroke(2)
     member.failures.connectionBroke(99)
-    expect([1, 2, 99].map((id) => member.failures.standing(id))).toEqual(['alive', 'alive', 'alive'])
+    expect([1, 2, 99].map((id) => member.failures.liveness(id))).toEqual(['alive', 'alive', 'alive'])
   })
 })
 
 test('a broker that the current controller has lost is suspected, one that a former controller lost is not', () => {
   const member = new Member()
   member.failures.controllerLost([3])
-  expect(member.failures.standing(3)).toBe('suspect')
+  expect(member.failures.liveness(3)).toBe('suspect')
   member.failures.controllerChanged()
   member.clock.pass(1_000)
-  expect(member.failures.standing(3)).toBe('alive')
+  expect(member.failures.liveness(3)).toBe('alive')
 })
 
 test('brokers count as recently fenced for three seconds, unless they are back', () => {

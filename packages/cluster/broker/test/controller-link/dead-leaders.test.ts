@@ -25,9 +25,9 @@ describe('the death of a broker', () => {
   it('is reported by the controller to brokers without a connection to it', async () => {
     await using cluster = await Cluster.started('told-by-controller', 3)
     cluster.controller.tellLost([1])
-    await eventually(() => expect(failures(cluster, 3).standing(1)).not.toBe('alive'))
+    await eventually(() => expect(failures(cluster, 3).liveness(1)).not.toBe('alive'))
     cluster.controller.tellLost([])
-    await eventually(() => expect(failures(cluster, 3).standing(1)).toBe('alive'))
+    await eventually(() => expect(failures(cluster, 3).liveness(1)).toBe('alive'))
   })
 })
 

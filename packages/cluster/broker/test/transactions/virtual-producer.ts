@@ -11,12 +11,12 @@ export async function producerIn(cluster: VirtualCluster, leader: number) {
   await cluster.topic('t', [[leader]])
   const { transactions } = cluster.broker(1).context
   const ask = (request: (reply: Reply<InitProducerIdAnswer>) => TransactionRequest) =>
-    cluster.answer<InitProducerIdAnswer>((answered) =>
+    cluster.answer<InitProducerIdAnswer>((completed) =>
       transactions.ask({
         transactionalId,
         request,
-        answered,
-        failed: (error) => answered({ error, producerId: -1, producerEpoch: -1 }),
+        completed,
+        failed: (error) => completed({ error, producerId: -1, producerEpoch: -1 }),
       }),
     )
   const nobody = { producerId: -1, producerEpoch: -1 }
@@ -28,8 +28,8 @@ export async function producerIn(cluster: VirtualCluster, leader: number) {
   const end = { transactionalId, producerId, producerEpoch, commit: true, raisesEpoch: true }
   return {
     write: (broker: number) =>
-      cluster.answer<ErrorCode>((answered) =>
-        cluster.named(broker, 't').transactions.append(batch, -1, answered, { transactionalId, raisesEpoch: true }),
+      cluster.answer<ErrorCode>((completed) =>
+        cluster.named(broker, 't').transactions.append(batch, -1, completed, { transactionalId, raisesEpoch: true }),
       ),
     commit: async () => (await ask((reply) => ({ kind: 'endTransaction', ...end, reply }))).error,
     view: () => transactions.view(transactionalId),

@@ -1,7 +1,7 @@
 import { ErrorCode, errorName, type Uuid, isInternalTopic, topicNameProblem } from '@millrace/base'
 import type { ProduceRequest, ProduceResponse } from '@millrace/protocol'
 import { isTransactional, leaderEpoch } from '@millrace/records'
-import type { AppendAnswer, Replica } from '@millrace/broker'
+import type { AppendCallback, Replica } from '@millrace/broker'
 import { endpointsOf } from '../cluster/endpoints.ts'
 import { Operation } from '@millrace/security'
 import { type Access } from '../access/access.ts'
@@ -206,7 +206,7 @@ class PendingProduce extends Deadline {
     if (!this.replicas.some((replica) => replica?.waits?.(again) === true)) goOn()
   }
 
-  private appendTo(replica: Replica, batch: Uint8Array, answer: AppendAnswer): void {
+  private appendTo(replica: Replica, batch: Uint8Array, answer: AppendCallback): void {
     const { transactionalId } = this
     const acks = this.acks as 0 | 1 | -1
     const isSerial = isOfKafkajs(this.exchange, batch)
@@ -223,7 +223,7 @@ class PendingProduce extends Deadline {
   }
 
   /** The log calls this in a loop over several clients, so an error here must not reach it. */
-  private appended(partition: ProducePartition): AppendAnswer {
+  private appended(partition: ProducePartition): AppendCallback {
     return (error, baseOffset, logStart, logAppendTimeMs, message) => {
       if (partition.completed) return
       if (message === undefined) partition.error = error
@@ -264,7 +264,7 @@ class PendingProduce extends Deadline {
     const { image, failures } = this.services.broker
     const { topic, topicId, index } = partition
     const known = (topicId === null ? image.topicByName(topic) : image.topics.get(topicId))?.partitions[index]
-    if (known !== undefined && failures.standing(known.leader) === 'alive')
+    if (known !== undefined && failures.liveness(known.leader) === 'alive')
       partition.currentLeader = { leaderId: known.leader, leaderEpoch: known.leaderEpoch }
   }
 

@@ -164,7 +164,7 @@ function currentLeaders(
       if (partition.error !== ErrorCode.NOT_LEADER_OR_FOLLOWER && partition.error !== ErrorCode.FENCED_LEADER_EPOCH)
         continue
       const known = broker.image.partition(id, partition.index)
-      if (known === null || broker.failures.standing(known.leader) !== 'alive') continue
+      if (known === null || broker.failures.liveness(known.leader) !== 'alive') continue
       leaders ??= new Map()
       leaders.set(partition, { leaderId: known.leader, leaderEpoch: known.leaderEpoch })
     }

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import type { ListOffsetsRequest, ListOffsetsResponse } from '@millrace/protocol'
 import type { TimestampHit } from '@millrace/storage'
-import type { OffsetAnswer, OffsetLimits, Replica } from '@millrace/broker'
+import type { OffsetResult, OffsetLimits, Replica } from '@millrace/broker'
 import { Operation } from '@millrace/security'
 import { type Access, split } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
@@ -131,11 +131,11 @@ class PendingListOffsets {
   }
 }
 
-function logEnd(replica: Replica, currentLeaderEpoch: number): OffsetAnswer {
+function logEnd(replica: Replica, currentLeaderEpoch: number): OffsetResult {
   return { ...replica.latestOffset(currentLeaderEpoch, 0), offset: replica.copied.endOffset }
 }
 
-function fromOffset(partitionIndex: number, { error, offset, leaderEpoch }: OffsetAnswer): PartitionResponse {
+function fromOffset(partitionIndex: number, { error, offset, leaderEpoch }: OffsetResult): PartitionResponse {
   if (error !== ErrorCode.NONE) return failed(partitionIndex, error)
   return { partitionIndex, errorCode: ErrorCode.NONE, timestamp: UNKNOWN, offset, leaderEpoch }
 }

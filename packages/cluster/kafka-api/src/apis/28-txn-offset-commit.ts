@@ -80,7 +80,7 @@ function commit(
         release()
         return { kind: 'txnOffsetCommit', groupId, ...member, ...producer, topics, reply }
       },
-      answered: (result) => respond(requested.withErrorsOf(result.topics)),
+      completed: (result) => respond(requested.withErrorsOf(result.topics)),
       failed: (error) => {
         release()
         respond(requested.withError(errorForClient(error, exchange)))

@@ -37,7 +37,7 @@ export class LeaderLookup {
   leaderOf({ leader }: PartitionImage): PartitionLeader {
     if (leader < 0) return NO_LEADER
     if (!this.live.has(leader)) return { error: ErrorCode.LISTENER_NOT_FOUND, leaderId: -1 }
-    if (this.failures.standing(leader) === 'alive') return { error: ErrorCode.NONE, leaderId: leader }
+    if (this.failures.liveness(leader) === 'alive') return { error: ErrorCode.NONE, leaderId: leader }
     this.waitUs = Math.max(this.waitUs, this.failures.electionWaitUs(leader))
     return NO_LEADER
   }

@@ -69,7 +69,7 @@ export function askCoordinators<R, Result, Response>(
       waitsForLoading: one.waitsForLoading ?? false,
       keptBytes: one.keptBytes ?? 0,
       request: (reply) => one.request(reply),
-      answered: (response) =>
+      completed: (response) =>
         complete(at, () => {
           const result = one.answered(response)
           return !isLimited || size.hasRoomFor(result) ? result : tooMuch()

@@ -23,7 +23,7 @@ export function askTransactionCoordinator<R, Response>(
   const cancel = services.broker.transactions.ask<R>({
     transactionalId,
     request,
-    answered: (response) => respond(() => answered(response)),
+    completed: (response) => respond(() => answered(response)),
     failed: (error) => respond(() => failed(error)),
   })
   if (!exchange.finished) exchange.onDisconnect = cancel

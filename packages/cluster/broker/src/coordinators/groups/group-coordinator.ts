@@ -15,7 +15,7 @@ import type { PartitionImage } from '@millrace/metadata'
 import type { ProducerIdentity } from '@millrace/transactions'
 import type { CollectedChanges } from '../../controller-link/image-changes.ts'
 import type { ProducedTransaction, TransactionMarker } from '../../transactions/types.ts'
-import type { GroupQuestion, Groups, ListedGroups } from '../../types.ts'
+import type { GroupCall, Groups, ListedGroups } from '../../types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
 import { Coordinator, type CoordinatorBroker } from '../runtime/coordinator.ts'
 import type { Shard } from '../runtime/shard.ts'
@@ -81,34 +81,30 @@ export class GroupCoordinator implements Groups {
 
   // Requests
 
-  ask<R>(question: GroupQuestion<R>): () => void {
-    const shard = this.runtime.shardOf(question.groupId)
-    if (typeof shard === 'number') question.failed(shard)
-    else if (this.memory.hasRoomFor(question.keptBytes ?? 0)) return shard.ask(question.groupId, question)
-    else question.failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+  ask<R>(call: GroupCall<R>): () => void {
+    const shard = this.runtime.shardOf(call.groupId)
+    if (typeof shard === 'number') call.failed(shard)
+    else if (this.memory.hasRoomFor(call.keptBytes ?? 0)) return shard.ask(call.groupId, call)
+    else call.failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
     return () => {}
   }
 
-  askInTransaction<R>(
-    question: GroupQuestion<R>,
-    producer: ProducerIdentity,
-    transaction: ProducedTransaction,
-  ): () => void {
+  askInTransaction<R>(call: GroupCall<R>, producer: ProducerIdentity, transaction: ProducedTransaction): () => void {
     const { clock, timers } = this.host.world
     const untilUs = clock.monotonicUs() + NEW_SHARD_US
     let isDropped = false
     let drop = (): void => void (isDropped = true)
     const attempt = (): void => {
       if (isDropped) return
-      const shard = this.runtime.shardOf(question.groupId)
+      const shard = this.runtime.shardOf(call.groupId)
       const isNew = shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS && clock.monotonicUs() < untilUs
       if (isNew) timers.after(RETRY_US, attempt)
-      else if (typeof shard === 'number') question.failed(shard)
+      else if (typeof shard === 'number') call.failed(shard)
       else
         shard.replica.transactions.confirm(producer, transaction, (error) => {
           if (isDropped) return
-          if (error === ErrorCode.NONE) drop = this.ask(question)
-          else question.failed(error)
+          if (error === ErrorCode.NONE) drop = this.ask(call)
+          else call.failed(error)
         })
     }
     attempt()

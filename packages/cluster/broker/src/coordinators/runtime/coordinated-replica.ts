@@ -1,7 +1,7 @@
 import type { ErrorCode, Uuid } from '@millrace/base'
 import type { PartitionLog } from '@millrace/storage'
 import type { CoordinatedTransactions } from '../../transactions/types.ts'
-import type { AppendAnswer } from '../../types.ts'
+import type { AppendCallback } from '../../types.ts'
 
 /** The part of a replica that a coordinator uses. */
 export interface CoordinatedReplica {
@@ -18,8 +18,8 @@ export interface CoordinatedReplica {
   /** Why the replica cannot be used; NONE when it can. */
   readonly outOfService: ErrorCode
   /** Why an append would be rejected now; NONE when it would be accepted. */
-  appendRefusal(acks: 0 | 1 | -1): ErrorCode
-  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer): void
+  appendRejection(acks: 0 | 1 | -1): ErrorCode
+  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void
   readonly transactions: CoordinatedTransactions
   /** Calls `moved` when the high watermark rises. Returns a function that unsubscribes. */
   watch(moved: () => void): () => void

@@ -5,7 +5,7 @@ import { TimeoutQueue, WaitingIn } from './timeout-queue.ts'
 
 /** Receives the outcome of a request: one of the two methods is called once, or none if the request was dropped. */
 export interface Requester<R> {
-  answered(response: R): void
+  completed(response: R): void
   /** COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
   failed(error: ErrorCode): void
 }
@@ -32,7 +32,7 @@ export class OpenRequests {
   /** Creates the reply function for a request, which must then be added. */
   replyTo<R>(requester: Requester<R>): Reply<R> {
     const reply = (response: R): void => {
-      if (this.open.delete(reply)) requester.answered(response)
+      if (this.open.delete(reply)) requester.completed(response)
     }
     return reply
   }

@@ -104,24 +104,24 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   }
 
   /** Sends a request about a group or transactional id. Returns a function that drops the request; its outcome is then ignored. */
-  ask<R>(id: string, question: ShardRequest<Request, R>): () => void {
+  ask<R>(id: string, call: ShardRequest<Request, R>): () => void {
     // Scheduled calls come first. For example, offsets of a deleted topic must be removed before a new topic with the same name gets some.
     this.runScheduled()
-    if (this.phase === 'loading' && question.waitsForLoading === true)
-      return this.early.add({ send: () => this.ask(id, question), failed: (error) => question.failed(error) })
+    if (this.phase === 'loading' && call.waitsForLoading === true)
+      return this.early.add({ send: () => this.ask(id, call), failed: (error) => call.failed(error) })
     const { current, requests } = this
     if (current === null) {
-      question.failed(this.phase === 'loading' ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NOT_COORDINATOR)
+      call.failed(this.phase === 'loading' ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NOT_COORDINATOR)
       return NOTHING
     }
-    const reply = requests.replyTo(question)
-    const request = question.request(reply)
-    const refusal = this.appendRefusal
-    if (refusal !== ErrorCode.NONE && !current.isReadOnly(request)) {
-      question.failed(coordinatorError(refusal))
+    const reply = requests.replyTo(call)
+    const request = call.request(reply)
+    const rejection = this.appendRejection
+    if (rejection !== ErrorCode.NONE && !current.isReadOnly(request)) {
+      call.failed(coordinatorError(rejection))
       return NOTHING
     }
-    requests.add(id, reply, question)
+    requests.add(id, reply, call)
     this.decide(id, (machine, nowMs, wallMs) => machine.handle(request, nowMs, wallMs))
     return () => requests.drop(reply)
   }
@@ -141,8 +141,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     this.runScheduled()
     const { current, replica } = this
     if (current === null) return done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    const refusal = replica.transactions.refusalOfEnd(marker)
-    if (refusal !== ErrorCode.NONE) return done(refusal)
+    const rejection = replica.transactions.markerError(marker)
+    if (rejection !== ErrorCode.NONE) return done(rejection)
     // Responses that follow wait for the marker, because the state contains its effect already.
     const append = this.requests.appending(null, 1)
     this.batchesInFlight++
@@ -183,8 +183,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
    * While the log accepts no records (too few in-sync replicas, a full disk), the state machine only gets requests that write nothing. Otherwise it
    * would have to be discarded, and the members of its groups would have to join again.
    */
-  private get appendRefusal(): ErrorCode {
-    return this.replica.appendRefusal(-1)
+  private get appendRejection(): ErrorCode {
+    return this.replica.appendRejection(-1)
   }
 
   /** `id` is the one that all records belong to; null when they may belong to any. */
@@ -226,9 +226,9 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     const append = this.requests.appending(id, batches.length)
     for (const batch of batches) {
       this.batchesInFlight++
-      const answer = (error: ErrorCode): void => this.appended(append, error)
-      if (producer === null) replica.append(batch, -1, answer)
-      else replica.transactions.appendOffsets(batch, answer)
+      const callback = (error: ErrorCode): void => this.appended(append, error)
+      if (producer === null) replica.append(batch, -1, callback)
+      else replica.transactions.appendOffsets(batch, callback)
     }
     return true
   }
@@ -285,7 +285,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   }
 
   get canWrite(): boolean {
-    return this.host.isServing() && this.appendRefusal === ErrorCode.NONE
+    return this.host.isServing() && this.appendRejection === ErrorCode.NONE
   }
 
   tick(): void {

@@ -10,7 +10,7 @@ import {
 } from '@millrace/transactions'
 import type { ProducerIdBlocks } from '../../controller-link/producer-id-blocks.ts'
 import type { MarkerWriter } from '../../transactions/marker-writer.ts'
-import type { TransactionQuestion, Transactions } from '../../transactions/types.ts'
+import type { TransactionCall, Transactions } from '../../transactions/types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
 import { Coordinator, type CoordinatorBroker } from '../runtime/coordinator.ts'
 import { transactionsConfig, transactionTopicSettings } from './settings.ts'
@@ -50,10 +50,10 @@ export class TransactionCoordinator implements Transactions {
     })
   }
 
-  ask<R>(question: TransactionQuestion<R>): () => void {
-    const shard = this.runtime.shardOf(question.transactionalId)
-    if (typeof shard !== 'number') return shard.ask(question.transactionalId, question)
-    question.failed(shard)
+  ask<R>(call: TransactionCall<R>): () => void {
+    const shard = this.runtime.shardOf(call.transactionalId)
+    if (typeof shard !== 'number') return shard.ask(call.transactionalId, call)
+    call.failed(shard)
     return () => {}
   }
 
@@ -98,7 +98,7 @@ export class TransactionCoordinator implements Transactions {
       done: () =>
         shard.ask<null>(transactionalId, {
           request: (reply) => ({ kind: 'markersWritten', transactionalId, producerId, producerEpoch, reply }),
-          answered: () => {},
+          completed: () => {},
           failed: () => {},
         }),
     })

@@ -3,7 +3,7 @@ import type { OffsetCommitResponse, OffsetFetchResponse } from '@millrace/groups
 import { testWorld } from '@millrace/sim-world'
 import { describe, expect, test } from 'vitest'
 import { GroupCoordinator } from '../../../src/coordinators/groups/group-coordinator.ts'
-import type { GroupQuestion } from '../../../src/types.ts'
+import type { GroupCall } from '../../../src/types.ts'
 import { FakeBroker } from '../../../../kafka-api/test/fake-broker.ts'
 import { TestReplica } from '../runtime/test-replica.ts'
 import { commitByHand } from './questions.ts'
@@ -37,10 +37,10 @@ class Coordinated {
     world.time.pass(1000)
   }
 
-  private ask<R>(request: GroupQuestion<R>['request']): R | ErrorCode | undefined {
+  private ask<R>(request: GroupCall<R>['request']): R | ErrorCode | undefined {
     const outcomes: (R | ErrorCode)[] = []
     const end = (outcome: R | ErrorCode): void => void outcomes.push(outcome)
-    this.coordinator?.ask<R>({ groupId, request, answered: end, failed: end })
+    this.coordinator?.ask<R>({ groupId, request, completed: end, failed: end })
     this.world.time.pass(10)
     return outcomes[0]
   }

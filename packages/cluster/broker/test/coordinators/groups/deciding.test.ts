@@ -86,7 +86,7 @@ describe('a response', () => {
           generation: 1,
           reply,
         }),
-        answered: () => order.push(name),
+        completed: () => order.push(name),
         failed: () => order.push('failed'),
       })
     expect(order).toEqual(['a', 'b', 'c'])

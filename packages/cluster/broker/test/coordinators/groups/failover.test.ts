@@ -1,13 +1,13 @@
 import { ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
 import type { ConsumerHeartbeatResponse, JoinGroupResponse, OffsetFetchResponse } from '@millrace/groups'
 import { describe, expect, it } from 'vitest'
-import type { GroupQuestion } from '../../../src/types.ts'
+import type { GroupCall } from '../../../src/types.ts'
 import { Cluster, eventually, sleep, type TestBroker } from '../../cluster.ts'
 import { ask as askGroup, commit, type Outcome } from './questions.ts'
 
 const GROUP = 'g'
 
-function ask<R>(broker: TestBroker, request: GroupQuestion<R>['request']): Promise<Outcome<R>> {
+function ask<R>(broker: TestBroker, request: GroupCall<R>['request']): Promise<Outcome<R>> {
   return askGroup<R>(broker, { groupId: GROUP, request })
 }
 

@@ -7,7 +7,7 @@ import {
   type GroupMachines,
 } from '../../../src/coordinators/groups/group-coordinator.ts'
 import { CollectedChanges } from '../../../src/controller-link/image-changes.ts'
-import type { GroupQuestion } from '../../../src/types.ts'
+import type { GroupCall } from '../../../src/types.ts'
 import { FakeBroker } from '../../../../kafka-api/test/fake-broker.ts'
 import { type TestWorld, testWorld } from '@millrace/sim-world'
 import { logRecord, TestReplica } from '../runtime/test-replica.ts'
@@ -234,11 +234,11 @@ export class GroupFixture implements GroupCoordinatorHost {
     return this
   }
 
-  ask<R>(question: Omit<GroupQuestion<R>, 'answered' | 'failed'>): Asked<R> {
+  ask<R>(question: Omit<GroupCall<R>, 'completed' | 'failed'>): Asked<R> {
     const asked = new Asked<R>()
     asked.drop = this.coordinator.ask<R>({
       ...question,
-      answered: (response) => asked.outcomes.push(response),
+      completed: (response) => asked.outcomes.push(response),
       failed: (error) => asked.outcomes.push(error),
     })
     return asked

@@ -169,7 +169,7 @@ describe("a classic group over Kafka's protocol", () => {
       coordinator.ask({
         groupId: 'g',
         request: (reply) => commitByHand({ groupId: 'g', topicId, partition, offset: 5 }, reply),
-        answered: () => {},
+        completed: () => {},
         failed: (error) => expect.unreachable(String(error)),
       })
     world.time.pass(10)

@@ -1,22 +1,19 @@
 import { ErrorCode, type Uuid } from '@millrace/base'
 import type { OffsetCommit, OffsetCommitResponse, Reply } from '@millrace/groups'
-import type { GroupQuestion } from '../../../src/types.ts'
+import type { GroupCall } from '../../../src/types.ts'
 import type { TestBroker } from '../../cluster.ts'
 
 /** A response or an error code. */
 export type Outcome<R> = R | ErrorCode
 
-export function ask<R>(
-  broker: TestBroker,
-  question: Pick<GroupQuestion<R>, 'groupId' | 'request'>,
-): Promise<Outcome<R>> {
+export function ask<R>(broker: TestBroker, question: Pick<GroupCall<R>, 'groupId' | 'request'>): Promise<Outcome<R>> {
   return new Promise((resolve) => {
     let called = 0
     const end = (outcome: Outcome<R>): void => {
       if (++called > 1) throw new Error('more than one response')
       resolve(outcome)
     }
-    broker.running.context.groups.ask<R>({ ...question, answered: end, failed: end })
+    broker.running.context.groups.ask<R>({ ...question, completed: end, failed: end })
   })
 }
 

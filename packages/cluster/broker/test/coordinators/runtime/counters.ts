@@ -173,7 +173,7 @@ export class CounterFixture {
       shard.ask<number>(id, {
         waitsForLoading,
         request: (reply) => ({ kind, id, by, reply }),
-        answered: (value) => void outcomes.push(value),
+        completed: (value) => void outcomes.push(value),
         failed,
       })
     return outcomes

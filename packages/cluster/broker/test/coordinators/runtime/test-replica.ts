@@ -17,7 +17,7 @@ export class TestReplica extends FakeReplica implements CoordinatedReplica {
   /** The reason why appends are refused beforehand. `appendError` lets them fail later. */
   refusal: ErrorCode = ErrorCode.NONE
 
-  appendRefusal(): ErrorCode {
+  appendRejection(): ErrorCode {
     return this.error === ErrorCode.NONE ? this.refusal : this.error
   }
 }

@@ -3,7 +3,7 @@ import type { Clock } from '@millrace/base'
 /** If the wall clock gains more than this between two calls, it has jumped. */
 const TOLERANCE_MS = 60_000
 /** A wall clock that jumped forward is trusted if it is still ahead after this time. */
-const DOUBT_US = 3_600_000_000
+const TRUST_DELAY_US = 3_600_000_000
 
 /** A period in which the wall clock was behind, in that clock's timestamps. */
 interface LatePeriod {
@@ -17,7 +17,7 @@ interface LatePeriod {
  * deletes nothing. If the wall clock is still ahead then, it is assumed to be correct now and to have been behind before the jump. The
  * timestamps that this broker assigned before the jump are then too early, and `rightMs` corrects them.
  */
-export class BelievedTime {
+export class RetentionClock {
   private readonly clock: Clock
   private lastUs: number
   private lastMs: number
@@ -46,11 +46,11 @@ export class BelievedTime {
       this.jumpedUs = us
       this.jumpedMs = expectedMs
     }
-    const believed = this.jumpedUs === null || !isAhead || us - this.jumpedUs >= DOUBT_US
-    if (believed) this.jumpedUs = null
-    if (believed && Math.abs(wallMs - expectedMs) > TOLERANCE_MS) this.corrected(wallMs, wallMs - expectedMs)
+    const isTrusted = this.jumpedUs === null || !isAhead || us - this.jumpedUs >= TRUST_DELAY_US
+    if (isTrusted) this.jumpedUs = null
+    if (isTrusted && Math.abs(wallMs - expectedMs) > TOLERANCE_MS) this.corrected(wallMs, wallMs - expectedMs)
     this.lastUs = us
-    this.lastMs = believed ? wallMs : expectedMs
+    this.lastMs = isTrusted ? wallMs : expectedMs
     return Math.floor(this.lastMs)
   }
 

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 
 /** Receives the result of an append. `baseOffset`, `logStart` and `logAppendTimeMs` are -1 if they are unknown, and mostly after an error. */
-export type AppendAnswer = (
+export type AppendCallback = (
   error: ErrorCode,
   baseOffset: number,
   logStart: number,
@@ -11,7 +11,7 @@ export type AppendAnswer = (
 ) => void
 
 interface Appended {
-  readonly answer: AppendAnswer
+  readonly callback: AppendCallback
   readonly baseOffset: number
   readonly logAppendTimeMs: number
 }
@@ -27,7 +27,7 @@ interface Pending extends Appended {
  * The responses to appends. They are delivered at the end of the turn, after the batches were sent to the followers, and in the order in which
  * they were added.
  */
-export class Answers {
+export class AppendResponses {
   private pending: Pending[] = []
   private readonly schedule: () => void
 
@@ -35,17 +35,17 @@ export class Answers {
     this.schedule = schedule
   }
 
-  succeed({ answer, baseOffset, logAppendTimeMs }: Appended, logStart: number): void {
-    this.add({ answer, error: ErrorCode.NONE, baseOffset, logStart, logAppendTimeMs })
+  succeed({ callback, baseOffset, logAppendTimeMs }: Appended, logStart: number): void {
+    this.add({ callback, error: ErrorCode.NONE, baseOffset, logStart, logAppendTimeMs })
   }
 
-  fail(answer: AppendAnswer, error: ErrorCode): void {
-    this.add({ answer, error, baseOffset: -1, logStart: -1, logAppendTimeMs: -1 })
+  fail(callback: AppendCallback, error: ErrorCode): void {
+    this.add({ callback, error, baseOffset: -1, logStart: -1, logAppendTimeMs: -1 })
   }
 
   /** The log has rejected the batch. The response includes the log start offset. */
-  refuse(refusal: Required<Pick<Pending, 'answer' | 'error' | 'message' | 'logStart'>>): void {
-    this.add({ ...refusal, baseOffset: -1, logAppendTimeMs: -1 })
+  reject(rejection: Required<Pick<Pending, 'callback' | 'error' | 'message' | 'logStart'>>): void {
+    this.add({ ...rejection, baseOffset: -1, logAppendTimeMs: -1 })
   }
 
   add(pending: Pending): void {
@@ -53,11 +53,11 @@ export class Answers {
     this.pending.push(pending)
   }
 
-  give(): void {
+  deliver(): void {
     const batch = this.pending
     if (batch.length === 0) return
     this.pending = []
-    for (const { answer, error, baseOffset, logStart, logAppendTimeMs, message } of batch)
-      answer(error, baseOffset, logStart, logAppendTimeMs, message)
+    for (const { callback, error, baseOffset, logStart, logAppendTimeMs, message } of batch)
+      callback(error, baseOffset, logStart, logAppendTimeMs, message)
   }
 }

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import { BelievedTime } from '../src/believed-time.ts'
+import { RetentionClock } from '../src/retention-clock.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -8,12 +8,12 @@ const T0 = 1_700_000_000_000
 describe('the time by which old records are deleted', () => {
   let monotonicMs: number
   let aheadMs: number
-  let time: BelievedTime
+  let time: RetentionClock
 
   beforeEach(() => {
     monotonicMs = 5000
     aheadMs = 0
-    time = new BelievedTime({ monotonicUs: () => monotonicMs * 1000, wallMs: () => T0 + monotonicMs + aheadMs })
+    time = new RetentionClock({ monotonicUs: () => monotonicMs * 1000, wallMs: () => T0 + monotonicMs + aheadMs })
   })
 
   /** The time after `ms`, relative to the right one. */

@@ -9,13 +9,13 @@ import type { BrokerRequests } from './broker-requests.ts'
 import type { ProducedTransaction } from './types.ts'
 
 /** A partition leader's request to the coordinator, before it writes the first batch of a transaction. */
-export interface PartitionQuestion extends ProducedTransaction {
+export interface Verification extends ProducedTransaction {
   readonly producerId: number
   readonly producerEpoch: number
   readonly topic: string
   readonly partition: number
   /** Gets the error for the producer. */
-  answered(error: ErrorCode): void
+  completed(error: ErrorCode): void
 }
 
 type Transaction = AddPartitionsToTxnRequest['transactions'][number]
@@ -25,11 +25,11 @@ type TopicResults = AddPartitionsToTxnResponse['resultsByTransaction'][number]['
  * Verifies transactions with their coordinators on behalf of this broker's partitions. The requests of one turn are batched, so that a transaction that begins in many
  * partitions at once costs one record.
  */
-export class PartitionQuestions {
+export class TransactionVerifier {
   private readonly world: World
   private readonly requests: BrokerRequests
   private readonly homeOf: (transactionalId: string) => PartitionImage | null
-  private due: PartitionQuestion[] = []
+  private due: Verification[] = []
 
   constructor(world: World, requests: BrokerRequests, homeOf: (transactionalId: string) => PartitionImage | null) {
     this.world = world
@@ -37,31 +37,32 @@ export class PartitionQuestions {
     this.homeOf = homeOf
   }
 
-  ask(question: PartitionQuestion): void {
+  ask(verification: Verification): void {
     if (this.due.length === 0) this.world.timers.after(0, () => this.send())
-    this.due.push(question)
+    this.due.push(verification)
   }
 
   private send(): void {
     const { due } = this
     this.due = []
-    for (const { transaction, questions } of groupsOf(due)) {
+    for (const { transaction, verifications } of groupsOf(due)) {
       const coordinator = this.homeOf(transaction.transactionalId)?.leader ?? -1
-      const answer = (results: TopicResults): void => {
-        for (const question of questions) question.answered(errorForProducer(errorOf(results, question), question))
+      const complete = (results: TopicResults): void => {
+        for (const verification of verifications)
+          verification.completed(errorForProducer(errorOf(results, verification), verification))
       }
-      if (coordinator < 0) answer([])
-      else this.sendTo(coordinator, transaction, answer)
+      if (coordinator < 0) complete([])
+      else this.sendTo(coordinator, transaction, complete)
     }
   }
 
   /** Each transaction has a request of its own, because the response may have to wait for the end of the one before. */
-  private sendTo(coordinator: number, transaction: Transaction, answer: (results: TopicResults) => void): void {
+  private sendTo(coordinator: number, transaction: Transaction, complete: (results: TopicResults) => void): void {
     const request = { ...NO_SINGLE_TRANSACTION, transactions: [transaction] }
     const topics = transaction.topics.map(({ name }) => name)
-    const answered = (response: AddPartitionsToTxnResponse | null): void =>
-      answer(response?.resultsByTransaction[0]?.topicResults ?? [])
-    this.requests.send(coordinator, AddPartitionsToTxnApi, request, answered, topics)
+    const completed = (response: AddPartitionsToTxnResponse | null): void =>
+      complete(response?.resultsByTransaction[0]?.topicResults ?? [])
+    this.requests.send(coordinator, AddPartitionsToTxnApi, request, completed, topics)
   }
 }
 
@@ -75,18 +76,18 @@ const NO_SINGLE_TRANSACTION = {
 /** The verifications of one transaction. */
 interface Group {
   readonly transaction: Omit<Transaction, 'topics'> & { readonly topics: { name: string; partitions: number[] }[] }
-  readonly questions: PartitionQuestion[]
+  readonly verifications: Verification[]
 }
 
-function groupsOf(questions: readonly PartitionQuestion[]): readonly Group[] {
+function groupsOf(verifications: readonly Verification[]): readonly Group[] {
   const groups = new Map<string, Group>()
-  for (const question of questions) {
-    const { transactionalId, producerId, producerEpoch, raisesEpoch, topic, partition } = question
+  for (const verification of verifications) {
+    const { transactionalId, producerId, producerEpoch, raisesEpoch, topic, partition } = verification
     const key = `${producerId}/${producerEpoch}/${raisesEpoch}/${transactionalId}`
     const transaction = { transactionalId, producerId, producerEpoch, verifyOnly: !raisesEpoch, topics: [] }
-    const group = groups.get(key) ?? { transaction, questions: [] }
+    const group = groups.get(key) ?? { transaction, verifications: [] }
     groups.set(key, group)
-    group.questions.push(question)
+    group.verifications.push(verification)
     const { topics } = group.transaction
     const known = topics.find(({ name }) => name === topic)
     if (known === undefined) topics.push({ name: topic, partitions: [partition] })
@@ -96,7 +97,7 @@ function groupsOf(questions: readonly PartitionQuestion[]): readonly Group[] {
 }
 
 /** Without a response the outcome is unknown, and the producer must retry. */
-function errorOf(results: TopicResults, { topic, partition }: PartitionQuestion): ErrorCode {
+function errorOf(results: TopicResults, { topic, partition }: Verification): ErrorCode {
   const found = results
     .find(({ name }) => name === topic)
     ?.resultsByPartition.find(({ partitionIndex }) => partitionIndex === partition)
@@ -104,7 +105,7 @@ function errorOf(results: TopicResults, { topic, partition }: PartitionQuestion)
 }
 
 /** The errors that producers understand, as in Kafka: those of the coordinator would make them look for another partition leader. */
-function errorForProducer(error: ErrorCode, { raisesEpoch }: PartitionQuestion): ErrorCode {
+function errorForProducer(error: ErrorCode, { raisesEpoch }: Verification): ErrorCode {
   switch (error) {
     case ErrorCode.PRODUCER_FENCED:
       return ErrorCode.INVALID_PRODUCER_EPOCH
