@@ -37,8 +37,8 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a follower joins before it has reached the start of the leader epoch', [
     'cluster/replication/src/leader.ts',
-    'const least = Math.max(this.replica.log.highWatermark, this.epochStart)',
-    'const least = 0',
+    'const minEnd = Math.max(this.replica.log.highWatermark, this.epochStart)',
+    'const minEnd = 0',
   ]),
   rare(
     'restart-in-partition',
