@@ -9,9 +9,9 @@ import {
 import type { SnapshotStorage } from '@millrace/streams'
 
 export interface S3Options {
-  /** It must exist. */
+  /** The bucket, which must exist. */
   readonly bucket: string
-  /** The first part of the names of all objects, such as `streams/`. Default: none. */
+  /** The prefix of all object keys, such as `streams/`. Default: none. */
   readonly prefix?: string
   /** Settings of `S3Client` in the AWS SDK, such as the region. */
   readonly client?: S3ClientConfig
@@ -21,7 +21,7 @@ const CONNECT_MS = 10_000
 const SILENCE_MS = 30_000
 const DELETIONS_AT_ONCE = 8
 
-/** Stores the snapshots of streams in a bucket of S3, or of a service with the same protocol. */
+/** Stores the state snapshots of a streams application in S3, or in an S3-compatible service. */
 export function s3({ bucket, prefix = '', client = {} }: S3Options): SnapshotStorage {
   return new S3Storage(bucket, prefix, new S3Client(withDefaults(client)))
 }
@@ -29,7 +29,7 @@ export function s3({ bucket, prefix = '', client = {} }: S3Options): SnapshotSto
 function withDefaults(given: S3ClientConfig): S3ClientConfig {
   return {
     requestHandler: { connectionTimeout: CONNECT_MS, socketTimeout: SILENCE_MS },
-    // Not all other services know the newer checksums, or buckets in the names of hosts.
+    // Not all S3-compatible services support the newer checksums, or virtual-hosted-style URLs.
     ...(given.endpoint !== undefined && {
       forcePathStyle: true,
       requestChecksumCalculation: 'WHEN_REQUIRED',
@@ -39,7 +39,7 @@ function withDefaults(given: S3ClientConfig): S3ClientConfig {
   }
 }
 
-/** S3 shows an object only when all of it is stored. */
+/** A put is atomic in S3: the object is visible only when it is complete. */
 class S3Storage implements SnapshotStorage {
   private readonly bucket: string
   private readonly prefix: string

@@ -1,6 +1,6 @@
 import { argument } from '@millrace/base'
 
-/** Checks the options of a public function. Throws `MillraceError` CONFIG_INVALID if they are not an object, and prints one warning for each name that has no effect. */
+/** Validates the options of a public function. Throws `MillraceError` CONFIG_INVALID if they are not an object, and warns once about each unknown option. */
 export const checkOptions = argument.checker(process)
 
 /** An option whose value is checked where it is used. */
@@ -19,5 +19,5 @@ export function anyOr(options: argument.Kind): argument.Kind {
   return { ...any, parts: (value, at) => void (options.fits(value) && options.parts?.(value, at)) }
 }
 
-/** For functions with a format for keys as their only option. */
+/** For functions whose only option is a key format. */
 export const KEY = optionsOf<{ readonly key?: unknown }>({ key: any })

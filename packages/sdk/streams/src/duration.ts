@@ -5,18 +5,18 @@ type Unit = 'ms' | 's' | 'm' | 'h' | 'd'
 /** Milliseconds, or a number with its unit: `'500ms'`, `'10s'`, `'15m'`, `'1h'`, `'7d'`. */
 export type Duration = number | `${number}${Unit}`
 
-/** Whole milliseconds. Throws `MillraceError` CONFIG_INVALID with `what`, the name of the option. */
+/** Converts to integer milliseconds. Throws `MillraceError` CONFIG_INVALID with `what`, the name of the option. */
 export function durationMs(duration: Duration, what: string): number {
   const ms = typeof duration === 'number' ? duration : durationLiteralIn(String(duration))
   if (Number.isSafeInteger(ms) && ms >= 0) return ms
   throw new MillraceError('CONFIG_INVALID', `${what} must be a duration, not ${JSON.stringify(duration)}`, {
-    fix: "Give milliseconds, or text with a unit: '500ms', '10s', '15m', '1h' or '7d'.",
+    fix: "Use milliseconds, or a string with a unit: '500ms', '10s', '15m', '1h' or '7d'.",
   })
 }
 
-/** The same as `durationMs`, but not 0. */
+/** Like `durationMs`, but rejects 0. */
 export function positiveMs(duration: Duration, what: string): number {
   const ms = durationMs(duration, what)
   if (ms > 0) return ms
-  throw new MillraceError('CONFIG_INVALID', `${what} must be longer than 0`, { fix: 'Give a longer duration.' })
+  throw new MillraceError('CONFIG_INVALID', `${what} must be longer than 0`, { fix: 'Use a longer duration.' })
 }

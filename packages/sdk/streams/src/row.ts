@@ -1,6 +1,6 @@
 import type { RecordHeader } from '@millrace/client'
 
-/** What the functions of a program see of a record. */
+/** A record as the functions of an application see it. */
 export interface StreamRecord<K = unknown, V = unknown> {
   readonly key: K
   readonly value: V
@@ -11,7 +11,7 @@ export interface StreamRecord<K = unknown, V = unknown> {
 
 export const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
 
-/** What a row takes over from the one before. */
+/** What a row inherits from the row that it is derived from. */
 export interface RowSource extends Pick<StreamRecord, 'timestamp' | 'headers'> {
   readonly isLost?: boolean
   readonly value?: unknown
@@ -27,9 +27,9 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   readonly value: V
   readonly timestamp: number
   readonly headers: readonly RecordHeader[]
-  /** Whether a table has no value only because a function has failed. Topics of results keep the last one. */
+  /** Whether a table has no value only because a function has failed. Output topics keep the last value. */
   readonly isLost: boolean
-  /** JSON as it was read, as long as no step has returned another value. It can have numbers that JavaScript would round. */
+  /** The JSON as it was read, until a step returns another value. It can contain numbers that JavaScript would round. */
   readonly bytes: Uint8Array | null
   private readonly before: V | null | OldValue<V>
 
@@ -45,7 +45,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
     this.before = old
   }
 
-  /** The same, with a value that can be changed. */
+  /** The same, with a mutable value. */
   copy(): Row<K, V> {
     if (typeof this.value !== 'object' || this.value === null) return this
     const { timestamp, headers, bytes, before } = this
@@ -63,12 +63,12 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   }
 }
 
-/** What an error says about a timer, or about the window that it closes. */
+/** How an error describes a timer, or the window that it closes. */
 export function timerRow(key: unknown, timestamp: number): StreamRecord {
   return { key, value: null, timestamp, headers: NO_HEADERS }
 }
 
-/** Lists and plain objects are copied. What else a value may have, such as dates and bytes, is shared. `copies` has those that were made, because a value can refer to itself. */
+/** Copies arrays and plain objects, and shares the rest, such as dates and bytes. `copies` holds the copies so far, because a value can be cyclic. */
 function copied<T>(value: T, copies: Map<object, object>): T {
   if (typeof value !== 'object' || value === null) return value
   const isList = Array.isArray(value)
@@ -82,23 +82,23 @@ function copied<T>(value: T, copies: Map<object, object>): T {
   return copy as T
 }
 
-/** The last time of a `Date`. */
+/** The maximum timestamp of a `Date`. */
 export const LAST_TIME = 8.64e15
 
-/** Whether a program can mean this as a time, in milliseconds since 1970. */
+/** Whether this is a valid timestamp, in milliseconds since 1970. */
 export function isTime(ms: unknown): ms is number {
   return typeof ms === 'number' && Math.abs(ms) <= LAST_TIME
 }
 
-/** Throws for a promise of an asynchronous function. It would go through the steps as an empty object. */
+/** Throws for a promise of an asynchronous function. It would pass through the steps as an empty object. */
 export function refusePromise(value: unknown, what: string): void {
   if (!(value instanceof Promise)) return
-  // The error of this one is enough.
+  // Only the error below is reported.
   value.catch(() => undefined)
-  throw new TypeError(`${what} is a promise. Only mapAsync and predict wait for one.`)
+  throw new TypeError(`${what} is a promise. Only mapAsync and predict await promises.`)
 }
 
-/** An old value that a function of the program computes. Few steps ask for it, and for the others the function should not run. */
+/** An old value that a user function computes lazily. Few steps need it, and for the others the function should not run. */
 export class OldValue<V> {
   readonly compute: () => V | null
   readonly timestamp: number

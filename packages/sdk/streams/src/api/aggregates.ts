@@ -1,17 +1,17 @@
 import { MillraceError } from '@millrace/base'
 
 /**
- * Makes one result out of many values. `state` is stored as JSON, so it must survive that. A function returns the next state and does not change the
+ * Combines many values into one result. `state` is stored as JSON, so it must be serializable. Each function returns the next state and must not mutate the
  * given one.
  */
 export interface Aggregate<V, R, S = unknown> {
-  /** What the state means, so that another aggregate does not take it for its own: `sum`, for example. */
+  /** Identifies the kind of state, such as `sum`, so that a different aggregate does not reuse it. */
   readonly kind?: string
   start(): S
   add(state: S, value: V): S
-  /** Makes one state of two. Session and sliding windows need it. */
+  /** Merges two states. Required by session and sliding windows. */
   merge?(a: S, b: S): S
-  /** Takes back a value that was added. Tables need it, because their values change. */
+  /** Subtracts a value that was added. Required by tables, because their values change. */
   remove?(state: S, value: V): S
   /** Default: the state. */
   result?(state: S): R
@@ -20,12 +20,12 @@ export interface Aggregate<V, R, S = unknown> {
 /** An aggregate that tables can use. */
 export type Reversible<V, R, S = unknown> = Aggregate<V, R, S> & Required<Pick<Aggregate<V, R, S>, 'remove'>>
 
-/** How many values there are. */
+/** The number of values. */
 export function count<V>(): Reversible<V, number, number> {
   return { kind: 'count', start: () => 0, add: (n) => n + 1, remove: (n) => n - 1, merge: (a, b) => a + b }
 }
 
-/** A value that is missing (null or undefined) does not count, as in SQL. The same holds for `avg`, `min` and `max`. */
+/** Ignores null and undefined, as in SQL. So do `avg`, `min` and `max`. */
 export function sum<V>(of: (value: V) => number | null | undefined): Reversible<V, number, number> {
   return {
     kind: 'sum',
@@ -58,7 +58,7 @@ export function avg<V>(
   }
 }
 
-/** The least number, or the first text. */
+/** The smallest number, or the first string in sort order. */
 export function min<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
   return extreme('min', without(Infinity, of), (a, b) => a < b)
 }
@@ -67,7 +67,7 @@ export function max<V, T extends number | string>(of: (value: V) => T | null | u
   return extreme('max', without(-Infinity, of), (a, b) => a > b)
 }
 
-/** The infinity that every number beats stands for a missing value, as in `min((order) => order.price ?? Infinity)`. */
+/** The infinity that never wins the comparison is treated as a missing value, as in `min((order) => order.price ?? Infinity)`. */
 function without<V, T>(infinity: number, of: (value: V) => T): (value: V) => T | null {
   return (value) => {
     const found = of(value)
@@ -89,7 +89,7 @@ function extreme<V, T>(
   }
 }
 
-/** Null for a missing value. What is no number would stay in the result for ever, so it is an error of its record. */
+/** Null for a missing value. A value that is not a number would corrupt the result permanently, so its record fails. */
 function known<T>(aggregate: string, value: T | null | undefined, other = 'number'): T | null {
   if (value === null || value === undefined) return null
   if (typeof value === 'number' ? Number.isFinite(value) : typeof value === other) return value
@@ -97,7 +97,7 @@ function known<T>(aggregate: string, value: T | null | undefined, other = 'numbe
   throw new TypeError(`${aggregate} needs ${expected}, not ${typeof value === 'object' ? 'an object' : String(value)}`)
 }
 
-/** All values, or what `of` takes from them, in the order in which they arrive. */
+/** All values, or what `of` extracts from them, in arrival order. */
 export function collect<V>(): Reversible<V, V[], V[]>
 export function collect<V, T>(of: (value: V) => T): Reversible<V, T[], T[]>
 export function collect<V, T>(of: (value: V) => T = (value) => value as unknown as T): Reversible<V, T[], T[]> {
@@ -114,7 +114,7 @@ export function collect<V, T>(of: (value: V) => T = (value) => value as unknown 
   }
 }
 
-/** An aggregate of your own, with the types inferred from its functions. */
+/** Defines a custom aggregate, with the types inferred from its functions. */
 export function aggregator<V, R, S = R>(functions: Aggregate<V, R, S>): Aggregate<V, R, S> {
   return functions
 }
@@ -129,12 +129,12 @@ export type AnyAggregates = Readonly<Record<string, Aggregate<unknown, unknown>>
 /** The states of named aggregates, as they are stored. */
 export type States = Readonly<Record<string, unknown>>
 
-/** Named aggregates as one. */
+/** Named aggregates, combined into one. */
 export interface Combined<V> {
   readonly names: readonly string[]
-  /** Of each aggregate; those of the program have none, unless it says so. */
+  /** The kind of each aggregate. Custom aggregates have none unless they declare one. */
   readonly kinds: readonly string[]
-  /** Whether the step takes values back. */
+  /** Whether the step subtracts values. */
   readonly removes: boolean
   start(): States
   add(states: States | undefined, value: V): States

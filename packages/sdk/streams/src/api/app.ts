@@ -18,13 +18,13 @@ import { Stream } from './stream.ts'
 import { GlobalTable, Table } from './table.ts'
 import { storedTable } from './table-steps.ts'
 
-/** Keys or values as they are in the topic. */
+/** The format for raw keys or values. */
 export const bytes: PlainFormat<Uint8Array> = { encode: (value) => value, decode: (value) => value }
 
 export interface AppOptions {
   /**
-   * How long an input may be silent before it no longer holds back event time. When all are silent, event time goes on at the pace of the clock, so that the last
-   * windows close. Default: 10 s.
+   * How long an input may have no records before it is idle and no longer holds back the watermark. When all inputs are idle, the clock closes the open
+   * windows. Default: 10 s.
    */
   readonly idle?: Duration
 }
@@ -37,7 +37,7 @@ export interface TableOptions<K, V> {
 }
 
 export interface StreamOptions<K, V> extends TableOptions<K, V> {
-  /** Event time: a function that finds it in the value, or `arrival` for the time when the record is processed. Default: the timestamp of the record. */
+  /** Event time: a function that extracts it from the value, or `arrival` for processing time. Default: the record's timestamp. */
   readonly at?: 'timestamp' | 'arrival' | ((value: V, headers: readonly RecordHeader[]) => Date | number)
 }
 
@@ -45,13 +45,13 @@ const APP = optionsOf<AppOptions>({ idle: any })
 const TABLE = optionsOf<TableOptions<unknown, unknown>>({ key: any, value: any })
 const STREAM = optionsOf<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any })
 
-/** Begins an application. Its name is the group id of its workers and the first part of the names of its internal topics, so it must not change. */
+/** Creates an application. Its name is the group ID of its workers and the prefix of its internal topics, so it must not change. */
 export function streams(name: string, options: AppOptions = {}): App {
   checkOptions('streams', APP, options)
   return new App(name, options)
 }
 
-/** An application: streams and tables, and what becomes of them. */
+/** An application: a topology of streams and tables. */
 export class App {
   readonly name: string
   /** @internal */
@@ -69,7 +69,7 @@ export class App {
     this.builder = builder
   }
 
-  /** The records of a topic, or of several with the same formats. Records without a value are skipped: they delete a key, which only a table can do. */
+  /** The records of a topic, or of several with the same formats. Tombstones are skipped: only a table can delete a key. */
   stream<V = Uint8Array, K = string>(
     topic: string | readonly string[],
     options: StreamOptions<K, V> = {},
@@ -92,7 +92,7 @@ export class App {
     })
   }
 
-  /** The latest value of each key of a topic. The name of its store is that of the topic. Records without a value delete their key. */
+  /** The latest value of each key of a topic. Its state store is named after the topic. A tombstone deletes its key. */
   table<V = Uint8Array, K = string>(topic: string, options: TableOptions<K, V> = {}): Table<K, V> {
     checkOptions('app.table', TABLE, options)
     const formats = formatsOf(options)
@@ -101,7 +101,7 @@ export class App {
     return new Table(this.builder, storedTable(this.builder, origin, { name: topic, topic }))
   }
 
-  /** A table that each worker has as a whole, with all partitions: for small tables that are joined by any key. */
+  /** A table of which every worker has all partitions. Use it for small tables that are joined by any key. */
   globalTable<V = Uint8Array, K = string>(topic: string, options: TableOptions<K, V> = {}): GlobalTable<K, V> {
     checkOptions('app.globalTable', TABLE, options)
     const formats = formatsOf(options)
@@ -133,14 +133,14 @@ export class App {
   }
 
   /**
-   * Starts a worker of this application. Resolves when it shares the tasks with the other workers; each process that calls `run` is one. Rejects with
+   * Starts a worker of this application. Resolves when it has joined the group that shares the tasks; each process that calls `run` is a worker. Rejects with
    * `MillraceError` if an input does not exist or the state of an earlier version would be lost.
    */
   run(options: RunOptions): Promise<Worker> {
     return startWorker(this.topology(), this.idleMs, options)
   }
 
-  /** Tells whether `run` could replace the version that has run on a cluster: for a deployment pipeline. It starts nothing, and changes nothing. */
+  /** Checks whether `run` could replace the version that has run on a cluster, for example in a deployment pipeline. It starts and changes nothing. */
   check(options: CheckOptions): Promise<VersionCheck> {
     return checkApp(this.describe('json'), options)
   }
@@ -150,7 +150,7 @@ export class App {
     return buildTopology(this.name, this.builder.nodes)
   }
 
-  /** Describes the application: as text, as plain data, or as a picture (SVG). */
+  /** Describes the application: as text, as plain data, or as a diagram (SVG). */
   describe(as?: 'text'): string
   describe(as: 'svg'): string
   describe(as: 'json'): Description

@@ -14,11 +14,11 @@ export interface Origin<K, V> {
   readonly input: Input
   readonly key: Format<K>
   readonly value: Format<V>
-  /** Whether rows may be in another partition than their key belongs to. */
+  /** Whether rows may be in a different partition from the one that their key maps to. */
   readonly isRekeyed: boolean
-  /** Whether the program has chosen the format of the keys. Otherwise a join chooses that of the other side, so that equal keys meet. */
+  /** Whether the application has set the key format. Otherwise a join adopts that of the other side, so that equal keys are co-partitioned. */
   readonly hasKeyFormat: boolean
-  /** The topic that the format of the keys belongs to: a schema registry may know their schema only there. */
+  /** The topic that the key format belongs to: a schema registry may have the key schema only for that topic. */
   readonly keyTopic?: string | undefined
 }
 
@@ -28,10 +28,10 @@ export interface TableOrigin<K, V> extends Origin<K, V> {
   readonly reads: readonly string[]
 }
 
-/** A step as the API describes it. What is missing is empty. */
+/** A step as the API describes it. Omitted fields default to empty. */
 export interface StepDescription {
   readonly type: string
-  /** Only of steps with state, which need a name that stays. */
+  /** Only for stateful steps, which need a stable name. */
   readonly name?: string
   readonly inputs: readonly Input[]
   readonly stores?: readonly StoreSpec[]
@@ -44,7 +44,7 @@ export interface StepDescription {
 
 const ASYNCHRONOUS: ReadonlySet<string> = new Set(['mapAsync', 'predict'])
 
-/** Collects the nodes that a program declares. */
+/** Collects the nodes that an application declares. */
 export class Builder {
   readonly name: string
   /** Streams and tables create each other, so they get these functions instead of the classes. */
@@ -64,8 +64,8 @@ export class Builder {
 
   add(node: Node): Input {
     if (this.names.has(node.name))
-      throw new MillraceError('CONFIG_INVALID', `there are two steps with the name ${node.name}`, {
-        fix: 'Give each step its own name: the names of its topics and stores follow from it.',
+      throw new MillraceError('CONFIG_INVALID', `two steps are named ${node.name}`, {
+        fix: 'Give each step its own name: its topics and state stores are named after it.',
       })
     this.names.add(node.name)
     for (const { name } of storesOf(node)) this.addStore(name, node)
@@ -73,11 +73,11 @@ export class Builder {
     return { node: node.name }
   }
 
-  /** The stores of a step are named after it, and may so have the name of another one. */
+  /** Stores are named after their step, so a name can collide with that of another step's store. */
   private addStore(name: string, { name: step }: Node): void {
     if (this.stores.has(name))
-      throw new MillraceError('CONFIG_INVALID', `step ${step} needs a store ${name}, which another step has`, {
-        fix: 'Give one of them another name.',
+      throw new MillraceError('CONFIG_INVALID', `step ${step} needs the state store ${name}, which belongs to another step`, {
+        fix: 'Rename one of the two steps.',
       })
     this.stores.add(name)
   }
@@ -100,7 +100,7 @@ export class Builder {
     return this.add(node)
   }
 
-  /** A name for a node without state. It has a space, which names of the program cannot have. */
+  /** A name for a stateless node. It contains a space, which user-defined names cannot. */
   freeName(type: string): string {
     const number = (this.numbers.get(type) ?? 0) + 1
     this.numbers.set(type, number)
@@ -108,8 +108,8 @@ export class Builder {
   }
 
   /**
-   * Whether rows may come after newer ones of other topics: those of an internal topic arrive with a commit, and those of asynchronous steps after their calls. Records of the topics of
-   * the program are read in the order of their times.
+   * Whether rows may arrive after newer ones of other topics: those of an internal topic arrive with a commit, and those of asynchronous steps after their
+   * calls. Records of the application's input topics are read in timestamp order.
    */
   comesLater({ node: name }: Input): boolean {
     const node = this.nodes.find((one) => one.name === name)
@@ -118,7 +118,7 @@ export class Builder {
     return (node.kind === 'step' && ASYNCHRONOUS.has(node.type)) || node.inputs.some((input) => this.comesLater(input))
   }
 
-  /** Sends rows through an internal topic if they may be in the wrong partition. `name` is that of the step that needs them there. */
+  /** Repartitions the rows if they may be in the wrong partition. `name` is the step that requires it. */
   partitioned<K, V>(origin: Origin<K, V>, name: string): Origin<K, V> {
     return origin.isRekeyed ? this.repartition(origin, name) : origin
   }
@@ -166,9 +166,9 @@ export interface RepartitionOptions<K> {
   readonly fallback?: SinkNode['fallback']
 }
 
-/** Gives both sides of a join the same format for keys, if the program has not chosen them. */
+/** Gives both sides of a join the same key format, unless the application has set them. */
 export function withSameKeys<K, A extends Origin<K, unknown>, B extends Origin<K, unknown>>(left: A, right: B): [A, B] {
-  // Keys that move must equal those that stay.
+  // Repartitioned keys must be encoded like those of the side that is not repartitioned.
   const { keyTopic } = left.isRekeyed ? right : left
   if (left.isRekeyed && !left.hasKeyFormat)
     return [{ ...left, key: right.key, hasKeyFormat: right.hasKeyFormat, keyTopic }, right]
@@ -183,7 +183,7 @@ export function withSameKeys<K, A extends Origin<K, unknown>, B extends Origin<K
 /** Names become parts of topic names. */
 function checkName(what: string, name: unknown): void {
   if (typeof name === 'string' && /^[a-zA-Z0-9._-]{1,150}$/.test(name)) return
-  throw new MillraceError('CONFIG_INVALID', `the name of ${what} must be text, not ${JSON.stringify(name)}`, {
-    fix: 'Use 1 to 150 of the characters a-z, A-Z, 0-9, ".", "_" and "-". A step with state needs a name, which must stay the same in later versions.',
+  throw new MillraceError('CONFIG_INVALID', `the name of ${what} must be a string, not ${JSON.stringify(name)}`, {
+    fix: 'Use 1 to 150 of the characters a-z, A-Z, 0-9, ".", "_" and "-". A stateful step needs a name, which must stay the same in later versions.',
   })
 }

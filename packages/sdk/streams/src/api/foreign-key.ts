@@ -19,7 +19,7 @@ import type { JoinKind } from '../steps/stream-join.ts'
 
 type AnyTable = TableOrigin<unknown, unknown>
 
-/** Adds the steps and topics of a join by a foreign key; `steps/foreign-key.ts` explains them. */
+/** Adds the steps and topics of a foreign-key join; `steps/foreign-key.ts` explains them. */
 export function joinForeignKey(
   builder: Builder,
   [left, right]: readonly [AnyTable, AnyTable],
@@ -78,7 +78,7 @@ export function joinForeignKey(
   return { ...left, input, value: json(), read: readStore(name), reads: [name] }
 }
 
-/** Answers are addressed to keys that are bytes already. */
+/** Responses are addressed to keys that are already encoded. */
 const subscriberKey: Format<Subscriber> = {
   encode: ({ from }) => Buffer.from(from, 'base64'),
   decode: (bytes) => ({ from: Buffer.from(bytes).toString('base64') }),

@@ -13,19 +13,19 @@ import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
 import { type Builder, type Origin, type TableOrigin, withSameKeys } from './builder.ts'
 
-/** A join that asks a table. It has a result for each record of the left side, or only for those with a partner. */
+/** A lookup in a table. It emits a result for every record of the left side, or only for those with a match. */
 export type LookupKind = 'inner' | 'left'
 
-/** The values of both sides, null where the kind of join allows that there is none. */
+/** The values of both sides. A side is null if it has no match and the join type allows that. */
 export type Left<V, Kind extends JoinKind> = Kind extends 'outer' ? V | null : V
 export type Right<W, Kind extends JoinKind> = Kind extends 'inner' ? W : W | null
 
 export interface StreamJoinOptions<Kind extends JoinKind> {
-  /** How far the records may be apart: a duration, or how long the right one may be before and after the left one. */
+  /** The join window: a duration, or how long before and after the left record the right one may be. */
   readonly within: Duration | { readonly before?: Duration; readonly after?: Duration }
-  /** How late records may be. Default: 0. */
+  /** The grace period for out-of-order records. Default: 0. */
   readonly late?: Duration
-  /** Default: `inner`. With `left` and `outer`, a record without a partner makes a result once event time has passed all possible partners. */
+  /** Default: `inner`. With `left` and `outer`, an unmatched record is emitted once the watermark has passed its join window. */
   readonly kind?: Kind
 }
 
@@ -35,12 +35,12 @@ export interface TableJoinOptions<Kind extends JoinKind> {
 }
 
 export interface GlobalJoinOptions<K, V, L, Kind extends LookupKind> extends TableJoinOptions<Kind> {
-  /** The key to look for. */
+  /** Returns the key to look up. */
   readonly key: (value: V, record: StreamRecord<K, V>) => L | null
 }
 
 export interface AsOfOptions<Kind extends LookupKind> extends TableJoinOptions<Kind> {
-  /** How long a version can be asked for after the next one began. */
+  /** How long a version is retained after the next one has become valid. */
   readonly keep: Duration
 }
 
@@ -94,14 +94,14 @@ export function joinStreams<K, V, W>(
       after: durationLiteral(span.afterMs),
       late: durationLiteral(lateMs),
     },
-    // A record without a partner leaves when none can come any more.
+    // An unmatched record is emitted when no match can arrive any more.
     delayMs: kind === 'inner' ? 0 : lateMs + (kind === 'left' ? span.afterMs : Math.max(span.beforeMs, span.afterMs)),
     create: streamJoin({ stores, timers, ...span, lateMs, kind, merge }),
   })
   return { ...left, input, value: json() }
 }
 
-/** The table is read where it is, so only the stream may have to move. A global table is everywhere. */
+/** The table is read in place, so only the stream may need repartitioning. A global table is on every worker. */
 export function joinLookup<K, V>(
   builder: Builder,
   [stream, table]: readonly [Origin<K, V>, TableOrigin<unknown, unknown>],
@@ -152,7 +152,7 @@ export function joinAsOf<K, V, W>(
   return { ...left, input, value: json() }
 }
 
-/** Both sides, so that equal keys are in the same task. */
+/** Co-partitions both sides, so that equal keys are in the same task. */
 export function partitionedSides<K, A extends Origin<K, unknown>, B extends Origin<K, unknown>>(
   builder: Builder,
   sides: readonly [A, B],

@@ -11,20 +11,20 @@ import { timerStore } from '../task/timers.ts'
 import type { Builder, Origin } from './builder.ts'
 import { expiryOf } from './table-steps.ts'
 
-/** State whose entries end. `ttl` is counted in event time from the last `set`. */
+/** State whose entries expire. `ttl` is measured in event time from the last `set`. */
 export interface ExpiringState<T> {
   readonly format: Format<T>
   readonly ttl: Duration
 }
 
 export interface ProcessOptions<K, V, R, S, O> {
-  /** State of each key, with the format in which it is stored: `{ last: json<Order>() }`. */
+  /** Per-key state, with the format in which it is stored: `{ last: json<Order>() }`. */
   readonly state?: { readonly [Name in keyof S]: Format<S[Name]> | ExpiringState<S[Name]> }
-  /** Outputs besides the main one, with the format of their values. */
+  /** Side outputs, with the format of their values. */
   readonly outputs?: { readonly [Name in keyof O]: Format<O[Name]> }
-  /** Called for each record. What it returns are the records of the main output; a generator function can yield them. */
+  /** Called for each record. Returns the values for the main output; a generator function can yield them. */
   onRecord(value: V, context: ProcessContext<K, S, O>): Iterable<R> | void
-  /** Called when a timer of a key is due. */
+  /** Called when a timer of a key fires. */
   onTimer?(name: string, context: ProcessContext<K, S, O>): Iterable<R> | void
 }
 
@@ -56,7 +56,7 @@ export function processStep<K, V>(
     state: Object.fromEntries(states.map(({ state, store, expiry }) => [state, { store, expiry }])),
     timerTimes: timerTimes.name,
     timers: `${name}-timers`,
-    // Not only `held`: a state of the program may have this name.
+    // Not just `held`: a user-defined state may have that name.
     held: `${name}-timers-held`,
     outputs: Object.keys(options.outputs ?? {}),
     onRecord: (value, context) => options.onRecord(value, context),

@@ -29,24 +29,24 @@ import type { GlobalTable, Table } from './table.ts'
 import { aggregatedTable, STATE, type StateOptions, storedTable, writeTo } from './table-steps.ts'
 import { Windowed, type WindowOptions, withLate, type WithLate } from './window.ts'
 
-/** A stream whose keys are of the same type. Records of a topic may have none. */
+/** A stream with the same key type. Records of a topic may have no key. */
 type WithKeys<K, V> = Stream<NonNullable<K>, V> | Stream<NonNullable<K> | null, V>
 
 type Look<K, V, R> = (value: V, record: StreamRecord<K, V>) => R
 
 export interface AsyncOptions {
-  /** The most calls at the same time in each task. Default: 16. */
+  /** The maximum number of concurrent calls per task. Default: 16. */
   readonly concurrency?: number
-  /** Whether results leave in the order of the records. Default: true. */
+  /** Whether results are emitted in the order of their records. Default: true. */
   readonly ordered?: boolean
-  /** A call that takes longer has failed. Without it, a call fails when a commit has waited an hour for it. */
+  /** The timeout of each call. Without it, a call fails when a commit has waited an hour for it. */
   readonly timeout?: Duration
 }
 
 export interface PredictOptions extends AsyncOptions {
   /** Default: 64. */
   readonly maxBatch?: number
-  /** How long a record may wait for others. Default: 10 ms. */
+  /** How long a record may wait for its batch to fill. Default: 10 ms. */
   readonly maxWait?: Duration
 }
 
@@ -55,7 +55,7 @@ const MAP_ASYNC = optionsOf<AsyncOptions>(ASYNC)
 const PREDICT = optionsOf<PredictOptions>({ ...ASYNC, maxBatch: any, maxWait: any })
 const REPARTITION = optionsOf<{ readonly partitions?: number }>({ partitions: any })
 
-/** Records that are processed one by one. Steps return new streams and change nothing. */
+/** Records that are processed one by one. A stream is immutable: each step returns a new one. */
 export class Stream<K, V> {
   /** @internal */
   readonly builder: Builder
@@ -68,7 +68,7 @@ export class Stream<K, V> {
     this.origin = origin
   }
 
-  /** Changes each value. */
+  /** Transforms each value. */
   map<R>(change: Look<K, V, R>): Stream<K, R> {
     return this.next('map', map(change), { value: json<R>() })
   }
@@ -80,21 +80,21 @@ export class Stream<K, V> {
     return this.next('filter', filter(keep), {})
   }
 
-  /** Makes any number of values of each one. */
+  /** Transforms each value into any number of values. */
   flatMap<R>(change: Look<K, V, Iterable<R>>): Stream<K, R> {
     return this.next('flatMap', flatMap(change), { value: json<R>() })
   }
 
-  /** Calls `look` with each value and passes the record on. */
+  /** Calls `look` with each value and forwards the record. */
   peek(look: Look<K, V, void>): Stream<K, V> {
     return this.next('peek', peek(look), {})
   }
 
-  /** Divides the stream: each record goes to the first branch whose condition holds, or to `rest`. */
+  /** Splits the stream: each record goes to the first branch whose condition holds, or to `rest`. */
   branch<C extends Readonly<Record<string, Look<K, V, boolean>>>>(conditions: C): Branches<K, V, C> {
     if ('rest' in conditions)
       throw new MillraceError('CONFIG_INVALID', 'a branch cannot be named rest', {
-        fix: 'Choose another name: rest has the records that are in no branch.',
+        fix: 'Choose another name: rest receives the records that match no branch.',
       })
     const input = this.builder.step({ type: 'branch', inputs: [this.origin.input], create: branch(conditions) })
     const names = [...Object.keys(conditions), 'rest']
@@ -105,7 +105,7 @@ export class Stream<K, V> {
     return Object.fromEntries(streams) as Branches<K, V, C>
   }
 
-  /** The records of both streams. Their order is kept within each of them. */
+  /** Merges two streams. The order within each of them is preserved. */
   merge<W>(other: Stream<K, W>): Stream<K, V | W> {
     const [left, right] = withSameKeys<K, Origin<K, V>, Origin<K, W>>(this.origin, other.origin)
     const input = this.builder.step({ type: 'merge', inputs: [left.input, right.input], create: merge() })
@@ -114,8 +114,8 @@ export class Stream<K, V> {
   }
 
   /**
-   * Gives the records other keys. Steps that need all records of a key in one place then read them through an internal topic. Keys are text unless there
-   * is a format.
+   * Changes the keys of the records. Steps that need all records of a key in one task then read them through a repartition topic. Keys are strings unless
+   * a format is given.
    */
   keyBy(keyOf: Look<K, V, string>): Stream<string, V>
   keyBy<R>(keyOf: Look<K, V, R>, options: { readonly key: Format<R> }): Stream<R, V>
@@ -132,13 +132,13 @@ export class Stream<K, V> {
     })
   }
 
-  /** Writes the records to an internal topic and reads them from there: to share it between steps, or to choose the number of partitions. */
+  /** Sends the records through a repartition topic, to share that topic between steps or to set the number of partitions. */
   repartition(name: string, options: { readonly partitions?: number } = {}): Stream<K, V> {
     checkOptions('stream.repartition', REPARTITION, options)
     return this.builder.stream(this.builder.repartition(this.origin, name, options))
   }
 
-  /** The latest value of each key. */
+  /** Converts the stream to a table with the latest value of each key. */
   toTable(name: string, options: StateOptions = {}): Table<NonNullable<K>, V> {
     checkOptions('stream.toTable', STATE, options)
     const { ttl } = options
@@ -156,26 +156,26 @@ export class Stream<K, V> {
     >
   }
 
-  /** Divides the values of each key by time, for an aggregation. */
+  /** Groups the values of each key into time windows, for an aggregation. */
   window<W extends WindowOptions>(options: W): Windowed<K, V, W> {
     return new Windowed(this.builder, this.origin, options)
   }
 
-  /** Joins each record with those of another stream that have the same key and are near in time. */
+  /** Joins each record with the records of another stream that have the same key and are within the join window. */
   join<W, R, Kind extends JoinKind = 'inner'>(
     name: string,
     other: WithKeys<K, W>,
     options: StreamJoinOptions<Kind>,
     merge: (left: Left<V, Kind>, right: Right<W, Kind>) => R,
   ): Stream<K, R> & WithLate<K, V | W>
-  /** Joins each record with the present value of its key in a table. */
+  /** Joins each record with the current value of its key in a table. */
   join<W, R, Kind extends LookupKind = 'inner'>(
     name: string,
     other: Table<NonNullable<K>, W>,
     options: TableJoinOptions<Kind>,
     merge: (left: V, right: Right<W, Kind>) => R,
   ): Stream<K, R>
-  /** Joins each record with the present value of the key that `key` finds in it. */
+  /** Joins each record with the current value of the key that `key` extracts from it. */
   join<L, W, R, Kind extends LookupKind = 'inner'>(
     name: string,
     other: GlobalTable<L, W>,
@@ -198,8 +198,8 @@ export class Stream<K, V> {
   }
 
   /**
-   * Joins each record with the value that was valid for its key at the time of the record. `versions` is a stream or a table whose records tell from when on they
-   * are valid. If they come through an internal topic, each record waits until event time of the versions has reached it.
+   * Joins each record with the value that was valid for its key at the record's event time. `versions` is a stream or a table whose records are valid from
+   * their own event time. If they pass through a repartition topic, each record waits until the watermark of the versions has reached it.
    */
   asOf<W, R, Kind extends LookupKind = 'inner'>(
     name: string,
@@ -211,7 +211,7 @@ export class Stream<K, V> {
     return this.builder.stream(joinAsOf(this.builder, [this.origin, versions.origin], call) as Origin<K, R>)
   }
 
-  /** Runs functions with state and timers for each key. */
+  /** Runs custom functions with per-key state and timers. */
   process<R, S = unknown, O = unknown>(
     name: string,
     options: ProcessOptions<NonNullable<K>, V, R, S, O>,
@@ -221,7 +221,7 @@ export class Stream<K, V> {
     return Object.assign(this.builder.stream<K, R>(origin as Origin<K, R>), { outputs: Object.fromEntries(streams) })
   }
 
-  /** Changes each value with something asynchronous, such as a request. The offsets of records are committed after their calls. */
+  /** Transforms each value with an asynchronous function, such as a request. A record's offset is committed after its call has completed. */
   mapAsync<R>(change: Look<K, V, Promise<R>>, options: AsyncOptions = {}): Stream<K, R> {
     checkOptions('stream.mapAsync', MAP_ASYNC, options)
     const call = async ([row]: readonly StreamRecord[]): Promise<readonly R[]> => [
@@ -233,7 +233,7 @@ export class Stream<K, V> {
   }
 
   /**
-   * Gives batches of values to a model, which returns a result for each of them, in their order. `merge` makes a value of both; by default it is the
+   * Passes batches of values to a model, which returns one result per value, in the same order. `merge` combines value and result; by default it returns the
    * model's result.
    */
   predict<P, R = P>(
@@ -254,7 +254,7 @@ export class Stream<K, V> {
     return this.next('predict', asyncCalls({ ...asyncSettings(options), ...batches, call }), { value: json<R>() })
   }
 
-  /** Writes the records to a topic. Without formats they are written as they were read, and values that were changed as JSON. */
+  /** Writes the records to a topic. Without formats they are written as they were read, and transformed values as JSON. */
   to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
     checkOptions('stream.to', KEY, options)
     const { key = this.origin.key } = options
@@ -278,12 +278,12 @@ function asyncSettings({
 
 function atLeastOne(value: number, what: string): number {
   if (Number.isSafeInteger(value) && value > 0) return value
-  throw new MillraceError('CONFIG_INVALID', `${what} must be a whole number of at least 1, not ${value}`, {
+  throw new MillraceError('CONFIG_INVALID', `${what} must be an integer of at least 1, not ${value}`, {
     fix: 'Give 1 or more.',
   })
 }
 
-/** A branch has the type that its condition proves. */
+/** A branch has the type to which its condition narrows. */
 type Branches<K, V, C> = {
   readonly [Name in keyof C]: C[Name] extends ((value: V, record: never) => value is infer S extends V)
     ? Stream<K, S>

@@ -12,15 +12,15 @@ import { timerStore } from '../task/timers.ts'
 import type { Combined, States } from './aggregates.ts'
 import type { Builder, Origin, TableOrigin } from './builder.ts'
 
-/** The options of a table with its own state. */
+/** The options of a table with its own state store. */
 export interface StateOptions {
-  /** How long a key stays after its last change, in event time. Then it is deleted, here and in the steps behind. Default: for ever. */
+  /** The time to live of a key after its last update, in event time. The key is then deleted, here and in downstream steps. Default: unlimited. */
   readonly ttl?: Duration
 }
 
 export const STATE: argument.Kind = optionsOf<StateOptions>({ ttl: any })
 
-/** `topic` is the one that a table was made from, if its records are the changes of the table. */
+/** `topic` is the source topic of a table, if its records are the changes of the table. */
 interface Stored {
   readonly name: string
   readonly topic?: string
@@ -50,7 +50,7 @@ export function storedTable<K, V>(
     role: 'table',
     ...(topic === undefined ? {} : { topic }),
   }
-  // Earlier versions had no changelog of a table that has the bytes of its topic.
+  // Earlier versions had no changelog for a table that stores the bytes of its source topic.
   const isTopic = topic !== undefined && spec.value === source.value && forState(source.key) === source.key
   const input = builder.step({
     type: 'table',
@@ -96,7 +96,7 @@ function readResults<K, R>(read: TableReader<K, States>, result: (states: States
   }
 }
 
-/** Writes rows to a topic of the program. */
+/** Writes rows to an output topic. */
 export function writeTo<K, V>(builder: Builder, { input, key, value }: Origin<K, V>, topic: string): void {
   const formats = { key: key as Format<unknown>, value: value as Format<unknown> }
   builder.add({

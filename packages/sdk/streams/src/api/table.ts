@@ -13,13 +13,13 @@ import type { Stream } from './stream.ts'
 import { aggregatedTable, writeTo } from './table-steps.ts'
 
 export interface ForeignKeyOptions<V, L, Kind extends LookupKind> extends TableJoinOptions<Kind> {
-  /** The key in the other table that a value refers to; null for none. */
+  /** Returns the key in the other table that a value refers to, or null. */
   readonly key: (value: V) => L | null
 }
 
 const JOIN = optionsOf<ForeignKeyOptions<unknown, unknown, LookupKind>>({ key: any, kind: any })
 
-/** The present value of each key, and its changes. */
+/** The current value of each key, and its changes. */
 export class Table<K, V> {
   /** @internal */
   readonly builder: Builder
@@ -36,13 +36,13 @@ export class Table<K, V> {
     return this.changed('map', change, json<R>())
   }
 
-  /** A value for which `keep` returns false counts as deleted. */
+  /** A value for which `keep` returns false is treated as deleted. */
   filter(keep: (value: V, record: StreamRecord<K, V>) => boolean): Table<K, V> {
     return this.changed('filter', (value, record) => (isTrue(keep(value, record)) ? value : null), this.origin.value)
   }
 
   /**
-   * Groups the values by something else than their key, for `aggregate`. When a value changes, the old one is taken out of its group first.
+   * Groups the values by a new key, for `aggregate`. When a value changes, the old one is first subtracted from its group.
    */
   groupBy(keyOf: (value: V, record: StreamRecord<K, V>) => string): GroupedTable<string, V>
   groupBy<R>(
@@ -65,14 +65,14 @@ export class Table<K, V> {
     })
   }
 
-  /** Joins the values of two tables with the same key. A change on either side changes the result. */
+  /** Joins the values of two tables with the same key. A change on either side updates the result. */
   join<W, R, Kind extends JoinKind = 'inner'>(
     name: string,
     other: Table<K, W>,
     options: TableJoinOptions<Kind> & { readonly key?: undefined },
     merge: (left: Left<V, Kind>, right: Right<W, Kind>) => R,
   ): Table<K, R>
-  /** Joins each value with the one in another table that it refers to. */
+  /** A foreign-key join: joins each value with the value that it refers to in another table. */
   join<L, W, R, Kind extends LookupKind = 'inner'>(
     name: string,
     other: Table<L, W>,
@@ -132,7 +132,7 @@ function joinTables(
   return { ...left, input, value: json(), read: readJoined(pair), reads }
 }
 
-/** The values of a table in groups. */
+/** The values of a table, grouped by a new key. */
 export class GroupedTable<K, V> {
   private readonly builder: Builder
   private readonly origin: Origin<K, V>
@@ -143,14 +143,14 @@ export class GroupedTable<K, V> {
     this.origin = origin
   }
 
-  /** Aggregates the present values of each group. A group that has lost all of its values stays, with a count of 0. */
+  /** Aggregates the current values of each group. A group that has lost all of its values remains, with a count of 0. */
   aggregate<R>(name: string, aggregates: ReversibleAggregates<V, R>): Table<K, R> {
     const combined = combine(name, aggregates as AnyAggregates, ['remove'])
     return this.builder.table(aggregatedTable<K, R>(this.builder, this.origin, { name, combined }))
   }
 }
 
-/** A table that every worker has as a whole, so that any record can be joined with any key. For small tables. */
+/** A table that is fully replicated to every worker, so that any record can be joined with any key. For small tables. */
 export class GlobalTable<K, V> {
   /** @internal */
   readonly origin: TableOrigin<K, V>

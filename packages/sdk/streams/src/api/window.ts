@@ -16,26 +16,26 @@ import type { Builder, Origin } from './builder.ts'
 import type { Stream } from './stream.ts'
 
 interface Lateness {
-  /** How long after its end a window still takes records. Default: 0. */
+  /** The grace period: how long after its end a window still accepts records. Default: 0. */
   readonly late?: Duration
 }
 
 interface Aligned extends Lateness {
-  /** The start of any window. Default: 1970-01-01T00:00Z, so that windows of an hour begin at full hours. */
+  /** The start of any one window. Default: 1970-01-01T00:00Z, so that hourly windows start on the hour. */
   readonly align?: Date | number
-  /** Windows of whole days begin at midnight in this time zone, such as `Europe/Berlin`, also when its clock changes. Default: UTC. */
+  /** Windows of whole days start at midnight in this time zone, such as `Europe/Berlin`, also across daylight saving changes. Default: UTC. */
   readonly zone?: string
 }
 
-/** The kind of window. Windows contain their start, and not their end; sliding ones contain both. */
+/** The window type. The start is inclusive and the end exclusive; in sliding windows both are inclusive. */
 export type WindowOptions =
-  /** One window after the other. */
+  /** Consecutive windows of this size that do not overlap. */
   | (Aligned & { readonly tumbling: Duration })
-  /** A window of this length begins `every` so often. A record is in several. */
+  /** Windows of this size that start at intervals of `every`. A record can be in several. */
   | (Aligned & { readonly hopping: Duration; readonly every: Duration })
-  /** A window of this length for each set of records that are so near to each other. */
+  /** A window of this size for each distinct set of records that fits into one. */
   | (Lateness & { readonly sliding: Duration })
-  /** Records that are at most this far apart. */
+  /** Sessions of records that are at most this inactivity gap apart. */
   | (Lateness & { readonly session: Duration })
 
 type FixedOptions = Exclude<WindowOptions, { readonly sliding: Duration } | { readonly session: Duration }>
@@ -54,33 +54,33 @@ const WINDOW = optionsOf<Record<WindowNames, unknown>>({
 
 export interface EmitOptions<E extends Emit = Emit> {
   /**
-   * When results leave: `onChange` after each record, or `onClose` once for each window, when event time has reached its end and `late` more. There is
-   * no default, because nobody should be surprised by it.
+   * When results are emitted: `onChange` after each record, or `onClose` once per window, when the watermark has reached its end plus `late`. There is
+   * no default, because either would surprise some users.
    */
   readonly emit: E
 }
 
 const EMIT = optionsOf<EmitOptions>({ emit: any })
 
-/** Joined types are shown as one. */
+/** Displays an intersection as a single type. */
 type Flat<T> = { [Name in keyof T]: T[Name] }
 
 /** The result of a window: its key, its bounds in milliseconds since 1970, and the aggregates. */
 export type WindowResult<K, R> = Flat<{ readonly key: K; readonly start: number; readonly end: number } & R>
 
-/** The bounds of earlier results that no longer hold, because their sessions have grown into this one. */
+/** The bounds of earlier results that are superseded, because their sessions have been merged into this one. */
 export interface Replaces {
   readonly replaces: readonly { readonly start: number; readonly end: number }[]
 }
 
 type IfGrowing<W, E> = [W, E] extends [{ readonly session: Duration }, 'onChange'] ? Replaces : unknown
 
-/** The records that came too late. They are counted, and lost if nothing reads them. */
+/** The late records. They are counted, and dropped unless this stream is read. */
 export interface WithLate<K, V> {
   readonly late: Stream<K, V>
 }
 
-/** A stream whose values are divided by time. */
+/** A stream whose values are grouped into time windows. */
 export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
   private readonly builder: Builder
   private readonly origin: Origin<K, V>
@@ -124,7 +124,7 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
       stores: [kind.store(source, step), timerStore(step.timers, source.key)],
       settings: { ...kind.settings, late: durationLiteral(lateMs), emit, aggregates: combined.names.join(', ') },
       kinds: combined.kinds,
-      // Final results leave when records that are late can no longer change them.
+      // Final results are emitted when the grace period is over.
       delayMs: emit === 'onClose' ? lateMs + kind.gapMs : 0,
       create: kind.create(step),
     })
@@ -134,13 +134,13 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
   }
 }
 
-/** Adds the output `late` of a step to the stream of its results. */
+/** Adds the `late` output of a step to the stream of its results. */
 export function withLate<K, R, L, V>(results: Stream<K, R>, origin: Origin<L, V>): Stream<K, R> & WithLate<L, V> {
   const input = { node: origin.input.node, output: 'late' }
   return Object.assign(results, { late: results.builder.stream({ ...origin, input }) })
 }
 
-/** What the kinds of windows differ in. */
+/** What differs between the window types. */
 interface Kind {
   readonly settings: Settings
   readonly needs: readonly 'merge'[]
@@ -154,11 +154,11 @@ function kindOf(name: string, options: WindowOptions): Kind {
   const found = (['tumbling', 'hopping', 'sliding', 'session'] as const).filter((kind) => kind in options)
   if (found.length !== 1)
     throw invalid(
-      `step ${name}: a window must have one kind, not ${found.length === 0 ? 'none' : found.join(' and ')}`,
-      "Give one of tumbling, hopping, sliding and session, as in { tumbling: '1h' }.",
+      `step ${name}: a window must have exactly one type, not ${found.length === 0 ? 'none' : found.join(' and ')}`,
+      "Specify one of tumbling, hopping, sliding and session, as in { tumbling: '1h' }.",
     )
   if ('zone' in options && ('sliding' in options || 'session' in options))
-    throw invalid(`step ${name}: ${found[0]} windows have no zone`, 'Leave it out: they begin with their records.')
+    throw invalid(`step ${name}: ${found[0]} windows do not support zone`, 'Remove it: the records determine their bounds.')
   if ('sliding' in options) {
     const sizeMs = durationMs(options.sliding, 'sliding')
     return {
@@ -188,12 +188,12 @@ function fixedKind(name: string, options: FixedOptions): Pick<Kind, 'settings' |
   const everyMs = 'every' in options ? positiveMs(options.every, 'every') : sizeMs
   if (everyMs > sizeMs)
     throw invalid(
-      `step ${name}: windows of ${durationLiteral(sizeMs)} every ${durationLiteral(everyMs)} leave records out`,
-      'Choose `every` no longer than the window.',
+      `step ${name}: windows of ${durationLiteral(sizeMs)} every ${durationLiteral(everyMs)} would skip records`,
+      'Set `every` to at most the window size.',
     )
   const alignMs = Number(options.align ?? 0)
   if (!Number.isSafeInteger(alignMs))
-    throw invalid(`step ${name}: align must be a time`, 'Give a Date or milliseconds since 1970.')
+    throw invalid(`step ${name}: align must be a timestamp`, 'Pass a Date or milliseconds since 1970.')
   const size = durationLiteral(sizeMs)
   const lengths: Settings = everyMs === sizeMs ? { tumbling: size } : { hopping: size, every: durationLiteral(everyMs) }
   if (options.zone !== undefined) {
@@ -215,14 +215,14 @@ function dayWindows(
 ): DayWindows {
   if (sizeMs % DAY_MS !== 0 || everyMs % DAY_MS !== 0)
     throw invalid(
-      `step ${name}: windows with a zone must have whole days`,
-      "Use a length such as '1d' or '7d', or leave out `zone`: `align` moves the start of shorter windows.",
+      `step ${name}: windows with a zone must span whole days`,
+      "Use a size such as '1d' or '7d', or remove `zone`: `align` shifts the start of shorter windows.",
     )
   try {
     return new DayWindows(sizeMs, everyMs, { zone, alignMs })
   } catch {
     throw invalid(
-      `step ${name}: there is no time zone ${JSON.stringify(zone)}`,
+      `step ${name}: unknown time zone ${JSON.stringify(zone)}`,
       "Use a name of the IANA database, such as 'Europe/Berlin'.",
     )
   }
@@ -252,7 +252,7 @@ function checkEmit(name: string, emit: unknown): void {
   if (emit !== 'onChange' && emit !== 'onClose')
     throw invalid(
       `step ${name}: emit must be 'onChange' or 'onClose', not ${JSON.stringify(emit)}`,
-      "Choose 'onClose' for one final result of each window, and 'onChange' for a result after each record.",
+      "Choose 'onClose' for one final result per window, or 'onChange' for a result after each record.",
     )
 }
 

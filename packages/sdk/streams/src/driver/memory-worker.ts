@@ -8,7 +8,7 @@ import { Task } from '../task/task.ts'
 
 export interface MemoryWorkerOptions {
   readonly topology: Topology
-  /** Of every topic. */
+  /** The partition count of every topic. */
   readonly partitions: number
   readonly now: number
   readonly idleMs: number
@@ -21,7 +21,7 @@ interface Delivery {
   readonly record: ConsumedRecord
 }
 
-/** A task with what a database would have of it. */
+/** A task with the data that its database would hold. */
 interface RunningTask {
   readonly part: Part
   readonly partition: number
@@ -30,7 +30,7 @@ interface RunningTask {
   times: TaskCommit['times']
 }
 
-/** Runs all tasks of a topology in this process, with topics and databases in memory, on a clock that stands still until somebody moves it. */
+/** Runs all tasks of a topology in this process, with in-memory topics and databases, and a clock that only moves when it is advanced. */
 export class MemoryWorker {
   now: number
   private readonly options: MemoryWorkerOptions
@@ -64,13 +64,13 @@ export class MemoryWorker {
     return this.log(topic)
   }
 
-  /** Writes a record and processes what follows from it. */
+  /** Writes a record and processes it through the whole topology. */
   send(record: OutputRecord, partition?: number): void {
     this.append(record, partition)
     this.run()
   }
 
-  /** Moves the clock, and stops at each time at which a task has something to do. */
+  /** Advances the clock, stopping at each time at which a task has work due. */
   advance(ms: number): void {
     const end = this.now + ms
     while (this.now < end) {
@@ -81,7 +81,7 @@ export class MemoryWorker {
     }
   }
 
-  /** Resolves when no asynchronous step has a record any more. */
+  /** Resolves when no asynchronous step has a pending record. */
   async settled(): Promise<void> {
     while (this.tasks.some(({ task }) => task.pendingRows > 0)) {
       await Promise.all(this.tasks.map(({ task }) => task.settled()))
@@ -89,7 +89,7 @@ export class MemoryWorker {
     }
   }
 
-  /** Throws all tasks away and starts them again from the databases. What was not committed is lost; after `send`, `advance` and `settled` that is nothing. */
+  /** Discards all tasks and restarts them from the databases. Uncommitted work is lost; after `send`, `advance` and `settled` there is none. */
   restart(): void {
     for (const running of this.tasks) {
       running.task.end()
@@ -114,7 +114,7 @@ export class MemoryWorker {
   private begin(): void {
     for (const { task } of this.tasks) task.advance(this.now)
     this.run()
-    // Only now do they know that they have read everything.
+    // Only now do the tasks know that they have caught up.
     for (const { task } of this.tasks) task.advance(this.now)
     this.run()
   }
@@ -179,7 +179,7 @@ export class MemoryWorker {
     return log
   }
 
-  /** Processes records, and then what follows from the event time that these have reached, until there is nothing more to do. Then everything is committed. */
+  /** Processes records, and whatever the advancing watermark triggers, until no work is left. Then commits everything. */
   private run(): void {
     do {
       while (this.queue.length > 0) {

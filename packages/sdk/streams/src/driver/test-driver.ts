@@ -14,11 +14,11 @@ import type { StoreSpec } from '../task/store.ts'
 import { MemoryWorker } from './memory-worker.ts'
 
 export interface TestDriverOptions {
-  /** Of every topic. Default: 1. The order of results of several partitions is not that of the records. */
+  /** The partition count of every topic. Default: 1. With several partitions, results are not in the order of the input records. */
   readonly partitions?: number
-  /** The first time of the clock. Default: 2026-01-01T00:00Z. */
+  /** The initial time of the clock. Default: 2026-01-01T00:00Z. */
   readonly now?: Date | number
-  /** Called with a record that cannot be processed; it is skipped. By default the call that led to it throws. */
+  /** Called with a record that cannot be processed; it is skipped. By default the call that caused it throws. */
   readonly onError?: (error: StepError) => void
 }
 
@@ -34,7 +34,7 @@ export interface TestRecord<K, V> {
   readonly partition?: number
 }
 
-/** Runs an application without a cluster. Everything happens before a call returns, except in steps that call something asynchronous. */
+/** Runs an application without a cluster. Processing is synchronous, except in asynchronous steps. */
 export function testDriver(app: App, options: TestDriverOptions = {}): TestDriver {
   checkOptions('testDriver', TEST_DRIVER, options)
   return new TestDriver(app, options)
@@ -52,7 +52,7 @@ export class TestDriver {
       if (onError === undefined) throw error
       onError(error)
     }
-    // Without cached entries all state goes through its formats, so a value that does not survive them is noticed.
+    // Without a cache all state is encoded and decoded, which exposes values that do not survive the round trip.
     this.worker = new MemoryWorker({
       topology: this.topology,
       partitions,
@@ -70,7 +70,7 @@ export class TestDriver {
     return topic as TestTopic<K, V>
   }
 
-  /** The state of a step, or a table. */
+  /** The state store of a step or a table. */
   store<V = unknown, K = unknown>(name: string): TestStore<K, V> {
     const parts = [...this.topology.parts, this.topology.globals]
     const specs = parts.flatMap(({ stores }) => stores)
@@ -89,22 +89,22 @@ export class TestDriver {
     return this.worker.now
   }
 
-  /** Moves the clock. Timers fire, and inputs that are silent for long enough no longer hold back event time. */
+  /** Advances the clock. Timers fire, and inputs that become idle no longer hold back the watermark. */
   advance(duration: Duration): void {
     this.worker.advance(durationMs(duration, 'the duration'))
   }
 
-  /** Resolves when the asynchronous steps have handed on all results. */
+  /** Resolves when the asynchronous steps have emitted all results. */
   settled(): Promise<void> {
     return this.worker.settled()
   }
 
-  /** Ends the application as a crash would, and starts it again from its state. */
+  /** Simulates a crash, and restarts the application from its state. */
   restart(): void {
     this.worker.restart()
   }
 
-  /** What a step has counted, such as `late` records. */
+  /** The counters of a step, such as that of `late` records. */
   counters(step: string): Readonly<Record<string, number>> {
     return this.worker.counters(step)
   }
@@ -188,7 +188,7 @@ export class TestTopic<K, V> {
   }
 }
 
-/** Reads the state of a step as a query would. */
+/** Reads a state store as an interactive query would. */
 export class TestStore<K, V> {
   private readonly worker: MemoryWorker
   private readonly spec: StoreSpec
@@ -199,7 +199,7 @@ export class TestStore<K, V> {
     this.spec = spec
   }
 
-  /** The value of a key. For windows it is the result of the one that begins at `start`, or else of the latest one. */
+  /** The value of a key. For windows, the result of the window that starts at `start`, or else of the latest one. */
   get(key: K, start?: Date | number): V | undefined {
     const wanted = keyText(withSortedFields(key))
     const found = this.entries().filter((entry) => keyText(withSortedFields(entry.key)) === wanted)
@@ -207,7 +207,7 @@ export class TestStore<K, V> {
     return found.find((entry) => entry.start === Number(start))?.value
   }
 
-  /** All entries. Those of windows have their start, and are in its order. */
+  /** All entries. Window entries include their start, and are sorted by it. */
   entries(): { readonly key: K; readonly value: V; readonly start?: number }[] {
     const { keys, value, shown = (stored: unknown) => stored, role, name: topic } = this.spec
     const entries = this.worker.entries(this.spec.name).flatMap((stored) => [...(stored ?? [])])

@@ -1,13 +1,13 @@
 import type { Input, Node, Settings } from './node.ts'
 import { changelogOf, inputsOf, type Part, storesOf, type Topology } from './topology.ts'
 
-/** A topology as data for JSON: for people, and to compare it with that of the next version. */
+/** A topology as JSON data: to read, and to compare with that of the next version. */
 export interface Description {
   readonly application: string
-  /** The number of this version, and those of earlier ones by a short text for each. Only in the description that a running application stores. */
+  /** The number of this version, and those of earlier versions by a hash of each. Only in the description that a running application stores. */
   readonly version?: number
   readonly earlier?: Readonly<Record<string, number>>
-  /** Whether objects with the same fields in another order are the same key. Missing if the application began before that was so. */
+  /** Whether object keys are equal regardless of field order. Missing if the application was first started by a release without this feature. */
   readonly hasSortedKeys?: boolean
   readonly parts: readonly PartDescription[]
   readonly globalTables: readonly string[]
@@ -16,7 +16,7 @@ export interface Description {
 
 export interface PartDescription {
   readonly id: number
-  /** By which its tasks are known. Only in the description that a running application stores. */
+  /** The name that identifies its tasks. Only in the description that a running application stores. */
   readonly name?: string
   readonly nodes: readonly NodeDescription[]
 }
@@ -24,13 +24,13 @@ export interface PartDescription {
 export interface NodeDescription {
   readonly name: string
   readonly type: string
-  /** Of a node that reads or writes one. */
+  /** The topic that the node reads or writes, if any. */
   readonly topic?: string
   readonly inputs: readonly Input[]
   readonly settings: Settings
-  /** What its aggregates are. Missing in descriptions of earlier versions. */
+  /** The kinds of its aggregates. Missing in descriptions of earlier versions. */
   readonly kinds?: string
-  /** All values that the setting `late` has had, the first one first. Only in the description that a running application stores, and if it has changed. */
+  /** All values that `late` has had, oldest first. Only in the description that a running application stores, and only if it has changed. */
   readonly lates?: readonly string[]
   readonly stores: readonly string[]
   /** The stores of other steps that it reads. */
@@ -41,7 +41,7 @@ export interface NodeDescription {
 export interface InternalTopic {
   readonly name: string
   readonly kind: 'repartition' | 'changelog'
-  /** Missing where it follows from the topics that are read. */
+  /** Missing if it is derived from the input topics. */
   readonly partitions?: number
   readonly config: Readonly<Record<string, string>>
 }
@@ -49,17 +49,17 @@ export interface InternalTopic {
 const NO_LIMIT = String(2n ** 63n - 1n)
 
 /**
- * The timestamp of a record is its event time, which can be in the future, and so can timers. By default, brokers refuse what is more than an hour ahead, and a cluster can
- * be set to replace all timestamps with those of arrival.
+ * A record's timestamp is its event time, which can be in the future, as can timers. By default, brokers reject timestamps more than an hour ahead, and a
+ * cluster can be configured to replace all timestamps with the log append time.
  */
 export const ANY_TIME = {
   'message.timestamp.type': 'CreateTime',
   'message.timestamp.after.max.ms': NO_LIMIT,
   'message.timestamp.before.max.ms': NO_LIMIT,
 }
-/** An entry of the state, a change with its old value, or a failed record with its error can be larger than the records of the program. */
+/** A state entry, a change with its old value, or a failed record with its error can be larger than the application's own records. */
 export const LARGE = { 'max.message.bytes': String(16 * 1024 * 1024) }
-/** Records are deleted once they were processed, and not before. Small segments make that possible soon. */
+/** Records are deleted once they have been processed, and not before. Small segments free the space sooner. */
 const REPARTITION = {
   'cleanup.policy': 'delete',
   'retention.ms': '-1',
@@ -68,7 +68,7 @@ const REPARTITION = {
   ...ANY_TIME,
   ...LARGE,
 }
-/** How long a changelog keeps the record of a deletion. A copy of the state that is older begins anew. */
+/** How long a changelog retains a tombstone. Local state that is older is restored from scratch. */
 export const DELETIONS_KEPT_MS = 86_400_000
 const CHANGELOG = {
   'cleanup.policy': 'compact',
@@ -147,7 +147,7 @@ function aboutNode({ name, type, inputs, settings, reads }: NodeDescription): st
   const from = inputs.map(({ node, output }) => (output === undefined ? node : `${node} (${output})`)).join(', ')
   const given = Object.entries(settings).map(([key, value]) => `${key} ${value}`)
   const read = reads.length === 0 ? [] : [`reads ${reads.join(' and ')}`]
-  // Steps without state are named after their type.
+  // Stateless steps are named after their type.
   const what = [...(name.startsWith(`${type} `) ? [] : [type]), ...given, ...read]
   return [from === '' ? '' : `← ${from}`, what.join(', ')].filter((text) => text !== '').join('  ')
 }

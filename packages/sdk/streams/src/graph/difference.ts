@@ -3,11 +3,11 @@ import { Lineage } from './lineage.ts'
 
 /** What a new version of an application changes. */
 export interface TopologyDifference {
-  /** Names of steps with state. */
+  /** The names of new stateful steps. */
   readonly added: readonly string[]
-  /** Steps whose state the new version does not use, or cannot use. Starting it means to begin without that state. */
+  /** Steps whose state the new version does not or cannot use. It would start without that state. */
   readonly losesState: readonly LostState[]
-  /** Steps that keep their state and work differently, or get other records, from now on. */
+  /** Steps that keep their state, but have different settings or inputs. */
   readonly changed: readonly string[]
 }
 
@@ -16,22 +16,22 @@ export interface LostState {
   readonly why: string
 }
 
-/** Settings that decide what an entry of the state means. The others can change at any time. */
+/** Settings that determine the meaning of a state entry. The others can change at any time. */
 const STRUCTURE = ['tumbling', 'hopping', 'every', 'align', 'sliding', 'session', 'before', 'after', 'aggregates']
 
-/** A text that two steps share only if one can use the state of the other. */
+/** A string that two steps share only if one can use the state of the other. */
 export function structureOf({
   type,
   settings,
   kinds = '',
 }: Pick<NodeDescription, 'type' | 'settings' | 'kinds'>): string {
   const { zone } = settings
-  // Applications have committed a short form of this text, so it has nothing new for a step without a zone.
+  // Applications have committed a hash of this string, so it must not change for a step without a zone.
   const own = [type, kinds, ...STRUCTURE.map((setting) => settings[setting] ?? null)]
   return JSON.stringify(zone === undefined ? own : [...own, zone])
 }
 
-/** Compares a topology with the one that has written the present state. Steps without state can come and go. */
+/** Compares a topology with the one that wrote the current state. Stateless steps can be added and removed freely. */
 export function compareTopologies(before: Description, after: Description): TopologyDifference {
   const [old, next] = [new Lineage(before), new Lineage(after)]
   const losesState: LostState[] = []
@@ -40,7 +40,7 @@ export function compareTopologies(before: Description, after: Description): Topo
     const kept = next.steps.get(name)
     if (before.application !== after.application)
       losesState.push({ step: name, why: `the application was named ${before.application}` })
-    else if (kept === undefined) losesState.push({ step: name, why: 'there is no step of this name any more' })
+    else if (kept === undefined) losesState.push({ step: name, why: 'the step no longer exists' })
     else {
       const why = otherStructure(step, kept) ?? otherInput([old, step], [next, kept])
       if (why !== null) losesState.push({ step: name, why })
@@ -54,7 +54,7 @@ function workOf(lineage: Lineage, step: NodeDescription): string {
   return JSON.stringify([step.settings, lineage.originsOf(step).map((topics) => topics.toSorted())])
 }
 
-/** A text that only descriptions of the same program have, whatever version of this library has written them. */
+/** A string that identifies a topology, whichever version of this library wrote its description. */
 export function programOf({ parts }: Description): string {
   const steps = parts.map(({ nodes }) =>
     nodes.map(({ name, type, topic = '', inputs, settings, stores }) => [name, type, topic, inputs, settings, stores]),
@@ -99,7 +99,7 @@ export function listed(names: readonly string[]): string {
 export function differenceAsText({ added, losesState, changed }: TopologyDifference): string {
   return [
     ...losesState.map(({ step, why }) => `${step} loses its state: ${why}`),
-    ...changed.map((step) => `${step} keeps its state and has other settings`),
-    ...added.map((step) => `${step} is new and begins without state`),
+    ...changed.map((step) => `${step} keeps its state and has different settings`),
+    ...added.map((step) => `${step} is new and starts without state`),
   ].join('\n')
 }

@@ -4,22 +4,22 @@ import { programOf } from './difference.ts'
 import { Lineage, topicsIn } from './lineage.ts'
 import { nameOfPart, type Part, type Topology } from './topology.ts'
 
-/** What the versions of a program have left behind, beside the description of the last one. */
+/** The version history of an application, stored beside the description of the latest version. */
 export interface History {
-  /** By step that the first version did not have: the version with which its state began. What an earlier one has committed is of another step. */
+  /** For each step added after the first version: the version in which its state started. Commits of earlier versions belong to a different step. */
   readonly since: Readonly<Record<string, number>>
-  /** The steps that a version has given up. */
+  /** The steps that a version has dropped. */
   readonly dropped: Readonly<Record<string, DroppedStep>>
-  /** By topic: the name of the part that has read it last. */
+  /** By topic: the name of the sub-topology that read it last. */
   readonly readers: Readonly<Record<string, string>>
-  /** By topic: the other part that has read it before that one. */
+  /** By topic: the sub-topology that read it before that one. */
   readonly formerReaders: Readonly<Record<string, string>>
-  /** The oldest version that gives each topic to the same tasks as this one. The tasks of older ones must not run at the same time. */
+  /** The oldest version that assigns each topic to the same tasks as this one. Tasks of older versions must not run at the same time. */
   readonly sharesTasksFrom: number
 }
 
 interface DroppedStep {
-  /** The first one without it. */
+  /** The first version without the step. */
   readonly version: number
   readonly since: number
   /** The topics that it has read. */
@@ -28,7 +28,7 @@ interface DroppedStep {
 
 export const NO_HISTORY: History = { since: {}, dropped: {}, readers: {}, formerReaders: {}, sharesTasksFrom: 0 }
 
-/** The last version of a program that was started. */
+/** The version of an application that was started last. */
 export interface StoredVersion {
   readonly description: Description
   readonly history: History
@@ -38,19 +38,19 @@ export interface StoredVersion {
 export type LastAtWork = (topics: readonly string[]) => number
 
 const MAX_EARLIER = 20
-/** Of the steps and topics that a program had once. */
+/** Limits the history of former steps and topics. */
 const MAX_REMEMBERED = 1000
 
 export function versionOf({ description }: StoredVersion): number {
   return description.version ?? 1
 }
 
-/** The number that a program had before it was replaced, if it has run. */
+/** The version number that a topology had before it was replaced, if it has run. */
 export function earlierVersionOf(program: Description, { description }: StoredVersion): number | undefined {
   return idOf(program) === idOf(description) ? undefined : description.earlier?.[idOf(program)]
 }
 
-/** The history for a worker of an earlier version that starts again. */
+/** The history for a worker of an earlier version that restarts. */
 export function historyUntil(version: number, history: History): History {
   return {
     ...history,
@@ -59,7 +59,7 @@ export function historyUntil(version: number, history: History): History {
   }
 }
 
-/** What is stored when a program replaces another one.  */
+/** What is stored when a version replaces another one. */
 export function nextVersion(program: Description, stored: StoredVersion | null, lastAtWork: LastAtWork): StoredVersion {
   if (stored === null) return { description: { ...program, version: 1, earlier: {} }, history: NO_HISTORY }
   const { description: before, history } = stored
@@ -90,7 +90,7 @@ function nextSteps(
     if (old.steps.has(step.name)) return since[step.name] ?? 0
     const last = dropped[step.name]
     const topics = [next.sidesOf(step), next.originsOf(step)].flat(2)
-    // No version without it has processed a record of its inputs, such as one that was taken back in time.
+    // No version without the step has processed a record of its inputs, for example because that version was rolled back in time.
     const isIntact =
       last !== undefined && last.sides === String(next.sidesOf(step)) && lastAtWork(topics) < last.version
     return isIntact ? last.since : version
@@ -110,7 +110,7 @@ function latest<T>(entries: readonly (readonly [string, T])[]): Record<string, T
   return Object.fromEntries(entries.slice(-MAX_REMEMBERED))
 }
 
-/** By topic: the name of the part that reads it. */
+/** By topic: the name of the sub-topology that reads it. */
 export function readersOf(description: Description): Record<string, string> {
   return Object.fromEntries(
     namedTopics(description).flatMap(({ name, topics }) => topics.map((topic) => [topic, name] as const)),
@@ -133,17 +133,17 @@ function namedTopics({ parts }: Description): NamedTopics[] {
   })
 }
 
-/** A part that reads a topic which an earlier one has read is the same: it has its tasks, their state and their transactions. */
+/** A sub-topology that reads a topic of an earlier one is its successor: it inherits its tasks, their state and their transactions. */
 export function withNames(topology: Topology, stored: Description | undefined): Topology {
   const before = stored === undefined ? [] : namedTopics(stored)
   const inherited = namesFrom(before, topology.parts, new Set())
-  // If a new version divides a part, one half can inherit a name that the other half has by itself, and only one of them would run. Then such a name stays with the half that has it.
+  // If a new version splits a sub-topology, one half can inherit the default name of the other half, and only one would run. That half then keeps its name.
   const isUnique = new Set(inherited).size === inherited.length
   const names = isUnique ? inherited : namesFrom(before, topology.parts, new Set(topology.parts.map(nameOfPart)))
   return { ...topology, parts: topology.parts.map((part, at) => ({ ...part, name: names[at] })) }
 }
 
-/** The name of each part: that of an earlier one with a common topic, or else its own. A name in `reserved` is not inherited by parts that have another name of their own. */
+/** The name of each sub-topology: that of an earlier one with a common topic, or else its own. A name in `reserved` is only used by the one that owns it. */
 function namesFrom(before: readonly NamedTopics[], parts: readonly Part[], reserved: ReadonlySet<string>): string[] {
   const taken = new Set<string>()
   return parts.map((part) => {
@@ -159,7 +159,7 @@ function namesFrom(before: readonly NamedTopics[], parts: readonly Part[], reser
   })
 }
 
-/** Adds the values of `late` that timers in the state can have been set with. */
+/** Adds the values of `late` with which stored timers may have been set. */
 export function withLates(present: Description, stored: Description | undefined): Description {
   const before = new Map((stored?.parts ?? []).flatMap(({ nodes }) => nodes.map((node) => [node.name, node] as const)))
   const parts = present.parts.map((part) => ({

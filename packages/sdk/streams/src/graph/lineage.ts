@@ -1,8 +1,8 @@
 import type { Description, NodeDescription } from './describe.ts'
 
-/** Tells what the state of each step of a program is computed from. */
+/** Traces what the state of each step is computed from. */
 export class Lineage {
-  /** The steps with state, by name. */
+  /** The stateful steps, by name. */
   readonly steps: ReadonlyMap<string, NodeDescription>
   readonly repartitions: ReadonlySet<string>
   private readonly nodes: ReadonlyMap<string, NodeDescription>
@@ -24,24 +24,24 @@ export class Lineage {
     return step.inputs.map(({ node }) => topicsIn(this.upFrom([node], ({ type }) => type !== 'read')))
   }
 
-  /** For each input of a step: the topics of the program from which its rows come, also through internal ones. */
+  /** For each input of a step: the application's input topics from which its rows originate, also through internal topics. */
   originsOf(step: NodeDescription): string[][] {
     return step.inputs.map(({ node }) => topicsIn(this.upFrom([node])).filter((topic) => !this.repartitions.has(topic)))
   }
 
-  /** The tables whose old values a step takes back, because it aggregates their groups. Empty for other steps. */
+  /** The tables whose old values a step subtracts, because it aggregates their groups. Empty for other steps. */
   groupedTablesOf(step: NodeDescription): NodeDescription[] {
     const way = this.upFrom(this.before(step), ({ type }) => type === 'read' || type === 'write')
     const grouping = way.filter(({ type }) => type === 'groupBy').map(({ name }) => name)
     return this.upFrom(grouping, ({ stores }) => stores.length === 0).filter(({ stores }) => stores.length > 0)
   }
 
-  /** The steps with state that the records of these topics reach, also through internal topics. */
+  /** The stateful steps that the records of these topics reach, also through internal topics. */
   fedBy(topics: readonly string[]): NodeDescription[] {
     return this.downFrom(topics).filter(({ stores }) => stores.length > 0)
   }
 
-  /** The steps whose state is wrong if records of a topic come again. A table just ends with the same values, and so does what follows its changes. */
+  /** The steps whose state is wrong if records of a topic are replayed. A table converges to the same values, and so do the steps downstream of it. */
   countingFrom(topic: string): NodeDescription[] {
     const isTable = ({ type }: NodeDescription): boolean => type === 'table'
     const asStreams = this.downFrom([topic], (node) => !isTable(node))
@@ -50,7 +50,7 @@ export class Lineage {
     return [...reached].filter((node) => node.stores.length > 0 && !isTable(node))
   }
 
-  /** The nodes that the records of these topics reach. They end at a node that does not pass them. */
+  /** The nodes that the records of these topics reach. The search stops at a node that does not forward them. */
   downFrom(topics: readonly string[], passes: (node: NodeDescription) => boolean = () => true): NodeDescription[] {
     const sources = [...this.nodes.values()].filter(({ type, topic = '' }) => type === 'read' && topics.includes(topic))
     return this.walk(sources, (node) => (passes(node) ? this.after(node) : []))

@@ -6,11 +6,11 @@ import type { StepContext } from '../task/step-context.ts'
 
 /**
  * The operator graph. The typed tables and windows of the API and the functions with timers compile to the same nodes: plain data, and for a step
- * the function that creates its operator. Nodes are listed after those that they read from.
+ * the function that creates its operator. Nodes are in topological order.
  */
 export type Node = SourceNode | StepNode | SinkNode
 
-/** Where the rows of a node come from. A node can have outputs besides the main one, such as `late`. */
+/** Where the rows of a node come from. A node can have side outputs, such as `late`. */
 export interface Input {
   readonly node: string
   readonly output?: string | undefined
@@ -19,7 +19,7 @@ export interface Input {
 /** Values that describe a step, such as the size of a window. A change of them is a change of the topology. */
 export type Settings = Readonly<Record<string, string | number | boolean>>
 
-/** Event time: taken from the record's timestamp, from its content, or the time of its arrival in the task. */
+/** The source of event time: the record's timestamp, its content, or processing time. */
 export type TimeOf = 'timestamp' | 'arrival' | ((value: unknown, headers: readonly RecordHeader[]) => number | Date)
 
 export interface SourceNode {
@@ -27,9 +27,9 @@ export interface SourceNode {
   readonly name: string
   readonly topic: string
   /**
-   * - `stream`, `table`: a topic of the program. Records of a stream without a value are skipped; in a table they delete.
-   * - `global`: a table that every worker has as a whole, with all partitions.
-   * - `repartition`: an internal topic, written by another part of the topology.
+   * - `stream`, `table`: an input topic. A stream skips tombstones; in a table they delete.
+   * - `global`: a table of which every worker has all partitions.
+   * - `repartition`: an internal topic, written by another sub-topology.
    */
   readonly role: 'stream' | 'table' | 'global' | 'repartition'
   readonly key: Format<unknown>
@@ -45,13 +45,13 @@ export interface SinkNode {
   readonly inputs: readonly [Input]
   readonly key: Format<unknown>
   readonly value: Format<unknown>
-  /** Of an internal topic; otherwise as many as its source. */
+  /** The partition count of an internal topic. Default: that of its source. */
   readonly partitions?: number
-  /** The partition for a row with this key. If it is missing or returns undefined, the bytes of the key choose. */
+  /** The partition for a row with this key. If it is missing or returns undefined, the key's bytes determine the partition. */
   readonly partitionOf?: (key: unknown) => number | undefined
-  /** Makes the bytes that choose the partition, where equal keys may have other bytes in the record. */
+  /** Returns the bytes to partition by, where equal keys may be encoded differently in the record. */
   readonly partitionKey?: Format<unknown>
-  /** What an internal topic gets instead of a row that cannot be written. */
+  /** The fallback that an internal topic receives for a row that cannot be written. */
   readonly fallback?: (row: Row) => Pick<Row, 'key' | 'value'>
 }
 
@@ -64,14 +64,14 @@ export interface StepNode {
   /** What it does, such as `map` or `aggregate`. */
   readonly type: string
   readonly inputs: readonly Input[]
-  /** The state that belongs to this step. */
+  /** The state stores that this step owns. */
   readonly stores: readonly StoreSpec[]
-  /** The stores of other steps that it reads. They are in the same part of the topology. */
+  /** The stores of other steps that it reads. They are in the same sub-topology. */
   readonly reads: readonly string[]
   readonly settings: Settings
-  /** What its aggregates are, such as `count, sum`. */
+  /** The kinds of its aggregates, such as `count, sum`. */
   readonly kinds?: string
-  /** How long results can leave after event time has passed them, because the step waits for late records. The steps behind it see that much less event time. */
+  /** How long after the watermark has passed them results can be emitted, because of the grace period. The downstream watermark lags by that much. */
   readonly delayMs: number
   /** Called once for each task. */
   readonly create: (context: StepContext) => Receive

@@ -7,7 +7,7 @@ import { buildTopology, type Topology } from './topology.ts'
 
 const FORMATS = { key: text, value: text } as Pick<SourceNode, 'key' | 'value'>
 
-/** The topology that a description is of, without the functions and formats of the program. It can be checked, and cannot run. */
+/** Rebuilds a topology from its description, without functions and formats. It can be checked, but not run. */
 export function outlineOf({ application, parts, globalTables, internalTopics }: Description): Topology {
   const internal = new Map(internalTopics.map((topic) => [topic.name, topic]))
   const nodeOf = ({ topic, stores, ...node }: NodeDescription): Node => {

@@ -21,7 +21,7 @@ interface Laid {
   readonly width: number
 }
 
-/** The topology as SVG: each part from left to right, topics with round ends, steps with state in a darker colour. */
+/** The topology as SVG: each sub-topology from left to right, topics with round ends, stateful steps in a darker colour. */
 export function picture({ application, parts }: Description): string {
   let top = MARGIN + TITLE
   let width = 0
@@ -42,7 +42,7 @@ export function picture({ application, parts }: Description): string {
   ].join('\n')
 }
 
-/** A column for each step on the longest way from a topic. */
+/** A column for each step on the longest path from a topic. */
 function layOut({ nodes }: PartDescription, top: number): Laid {
   const columns = new Map<string, number>()
   const rows: number[] = []
@@ -86,7 +86,7 @@ function drawPart({ id, nodes }: PartDescription, { boxes }: Laid, top: number):
   )
 }
 
-/** The steps whose state a step reads without getting their rows. */
+/** The steps whose state a step reads without receiving their rows. */
 function tablesOf({ inputs, reads }: NodeDescription, nodes: readonly NodeDescription[]): Input[] {
   const owners = nodes.filter(({ stores }) => reads.some((store) => stores.includes(store)))
   return owners

@@ -3,21 +3,21 @@ import type { Description } from './describe.ts'
 import { compareTopologies, listed } from './difference.ts'
 import { Lineage } from './lineage.ts'
 
-/** Why a version of a program cannot go on with what another one has stored. */
+/** Why a version of an application is incompatible with the state that another version has stored. */
 export interface Refusal {
-  /** Null if it is about the application as a whole. */
+  /** Null if it concerns the whole application. */
   readonly step: string | null
   readonly why: string
   /** What to do. */
   readonly fix: string
 }
 
-/** The steps whose results would be wrong if `after` went on with the state of `before`. The state of those in `dropState` may be given up. */
+/** The steps whose results would be wrong if `after` resumed with the state of `before`. The state of those in `dropState` may be dropped. */
 export function refusalsOf(
   before: Description,
   after: Description,
   dropState: readonly string[],
-  /** Whether a step would not get the first records of a topic, because a version before `before` has read them. */
+  /** Whether a step would miss the first records of a topic, because a version before `before` has read them. */
   misses: (step: string, topic: string) => boolean = () => false,
 ): Refusal[] {
   const [old, next] = [new Lineage(before), new Lineage(after)]
@@ -28,12 +28,12 @@ export function refusalsOf(
     const isKept = next.steps.has(step)
     if (!isKept && dropState.includes(step)) return []
     const fix = isKept
-      ? `Undo that change, or give ${step} another name and add ${step} to dropState: it then begins without state.`
+      ? `Undo that change, or rename ${step} and add ${step} to dropState: it then starts without state.`
       : `If the state is no longer needed, set dropState to ${JSON.stringify(gone)}.`
     return [{ step, why: `${step} loses its state: ${why}`, fix }]
   })
   const incomplete = [...next.steps.values()].flatMap((step): Refusal[] => {
-    // A table of a topic has the name of that topic.
+    // A table is named after its source topic.
     const tables = next
       .groupedTablesOf(step)
       .map(({ name }) => name)
@@ -44,14 +44,14 @@ export function refusalsOf(
       {
         step: step.name,
         why,
-        fix: `Compute ${step.name} in an application of its own, which reads the table from its beginning.`,
+        fix: `Compute ${step.name} in a separate application, which reads the table from the beginning.`,
       },
     ]
   })
   return [...lost, ...incomplete]
 }
 
-/** The internal topics that `after` does not read any more, although it still has something that their records are on the way to. */
+/** The internal topics that `after` no longer reads, although it still has a step or output that their records are destined for. */
 export function abandonedTopics(before: Description, after: Description): string[] {
   const [old, next] = [new Lineage(before), new Lineage(after)]
   const written = new Set(

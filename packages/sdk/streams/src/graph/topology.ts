@@ -2,13 +2,13 @@ import type { StoreSpec } from '../task/store.ts'
 import type { Input, Node, SinkNode, SourceNode, StepNode } from './node.ts'
 
 /**
- * A part of the topology that runs as tasks of its own, one for each partition of its topics. Parts are connected by topics only, as Kafka Streams'
- * subtopologies are.
+ * A sub-topology, as in Kafka Streams: a part of the topology that runs as one task per partition of its topics. Sub-topologies are connected only by
+ * topics.
  */
 export interface Part {
-  /** The first number of a task's id: task `1_3` is partition 3 of part 1. */
+  /** The first number of a task's id: task `1_3` is partition 3 of sub-topology 1. */
   readonly id: number
-  /** The name that it had in an earlier version of the program. */
+  /** The name that it had in an earlier version of the application. */
   readonly name?: string | undefined
   readonly nodes: readonly Node[]
   readonly sources: readonly SourceNode[]
@@ -19,20 +19,20 @@ export interface Part {
 
 /** Everything about an application that does not depend on where it runs. */
 export interface Topology {
-  /** The name of the application: the group id, and the first part of the names of internal topics. */
+  /** The name of the application: the group ID, and the prefix of internal topics. */
   readonly name: string
-  /** Each after those that it reads from. */
+  /** In topological order. */
   readonly nodes: readonly Node[]
   readonly parts: readonly Part[]
-  /** The global tables. Every worker runs this part once, for all partitions. */
+  /** The global tables. Every worker runs this sub-topology once, for all partitions. */
   readonly globals: Part
-  /** Whether objects with the same fields in another order are the same key. */
+  /** Whether object keys are equal regardless of field order. */
   readonly hasSortedKeys?: boolean
 }
 
 /**
- * Names a part by the first topic that it reads, which no other part reads. The name stays in later versions, so workers of both versions share the tasks, cannot write a result
- * twice, and a task finds its state.
+ * Names a sub-topology after the first topic that it reads, which no other one reads. The name is stable across versions, so workers of both versions share
+ * the tasks, cannot write a result twice, and a task finds its state.
  */
 export function nameOfPart({ id, name, sources }: Part): string {
   return name ?? sources[0]?.topic ?? String(id)
@@ -46,7 +46,7 @@ export function storesOf(node: Node): readonly StoreSpec[] {
   return node.kind === 'step' ? node.stores : []
 }
 
-/** The topic with the changes of a store: an internal one, as Kafka Streams names it, or the topic that a table was made from. */
+/** The changelog of a store: an internal topic, named as in Kafka Streams, or the source topic of a table. */
 export function changelogOf(application: string, { name, source }: StoreSpec): string {
   return source ?? `${application}-${name}-changelog`
 }
@@ -57,12 +57,12 @@ export function repartitionTopic(application: string, name: string): string {
 
 const GLOBALS = -1
 
-/** The parts that write to a repartition topic. All of their tasks send markers. */
+/** The sub-topologies that write to a repartition topic. All of their tasks send markers. */
 export function writersOf({ parts }: Topology, topic: string): Part[] {
   return parts.filter(({ sinks }) => sinks.some((sink) => sink.role === 'repartition' && sink.topic === topic))
 }
 
-/** The groups of `copartitioned` in all parts. Topics that are joined with a common one belong together, too. */
+/** The groups of `copartitioned` in all sub-topologies. Topics that are joined with a common one belong together, too. */
 export function joinedTopics(parts: readonly Part[]): string[][] {
   let joined: string[][] = []
   for (const group of parts.flatMap(copartitioned)) {
@@ -74,7 +74,7 @@ export function joinedTopics(parts: readonly Part[]): string[][] {
 }
 
 /**
- * Topics that must have the same number of partitions, because a step of the part needs records with equal keys from all of them. Internal topics can be created so.
+ * Topics that must be co-partitioned, because a step needs the records with equal keys from all of them. Internal topics can be created to match.
  */
 export function copartitioned({ nodes }: Part): string[][] {
   const topics = new Map<string, ReadonlySet<string>>()
@@ -92,7 +92,7 @@ export function copartitioned({ nodes }: Part): string[][] {
   return groups
 }
 
-/** Divides the nodes into parts: nodes belong together when rows pass between them or one reads the state of the other. */
+/** Divides the nodes into sub-topologies: nodes belong together if rows pass between them or one reads the state of the other. */
 export function buildTopology(name: string, nodes: readonly Node[]): Topology {
   const globals = globalNodes(nodes)
   const local = nodes.filter((node) => !globals.has(node.name))
@@ -101,7 +101,7 @@ export function buildTopology(name: string, nodes: readonly Node[]): Topology {
   const readers = new Map<string, string>()
   for (const node of local) {
     for (const input of inputsOf(node)) groups.join(node.name, input.node)
-    // A group of consumers has one position in each partition, so one task reads it for all.
+    // A consumer group has one offset per partition, so one task reads it for all.
     if (node.kind === 'source') groups.join(node.name, readers.get(node.topic) ?? node.name)
     if (node.kind === 'source') readers.set(node.topic, node.name)
     for (const store of node.kind === 'step' ? node.reads : []) {
@@ -162,7 +162,7 @@ class Groups {
     return root
   }
 
-  /** The earlier root stays, so that parts are numbered in the order in which the program declares them. */
+  /** The earlier root is kept, so that sub-topologies are numbered in declaration order. */
   join(a: string, b: string): void {
     this.parents.set(this.rootOf(a), this.rootOf(b))
   }

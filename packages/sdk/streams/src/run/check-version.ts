@@ -10,25 +10,25 @@ import { type CheckOptions, checkSettings } from './options.ts'
 import { checkNames, type Comparison, compareWithStored, refusalsAtStart, successorOf } from './stored-topology.ts'
 import { checkTopics } from './topics.ts'
 
-/** What would happen if a program replaced the one that a cluster has stored. */
+/** What would happen if a version of an application replaced the one that a cluster has stored. */
 export interface VersionCheck {
   readonly application: string
   /**
-   * - `go-on`: all steps with state stay as they are.
+   * - `go-on`: all stateful steps are unchanged.
    * - `migrate`: it starts, with `changes`.
    * - `refuse`: it does not start, because of `refusals`.
    */
   readonly outcome: 'go-on' | 'migrate' | 'refuse'
   /** The number of the version that was started last; null if the application has never run. */
   readonly storedVersion: number | null
-  /** A sentence for each step that is added, changed or given up, and for tasks that are divided differently. */
+  /** One sentence for each step that is added, changed or dropped, and one if the inputs are divided into different tasks. */
   readonly changes: readonly string[]
   readonly refusals: readonly Refusal[]
 }
 
 /**
- * Compares a result of `app.describe('json')` with the version that has run on a cluster, by the rules of `app.run`. It only reads. Rejects if the cluster does not
- * answer.
+ * Compares a result of `app.describe('json')` with the version that has run on a cluster, as `app.run` does. It is read-only. Rejects if the cluster does not
+ * respond.
  */
 export async function checkVersion(
   client: Client,
@@ -76,8 +76,8 @@ async function changesOf(client: Client, comparison: Comparison): Promise<string
   const added = difference.added.filter((step) => next.history.since[step] === versionOf(next))
   const lines = differenceAsText({ ...difference, added }).split('\n')
   for (const step of difference.added)
-    if (!added.includes(step)) lines.push(`${step} is back, and goes on with its state`)
+    if (!added.includes(step)) lines.push(`${step} was added again, and resumes with its state`)
   if (next.history.sharesTasksFrom === versionOf(next))
-    lines.push('the inputs are divided into other tasks, so all of them move to the new version at once')
+    lines.push('the inputs are divided into different tasks, so all of them move to the new version at once')
   return lines.filter((line) => line !== '')
 }

@@ -2,12 +2,12 @@ import { constants } from 'node:fs'
 import { copyFile, link, mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 
-/** Tables are never changed once they are written, only deleted. */
+/** SSTables are immutable: once written, they are only deleted. */
 const TABLE = /\.ldb$/
-/** The database as of the last start, its log for people, and the file that locks it. */
+/** The database as of the last start, its info log, and its lock file. */
 const LEFT_OUT = /^(LOG|LOG\.old|LOCK)$/
 
-/** Copies a database that is closed into a new folder. Tables become links, so this takes milliseconds for gigabytes. */
+/** Copies a closed database into a new directory. SSTables are hard-linked, so gigabytes take milliseconds. */
 export async function copyClosed(from: string, to: string): Promise<void> {
   await rm(to, { recursive: true, force: true })
   await mkdir(to, { recursive: true })
@@ -20,7 +20,7 @@ async function copy(from: string, to: string, isTable: boolean): Promise<void> {
     try {
       return await link(from, to)
     } catch {
-      // Not all file systems have links.
+      // Not all file systems support hard links.
     }
   await copyFile(from, to, constants.COPYFILE_FICLONE)
 }

@@ -14,8 +14,8 @@ export interface DeadLetterTopic {
 const MESSAGE_LENGTHS = [2000, 200, 0]
 
 /**
- * The record for a dead letter topic: what could not be processed, with the step and the error in its headers. It is changed until the topic takes it, and `isChanged` says so.
- * Throws `MillraceError` CONFIG_INVALID if there is not even room for the place of the record.
+ * The record for a dead letter topic: what could not be processed, with the step and the error in its headers. It is adjusted until the topic accepts it,
+ * which `isChanged` indicates. Throws `MillraceError` CONFIG_INVALID if not even the position of the record fits.
  */
 export function deadLetter(
   error: StepError,
@@ -47,13 +47,13 @@ export function deadLetter(
     })),
   ].find((one) => refusal(rules, one, now) === null)
   if (record !== undefined) return { record, isChanged: true }
-  throw new MillraceError('CONFIG_INVALID', `The dead letter topic ${topic} takes no record: this one ${problem}.`, {
+  throw new MillraceError('CONFIG_INVALID', `The dead letter topic ${topic} accepts no records: this one ${problem}.`, {
     fix: 'Change that setting of the topic.',
     cause: error,
   })
 }
 
-/** What comes of a window or a timer was never read from a topic. */
+/** The output of a window or a timer was never read from a topic. */
 function contentOf({ record }: StepError, now: number): Written {
   const { key = null, value = null, headers = [], timestamp = now } = record ?? {}
   return { key: typeof key === 'string' ? Buffer.from(key) : asJson(key), value: asJson(value), headers, timestamp }

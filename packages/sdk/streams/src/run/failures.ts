@@ -14,10 +14,10 @@ export interface FailureParts {
   readonly send: (record: OutputRecord) => void
 }
 
-/** Does what `onError` says with the errors of records, windows and timers. */
+/** Applies `onError` to the errors of records, windows and timers. */
 export class Failures {
   private readonly parts: FailureParts
-  /** Whether something since the last commit was left out or changed because of the rules of a topic. */
+  /** Whether a record was dropped or changed since the last commit because of the limits of a topic. */
   private restsOnRules = false
 
   constructor(parts: FailureParts) {
@@ -29,7 +29,7 @@ export class Failures {
     const { settings, part, written, send } = this.parts
     const { onError, log } = settings
     const { cause, step } = error
-    // The record is not to blame when the state cannot be read, or when the registry with the schema of a result does not answer.
+    // It is not the record's fault if the state cannot be read, or if the registry with the schema of a result does not respond.
     if (cause instanceof MillraceError && cause.code === 'IO_FAILED') throw cause
     if (isRetriable(cause) && part.sinks.some(({ name }) => name === step)) throw cause
     if (onError === 'fail') throw error
@@ -42,14 +42,14 @@ export class Failures {
     send({ ...record, topic })
   }
 
-  /** Before a commit. Nothing is lost to a limit that was raised meanwhile: then this rejects, and the records are processed again. */
+  /** Called before a commit. If a limit was raised in the meantime, this rejects and the records are reprocessed, so that none is lost. */
   async confirm(): Promise<void> {
     if (!this.restsOnRules) return
     this.restsOnRules = false
     if (await this.parts.written.read())
       throw new MillraceError('REQUEST_REFUSED', 'the settings of a topic that the task writes have changed', {
         retriable: true,
-        fix: 'The task goes on with its last commit.',
+        fix: 'The task resumes from its last commit.',
       })
   }
 }

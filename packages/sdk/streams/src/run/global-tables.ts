@@ -13,7 +13,7 @@ import { pauseAfter } from './task-runner.ts'
 
 const CACHED_ENTRIES = 10_000
 
-/** The global tables of a worker: it reads all partitions of their topics, before its tasks begin and for as long as they run. */
+/** The global tables of a worker: it reads all partitions of their topics, before its tasks start and for as long as they run. */
 export class GlobalTables {
   private readonly parts: Omit<TaskSurroundings, 'global'>
   readonly state: State
@@ -38,7 +38,7 @@ export class GlobalTables {
       idleMs,
       cachedEntries: CACHED_ENTRIES,
       writers: {},
-      // A value that cannot be stored is an error of its record.
+      // A value that cannot be stored fails its record.
       checksState: settings.onError !== 'fail',
       host: {
         read: (store, key) => state.get(store, key),
@@ -55,7 +55,7 @@ export class GlobalTables {
     })
   }
 
-  /** Resolves when the tables have everything that their topics have now. `failed` is called if one cannot be read later. */
+  /** Resolves when the tables have caught up with their topics. `failed` is called if one cannot be read later. */
   static async open(parts: Omit<TaskSurroundings, 'global'>, failed: (error: Error) => void): Promise<GlobalTables> {
     const tables = new GlobalTables(parts, await openFree(join(parts.settings.stateDir, parts.topology.name)))
     const { sources } = parts.topology.globals
@@ -75,7 +75,7 @@ export class GlobalTables {
     return store
   }
 
-  /** Finds out again which partitions there are. */
+  /** Refreshes the list of partitions. */
   restart(): void {
     this.consumer?.close()
   }
@@ -95,9 +95,9 @@ export class GlobalTables {
         failures = 0
       } catch (error) {
         if (signal.aborted) return
-        // Such as a schema registry that does not answer, or a topic that is created again. What was read since the last write is read again.
+        // For example, a schema registry does not respond, or a topic is recreated. What was read since the last write is read again.
         if (!isRetriable(error) && !isReplaced(error)) throw error
-        this.parts.settings.log.warn({ error }, 'the global tables cannot be continued now')
+        this.parts.settings.log.warn({ error }, 'cannot update the global tables')
         this.consumer?.close()
         await sleep(pauseAfter(failures++), undefined, { signal }).catch(() => undefined)
       }
@@ -114,7 +114,7 @@ export class GlobalTables {
     if (until === 'end') await this.state.write([], { completeAt: startedAt })
   }
 
-  /** Where to continue. A table whose topic was created again, or has forgotten deletions that the state has not seen, begins anew. */
+  /** Where to resume. A table is rebuilt if its topic was recreated, or has removed tombstones that the state has not seen. */
   private async positions(now: number): Promise<Assignment[]> {
     const { state } = this
     const { signal } = this.closing
@@ -128,7 +128,7 @@ export class GlobalTables {
       const { offsets, changelogs, topicIds, completeAt } = state.position
       const isUsable = places.every((place, at) => {
         const [offset, end] = [offsets[nameOf(place)], ends[at] ?? Infinity]
-        // All of a partition that was added is still to be read.
+        // A new partition is read from the beginning.
         if (offset === undefined) return true
         return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isOld(completeAt, now))
       })
@@ -136,7 +136,7 @@ export class GlobalTables {
         await state.clear(topic)
         this.task.forget()
         const starts = Object.fromEntries(places.map((place, at) => [nameOf(place), earliest[at] ?? 0]))
-        // The position in a changelog, which it does not have, says that the table was emptied.
+        // It has no changelog, so a changelog position marks that the table was cleared.
         await state.write([], { offsets: starts, changelogs: { [topic]: 0 }, topicIds: { [topic]: topicId } })
       }
       for (const [at, place] of places.entries())
@@ -167,7 +167,7 @@ const REPLACED: ReadonlySet<number> = new Set([
   ErrorCode.OFFSET_OUT_OF_RANGE,
 ])
 
-/** The tables keep their values until the topic is there again. */
+/** The tables keep their values until the topic exists again. */
 function isReplaced(error: unknown): boolean {
   return [error, (error as Error).cause].some((one) => one instanceof KafkaError && REPLACED.has(one.code))
 }
@@ -176,7 +176,7 @@ function nameOf({ topic, partition }: { readonly topic: string; readonly partiti
   return `${topic}/${partition}`
 }
 
-/** Each worker needs its own copy. Those on one machine take the first folder that no other one uses. */
+/** Each worker needs its own copy. Workers on one machine take the first unused directory. */
 async function openFree(folder: string): Promise<State> {
   for (let number = 0; ; number++)
     try {

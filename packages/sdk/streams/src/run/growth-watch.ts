@@ -10,11 +10,11 @@ export interface GrowthWatchParts {
   readonly topics: readonly string[]
   readonly counts: PartitionCounts
   readonly log: Logger
-  /** Brings `counts` up to date. It is called again if it rejects. */
+  /** Refreshes `counts`. It is retried if it rejects. */
   readonly grown: () => Promise<void>
 }
 
-/** Notices partitions that are added to the topics of an application while it runs. */
+/** Detects partitions that are added to the topics of an application while it runs. */
 export class GrowthWatch {
   private readonly parts: GrowthWatchParts
   private readonly timer: NodeJS.Timeout
@@ -25,12 +25,12 @@ export class GrowthWatch {
     this.timer = setInterval(() => this.look(), LOOK_MS).unref()
   }
 
-  /** Looks now, instead of in a minute. */
+  /** Checks now, instead of within a minute. */
   look(): void {
     if (this.isLooking) return
     this.isLooking = true
     void this.compare()
-      .catch((error: unknown) => this.parts.log.debug({ error }, 'the partitions of the inputs cannot be counted now'))
+      .catch((error: unknown) => this.parts.log.debug({ error }, 'cannot fetch the partition counts of the inputs'))
       .finally(() => (this.isLooking = false))
   }
 

@@ -3,11 +3,11 @@ import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
 export interface InputPlace {
   readonly topic: string
   readonly partition: number
-  /** Where to begin. */
+  /** The start offset. */
   readonly offset: number
 }
 
-/** A partition that a task reads, with the batch that it processes now and the next one on its way. */
+/** A partition that a task reads, with the current batch and the next one being prefetched. */
 export class Input {
   readonly topic: string
   readonly partition: number
@@ -31,22 +31,22 @@ export class Input {
     this.read()
   }
 
-  /** The next record, if it is here. Throws if the partition cannot be read. */
+  /** The next record, if it is buffered. Throws if the partition cannot be read. */
   get head(): ConsumedRecord | undefined {
     const record = this.records[this.at]
     if (record === undefined && this.failure !== null) throw this.failure.error
     return record
   }
 
-  /** The head was taken. */
+  /** Consumes the head. */
   pass(): void {
     this.offset = (this.records[this.at++] as ConsumedRecord).offset + 1
     if (this.at === this.records.length) this.read()
   }
 
   /**
-   * The offset of the next record that can come. It may be after markers of transactions, which are no records. Only at the beginning of a callback of a timer:
-   * then no batch is between the consumer and this input.
+   * The offset of the next record that can arrive, which may be after transaction markers. Call it only at the start of a timer callback:
+   * then no batch is in flight between the consumer and this input.
    */
   passMarkers(): number {
     const [position] = this.consumer.position

@@ -2,31 +2,31 @@ import { isRetriable } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { Input, type InputPlace } from './input.ts'
 
-/** For how long a partition counts as read to its end. */
+/** For how long a partition is assumed to be caught up. */
 const CHECKED_MS = 100
 const RETRY_MS = 5
 
 /**
  * The partitions that a task reads. The record with the lowest timestamp is the next one, also when one topic has a long backlog: records wait until
- * those that the cluster has of the other topics have arrived.
+ * those that the cluster has in the other topics have been fetched.
  */
 export class Inputs {
   private readonly client: Client
   private readonly all: readonly Input[]
   private readonly silentMs: number
-  /** By input: when it was last seen that it has all records of its partition. */
+  /** By input: when it was last known to be caught up with its partition. */
   private readonly atEnd = new Map<Input, number>()
   private readonly createdAt = performance.now()
-  /** What the clock of the machine was ahead of `performance.now()` then. */
+  /** How far the wall clock was ahead of `performance.now()` at that time. */
   private readonly startedAt = Date.now() - this.createdAt
-  /** By input without a record: since when the cluster has more of its partition, which a transaction may hold back. */
+  /** By input without a buffered record: since when its partition has more records, which an open transaction may hold back. */
   private readonly heldSince = new Map<Input, number>()
   private isLooking = false
   private wake: (() => void) | null = null
   private hasNews = false
   private failure: { readonly error: unknown } | null = null
 
-  /** A partition counts as silent for up to `silentMs` after it was last seen that it has no more records. */
+  /** A partition is treated as idle for up to `silentMs` after it was last seen to have no more records. */
   constructor(client: Client, places: readonly InputPlace[], silentMs: number) {
     this.client = client
     this.silentMs = silentMs
@@ -34,8 +34,8 @@ export class Inputs {
   }
 
   /**
-   * The clock for event time. It does not jump when the clock of the machine is corrected, or windows would close too early. And it stands still while nobody knows whether
-   * the partitions are silent, such as while no broker answers: their next records may belong to those windows.
+   * The clock for event time. It is monotonic, or a correction of the wall clock would close windows too early. It pauses while it is unknown whether
+   * the partitions are idle, such as while no broker responds: their next records may belong to those windows.
    */
   clock(): number {
     const now = performance.now()
@@ -44,11 +44,11 @@ export class Inputs {
     const unsure = this.all.filter((input) => input.head === undefined && seen(input) < limit)
     if (unsure.length > 0 && !this.isLooking) void this.look(unsure)
     const standsStillMs = unsure.length === 0 ? 0 : limit - Math.min(...unsure.map(seen))
-    // Timestamps of records have no fractions.
+    // Record timestamps are integers.
     return Math.floor(this.startedAt + now - standsStillMs)
   }
 
-  /** `clock` as if it never stood still. */
+  /** `clock` without its pauses. */
   get now(): number {
     return Math.floor(this.startedAt + performance.now())
   }
@@ -70,14 +70,14 @@ export class Inputs {
     return record
   }
 
-  /** Topics with records that are here and were not taken yet, or that may have some since before the start. */
+  /** Topics with buffered records, or that may have records from before the start. */
   get unread(): string[] {
     const unseen = this.all.filter((input) => input.head === undefined && !this.atEnd.has(input))
     if (unseen.length > 0 && !this.isLooking) void this.look(unseen)
     return this.all.filter((input) => input.head !== undefined || unseen.includes(input)).map(({ topic }) => topic)
   }
 
-  /** The offsets after the records that were taken. */
+  /** The offsets after the records that were consumed. */
   get offsets(): readonly InputPlace[] {
     return this.all.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
   }
@@ -88,7 +88,7 @@ export class Inputs {
     this.hasNews = false
   }
 
-  /** Ends `wait`, or the next one. */
+  /** Wakes the current `wait`, or the next one. */
   changed(): void {
     this.hasNews = true
     this.wake?.()
@@ -121,7 +121,7 @@ export class Inputs {
     return false
   }
 
-  /** Asks for the ends of partitions of which no record is here. */
+  /** Fetches the end offsets of partitions without a buffered record. */
   private async look(inputs: readonly Input[]): Promise<void> {
     this.isLooking = true
     try {
@@ -143,7 +143,7 @@ export class Inputs {
     }
   }
 
-  /** Nobody waits for an open transaction for longer than for a silent input: then its records do not count yet. */
+  /** An open transaction is waited for no longer than an idle input. After that, its records are ignored for now. */
   private async endsOf(inputs: readonly Input[]): Promise<readonly (number | null)[]> {
     const { admin } = this.client
     const places = inputs.map(({ topic, partition }) => ({ topic, partition }))
@@ -154,7 +154,7 @@ export class Inputs {
     return inputs.map((input, at) => ((this.heldSince.get(input) ?? Infinity) < limit ? stable[at] : ends[at]) ?? null)
   }
 
-  /** What a timer cannot throw is thrown by `next`. */
+  /** A timer cannot throw, so `next` throws its error. */
   private guard(run: () => void): void {
     try {
       run()

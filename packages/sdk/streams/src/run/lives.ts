@@ -8,22 +8,22 @@ import { type About, aboutIn } from './offset-metadata.ts'
 import type { State } from './state.ts'
 
 /**
- * Where the changes of a store begin in its changelog, by what the store is. A step can have the name of one that was given up, and its changelog, but not its state.
+ * Where the changes of a store start in its changelog, by store identity. A step can reuse the name and the changelog of a dropped step, but not its state.
  */
 export type Lives = Readonly<Record<string, number>>
 
 /** By store: where its changes begin in the changelog. */
 export type Begins = Readonly<Record<string, number>>
 
-/** The store is a table that is new, or has no changelog as in earlier versions: its state follows from the topic that it was made from. */
+/** The store is a table that is new, or has no changelog as in earlier versions: its state is derived from its source topic. */
 export const FROM_TOPIC = -1
 
-/** Whether the group has offsets that a task has committed, only such that somebody has set for it, only those of others, or none, such as at first or after a long time. */
+/** Whether the group has offsets committed by the task, only offsets set manually, only those of other tasks, or none (at first, or after they expired). */
 export type Committed = 'own' | 'set' | 'others' | 'none'
 
-/** What the last commits of a task say about its stores. */
+/** What the last commits of a task record about its stores. */
 export interface CommittedLives {
-  /** Null if an earlier version of this library has committed the offsets, or nobody. */
+  /** Null if the offsets were committed by an earlier version of this library, or not at all. */
   readonly lives: Lives | null
   /** The stores of steps that these commits did not have. */
   readonly added?: readonly string[]
@@ -38,7 +38,7 @@ export interface LivesParts extends CommittedLives {
   readonly committed: Committed
 }
 
-/** Each store is looked for on its own, because the topics of a part may have been in several parts. `committed` has the offsets of one partition. */
+/** Looks up each store separately, because the topics of a sub-topology may have been in several. `committed` has the offsets of one partition. */
 export function committedLives(part: Part, committed: readonly NewOffset[], since: History['since']): CommittedLives {
   const ids = idsOf(part)
   const commits = committed
@@ -59,7 +59,7 @@ export function committedLives(part: Part, committed: readonly NewOffset[], sinc
 
 type TopicCommit = About & { readonly topic: string }
 
-/** The commit that has a store, or that would have it if the step had been there. The newest one is the first of `commits`. */
+/** The commit that has a store, or would have it if the step had existed. `commits` is sorted newest first. */
 function decidingCommit(
   part: Part,
   { step, id }: { readonly step: string; readonly id: string },
@@ -67,11 +67,11 @@ function decidingCommit(
 ): TopicCommit | undefined {
   const feeding = topicsBefore(part, step)
   const has = ({ lives = {} }: TopicCommit): boolean => id in lives
-  // Without a version, the commit of a topic that is no longer read may be of an earlier step with this name.
+  // Without a version, the commit of a topic that is no longer read may belong to an earlier step with this name.
   const found = commits.find((one) => has(one) && (one.version !== undefined || feeding.has(one.topic)))
   const own = part.sources.map(({ topic }) => topic)
   if (found !== undefined || !commits.some(({ topic }) => own.includes(topic))) return found
-  // Earlier versions of this library have written the lives only with the first topic of the part, which the program may not read any more.
+  // Earlier versions of this library wrote `lives` only with the first topic of the sub-topology, which the application may no longer read.
   const topics = commits.some(({ topic }) => feeding.has(topic)) ? feeding : new Set([nameOfPart(part), ...own])
   return commits.find((one) => one.lives !== undefined && (has(one) || topics.has(one.topic)))
 }
@@ -83,7 +83,7 @@ function topicsBefore({ nodes }: Part, step: string): ReadonlySet<string> {
   return new Set(nodes.flatMap((node) => (node.kind === 'source' && names.has(node.name) ? [node.topic] : [])))
 }
 
-/** Finds out which part of each changelog belongs to the present steps. */
+/** Determines which range of each changelog belongs to the current steps. */
 export async function beginsOf(parts: LivesParts): Promise<Begins> {
   const ids = idsOf(parts.part)
   const begins: Record<string, number> = {}
@@ -92,7 +92,7 @@ export async function beginsOf(parts: LivesParts): Promise<Begins> {
   return begins
 }
 
-/** Where a store begins that the committed offsets do not name. */
+/** Where a store starts if the committed offsets do not mention it. */
 async function beginOfUnknown(
   { client, application, part, partition, state, added = [], committed }: LivesParts,
   store: StoreSpec,
@@ -103,17 +103,17 @@ async function beginOfUnknown(
   const isAdded = added.includes(store.name)
   // The topic of a new table may have been read before.
   if (isAdded && store.topic !== undefined && !isGrouped(part, store.topic)) return FROM_TOPIC
-  // An earlier version of this library has committed.
+  // The commit was made by an earlier version of this library.
   if (committed === 'own' && !isAdded) return store.seed === undefined ? 0 : FROM_TOPIC
   const { latest } = await client.admin.offsets(topic, partition)
-  // The step has committed nothing, so what is in its changelog is that of another one.
+  // The step has committed nothing, so the content of its changelog belongs to another step.
   if (isAdded || (committed === 'others' && !isHere)) return latest
   const known = topicIds[topic] === (await client.admin.describeTopic(topic)).topicId ? begins[store.name] : undefined
   if (store.seed === undefined || (known !== undefined && latest > 0)) return known ?? 0
   return latest === 0 && (committed === 'set' || isHere) ? FROM_TOPIC : 0
 }
 
-/** Such a table must get its values together with its groups, or these would take back what they have not added. */
+/** Such a table must be filled together with its groups, or they would subtract values that they never added. */
 function isGrouped(part: Part, topic: string): boolean {
   return part.steps.some(({ type, name }) => type === 'groupBy' && topicsBefore(part, name).has(topic))
 }
@@ -123,7 +123,7 @@ export function livesOf(part: Part, begins: Begins): Lives {
   return Object.fromEntries(Array.from(idsOf(part), ([store, id]) => [id, begins[store] ?? 0]))
 }
 
-/** By store: a short text that only the same store of a step that works the same way has. It must be short, because it is committed for each partition. */
+/** By store: an ID that only the same store of a compatible step has. It must be short, because it is committed for each partition. */
 function idsOf({ nodes }: Part): ReadonlyMap<string, string> {
   return new Map(
     nodes.flatMap((node) =>

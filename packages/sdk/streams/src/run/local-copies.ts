@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Logger } from '@millrace/base'
 import { BESIDE, State } from './state.ts'
 
-/** A worker that comes back soon gets its tasks again, and with them these states. */
+/** A worker that returns soon gets its tasks back, and reuses their state. */
 const UNUSED_MS = 10 * 60_000
 const LOOK_MS = 60_000
 const LEFTOVER_MS = 24 * 3_600_000
@@ -14,7 +14,7 @@ interface Copy {
   readonly unusedSince: number
 }
 
-/** The states on this disk that no task or standby of this worker uses. They are deleted after a while. */
+/** The local state that no task or standby of this worker uses. It is deleted after a delay. */
 export class LocalCopies {
   private readonly folder: string
   private readonly log: Logger
@@ -38,7 +38,7 @@ export class LocalCopies {
       const path = join(folder, task)
       if (task.includes(BESIDE))
         await deleteLeftover(path).catch((error: unknown) =>
-          log.debug({ path, error }, 'a leftover cannot be deleted now'),
+          log.debug({ path, error }, 'cannot delete leftover state files'),
         )
       if (task.includes(BESIDE) || !State.exists(path)) continue
       const state = await State.open(path).catch(() => null)
@@ -48,7 +48,7 @@ export class LocalCopies {
     return copies
   }
 
-  /** By task, how many changes its state has had. */
+  /** By task: how many changes its state has applied. */
   get changes(): Readonly<Record<string, number>> {
     return Object.fromEntries(Array.from(this.unused, ([task, { changes }]) => [task, changes]))
   }
@@ -72,16 +72,16 @@ export class LocalCopies {
         await deleteUnused(join(this.folder, task), UNUSED_MS).then(
           () => {
             this.unused.delete(task)
-            this.log.info({ task }, 'the state of a task that other workers have was deleted')
+            this.log.info({ task }, 'deleted the local state of a task that other workers own')
           },
-          (error: unknown) => this.log.debug({ task, error }, 'an unused state cannot be deleted now'),
+          (error: unknown) => this.log.debug({ task, error }, 'cannot delete unused local state'),
         )
   }
 }
 
 /**
- * The state of global tables that no worker uses any more, or what a snapshot, a download or a deletion has left that did not end. The date of a folder does not change
- * while a database writes into it, so a database is deleted only if nobody has it open.
+ * Global table state that no worker uses any more, or the remains of an interrupted snapshot, download or deletion. The mtime of a directory does not change
+ * while a database writes into it, so a database is deleted only if no process has it open.
  */
 async function deleteLeftover(path: string): Promise<void> {
   const { mtimeMs } = await stat(path).catch(() => ({ mtimeMs: Infinity }))
@@ -90,18 +90,18 @@ async function deleteLeftover(path: string): Promise<void> {
   else await rm(path, { recursive: true, force: true })
 }
 
-/** Only a state that no other worker has open, or has written since. */
+/** Only state that no other worker has open, or has written since. */
 async function deleteUnused(path: string, unusedMs: number): Promise<void> {
   if (!State.exists(path)) return
   const state = await State.open(path)
   const isUsed = Date.now() - state.position.completeAt < unusedMs
   const away = `${path}${BESIDE}deleted-${randomUUID()}`
   try {
-    // While it is locked. A worker that opens the folder from now on begins another state.
+    // Done under the lock. A worker that opens the directory from now on starts with new state.
     if (!isUsed) await rename(path, away)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error
-    // Windows renames no folder with open files. So it also refuses if a worker opens the state in between.
+    // Windows cannot rename a directory with open files, so this also fails if a worker opens the state in between.
     await state.close()
     await rename(path, away)
   } finally {

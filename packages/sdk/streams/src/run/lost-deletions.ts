@@ -23,7 +23,7 @@ export async function uncheckedTopics(parts: Omit<LostDeletionsParts, 'partition
   const { committed, committedAt, unchecked } = progress
   const found: string[] = []
   for (const topic of new Set(part.stores.flatMap((store) => store.topic ?? []))) {
-    // The cluster forgets the offsets of a group after days.
+    // The offsets of a group expire after days.
     const isForgotten = (committed === 'none' || committed === 'others') && state.position.offsets[topic] !== undefined
     const wasAway = isForgotten || (committedAt !== null && isOld(committedAt, Date.now()))
     if (unchecked.includes(topic) || (wasAway && (await isCompacted(parts, topic)))) found.push(topic)
@@ -32,8 +32,8 @@ export async function uncheckedTopics(parts: Omit<LostDeletionsParts, 'partition
 }
 
 /**
- * Finds keys that tables must delete, although their topics have no record of it: a compacted topic forgets a deletion after a day, in which the task did not run, and a topic that was
- * created again has forgotten everything. Returns the records that are missing.
+ * Finds keys that tables must delete although their topics have no tombstone: compaction removes a tombstone after a day, during which the task may not have
+ * run, and a recreated topic has lost everything. Returns the missing tombstones.
  */
 export async function* lostDeletions(parts: LostDeletionsParts): AsyncGenerator<ConsumedRecord> {
   const { part, progress } = parts
@@ -45,7 +45,7 @@ export async function* lostDeletions(parts: LostDeletionsParts): AsyncGenerator<
   }
 }
 
-/** A topic with ordinary retention forgets values that were not deleted. */
+/** A topic with ordinary retention also loses values that were never deleted. */
 async function isCompacted({ client }: Pick<LostDeletionsParts, 'client'>, topic: string): Promise<boolean> {
   const configs = await client.admin.topicConfigs(topic)
   return configs.find(({ name }) => name === 'cleanup.policy')?.value === 'compact'
@@ -75,7 +75,7 @@ async function* deletionsOf(
     }
 }
 
-/** The key of a record in the topic. The state can have other bytes for it. Undefined if it cannot be decoded: then no table has it. */
+/** The key of a record in the topic, which the state may encode differently. Undefined if it cannot be decoded: then no table has it. */
 async function keyOf(
   { topic, key: format }: SourceNode,
   bytes: Uint8Array,

@@ -7,14 +7,14 @@ import type { RolloutData } from './rollout.ts'
 
 export interface MembersOptions {
   readonly address: string
-  /** Of the program. */
+  /** The application version. */
   readonly version: number
   readonly rollout: () => RolloutData
   readonly folder: string
   readonly standbys: number
-  /** The tasks that have state. */
+  /** The stateful tasks. */
   readonly stateful: () => readonly string[]
-  /** How many changes the copies on this worker have had. */
+  /** How many changes the copies on this worker have applied. */
   readonly copies: () => Readonly<Record<string, number>>
 }
 
@@ -23,16 +23,16 @@ export function taskName({ work, part }: WorkPart): string {
   return `${work}-${part}`
 }
 
-/** What this worker knows of the others, and tells them. */
+/** What this worker knows about the others, and reports to them. */
 export class Members {
   private readonly options: MembersOptions
   private readonly folder: string
   private readonly start = randomUUID()
   private all: readonly Member[] = []
   private ownId = ''
-  /** By task on its way to another worker: the one that has given it up. */
+  /** By task that is being reassigned: its previous owner. */
   private readonly moving = new Map<string, Member>()
-  /** The data of all members, as the group asks about it for each task. */
+  /** The parsed data of all members, cached because the group needs it for each task. */
   private readonly decoded = new Map<string, MemberData>()
 
   constructor(options: MembersOptions) {
@@ -40,19 +40,19 @@ export class Members {
     this.folder = `${hostname()}:${realpathSync(options.folder)}`
   }
 
-  /** What this worker tells the others. */
+  /** What this worker reports to the others. */
   data(): string {
     const { address, version, copies, rollout } = this.options
     const { folder, start } = this
     return JSON.stringify({ address, version, folder, start, copies: copies(), ...rollout() } satisfies MemberData)
   }
 
-  /** For the leader of the group. */
+  /** For the group leader. */
   costOf(part: WorkPart, data: string, all: readonly string[]): number {
     const members = all.map((one) => this.decode(one))
     const task = taskName(part)
     const last = this.ownerOf(task) ?? this.moving.get(task)
-    // A worker that has started again is another one: its version may have been replaced meanwhile.
+    // A restarted worker is a new member: its version may have been replaced in the meantime.
     const isHere = members.some(
       ({ folder, address, start }) => folder === last?.folder && address === last.address && start === last.start,
     )
@@ -60,7 +60,7 @@ export class Members {
     return costOfMove(task, this.decode(data), { members, owner, standbys: this.options.standbys })
   }
 
-  /** The group has divided the tasks. Returns all workers. */
+  /** The group has assigned the tasks. Returns all workers. */
   assigned(members: readonly WorkGroupMember[], ownId: string): readonly Member[] {
     this.decoded.clear()
     this.ownId = ownId
@@ -73,7 +73,7 @@ export class Members {
     return this.all
   }
 
-  /** The tasks of which this worker keeps a copy. `present` has those of now: while a task is between two workers, its copies stay. */
+  /** The tasks for which this worker is a standby. `present` has the current ones: while a task is being reassigned, its standbys stay. */
   standbys(present: readonly string[]): ReadonlySet<string> {
     const stateful = this.options.stateful()
     const known = new Set(stateful)
@@ -83,23 +83,23 @@ export class Members {
     return new Set([...placed, ...moving])
   }
 
-  /** Whether another worker has so many more tasks that this one should get a task of which it has a copy. */
+  /** Whether another worker has so many more tasks that this one should get a task for which it is a standby. */
   hasTooMany(task: string): boolean {
     const own = this.all.find(({ id }) => id === this.ownId)
     return (this.ownerOf(task)?.tasks.length ?? 0) >= (own?.tasks.length ?? Infinity) + 2
   }
 
-  /** The address of the worker that has a task; null while none has it. */
+  /** The address of the worker that owns a task; null while it is unassigned. */
   addressOf(task: string): string | null {
     return this.ownerOf(task)?.address ?? null
   }
 
-  /** False before the group has divided the tasks, and while this worker has lost its place in it. */
+  /** False before the first assignment, and while this worker has lost its group membership. */
   get isJoined(): boolean {
     return this.all.length > 0
   }
 
-  /** Whether the group has given a task to this worker, which may not have started it yet. */
+  /** Whether the group has assigned a task to this worker, which may not have started it yet. */
   isOwn(task: string): boolean {
     return this.ownerOf(task)?.id === this.ownId
   }
@@ -110,7 +110,7 @@ export class Members {
 
   private decode(data: string): MemberData {
     let found = this.decoded.get(data)
-    // Workers of the first version say nothing.
+    // Workers of the first release send no data.
     if (found === undefined)
       this.decoded.set(
         data,

@@ -3,26 +3,26 @@ import type { Client } from '@millrace/client'
 import type { Standby } from './standby.ts'
 import type { TaskRunner, TaskStatus } from './task-runner.ts'
 
-/** How far a task is in a partition that it reads. */
+/** The progress of a task in one input partition. */
 export interface InputMetrics {
   readonly topic: string
   readonly partition: number
-  /** How many records are left to process; null if the cluster does not answer. */
+  /** The consumer lag in records; null if the cluster does not respond. */
   readonly lag: number | null
   /** The watermark, in milliseconds since 1970; null before the first record. */
   readonly eventTime: number | null
 }
 
 export interface TaskMetrics extends Omit<TaskStatus, 'error'> {
-  /** Records that this worker has processed since it began the task. */
+  /** Records that this worker has processed since it started the task. */
   readonly records: number
   readonly commits: number
   /** Records that could not be processed, and were skipped or written to the dead letter topic. */
   readonly failedRecords: number
   readonly inputs: readonly InputMetrics[]
-  /** What the steps have dropped, such as `late` records. */
+  /** The records that the steps have dropped, such as `late` ones. */
   readonly dropped: readonly { readonly step: string; readonly reason: string; readonly records: number }[]
-  /** The approximate size of the state on the disk. */
+  /** The approximate size of the state on disk. */
   readonly stores: readonly { readonly store: string; readonly bytes: number }[]
 }
 
@@ -30,11 +30,11 @@ export interface TaskMetrics extends Omit<TaskStatus, 'error'> {
 export interface StreamsMetrics {
   readonly application: string
   readonly tasks: readonly TaskMetrics[]
-  /** The tasks of other workers whose state this one copies, and how many records each copy lacks. */
+  /** The standby replicas on this worker, and how many records each lags behind. */
   readonly standbys: readonly { readonly id: string; readonly recordsToRestore: number }[]
 }
 
-/** A scrape should not wait for long when the cluster is away. */
+/** A scrape should not wait for long when the cluster is unavailable. */
 const PATIENCE_MS = 2_000
 
 export async function workerMetrics(
@@ -64,7 +64,7 @@ async function taskMetrics(
     return { ...status, records: 0, commits: 0, failedRecords: 0, inputs: [], dropped: [], stores: [] }
   const { loop, state } = running
   const names = part.stores.map(({ name }) => name)
-  // The task may end at this moment.
+  // The task may stop at this moment.
   const sizes = await state.sizes(names).catch(() => [])
   return {
     ...status,
@@ -100,10 +100,10 @@ export function metricsAsText({ application, tasks, standbys }: StreamsMetrics):
     tasks.flatMap(({ id, inputs: all }) =>
       all.map((input): MetricSample => [{ task: id, topic: input.topic, partition: input.partition }, value(input)]),
     )
-  add('tasks', 'Tasks of this worker.', [[{}, tasks.length]])
+  add('tasks', 'Tasks assigned to this worker.', [[{}, tasks.length]])
   add(
     'task_running',
-    'Whether the task processes records.',
+    'Whether the task is running.',
     each(({ state }) => (state === 'running' ? 1 : 0)),
   )
   add(
@@ -123,17 +123,17 @@ export function metricsAsText({ application, tasks, standbys }: StreamsMetrics):
   )
   add(
     'task_restore_records',
-    'Records to read before the task runs.',
+    'Changelog records to restore before the task runs.',
     each((task) => task.recordsToRestore),
   )
   add(
     'input_lag_records',
-    'Records that are left to process.',
+    'Consumer lag of the input, in records.',
     inputs(({ lag }) => lag),
   )
   add(
     'input_event_time_seconds',
-    'Event time of the input: the watermark.',
+    'Watermark of the input.',
     inputs(({ eventTime }) => (eventTime === null ? null : eventTime / 1000)),
   )
   add(
@@ -145,12 +145,12 @@ export function metricsAsText({ application, tasks, standbys }: StreamsMetrics):
   )
   add(
     'store_bytes',
-    'Size of the state on the disk.',
+    'Size of the state on disk.',
     tasks.flatMap(({ id, stores }) => stores.map(({ store, bytes }): MetricSample => [{ task: id, store }, bytes])),
   )
   add(
     'standby_lag_records',
-    'Records that a copy of the state of another worker lacks.',
+    'Changelog records that a standby replica lags behind.',
     standbys.map(({ id, recordsToRestore }) => [{ task: id }, recordsToRestore]),
   )
   return [...metrics.texts()].join('')

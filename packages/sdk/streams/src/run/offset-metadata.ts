@@ -3,27 +3,27 @@ import type { NewOffset } from '@millrace/client'
 import type { ChannelTimes } from '../task/event-time.ts'
 import type { Lives } from './lives.ts'
 
-/** What is in the metadata of an offset beside event time. Earlier versions ignore it. */
+/** What the metadata of an offset contains besides the watermarks. Earlier versions ignore it. */
 export interface About {
-  /** The id of the topic. An offset means nothing in another one with the same name. */
+  /** The topic ID. An offset is meaningless in a recreated topic. */
   readonly id?: string | undefined
   /** When it was committed, in milliseconds since 1970. */
   readonly at?: number
   readonly lives?: Lives | undefined
   /** Whether the table must still be compared with the topic. */
   readonly isUnchecked?: true
-  /** Of the program. */
+  /** The application version. */
   readonly version?: number | undefined
   /** The offset itself, because a tool may set another one and keep the metadata. */
   readonly offset?: number
-  /** Of the changelogs that the records of the topic reach. */
+  /** Identifies the changelogs that the records of the topic reach. */
   readonly changelogs?: ChangelogHashes | undefined
 }
 
 /** A hash of the names of some steps, and one of the ids of their changelogs. */
 export type ChangelogHashes = readonly [steps: string, ids: string]
 
-/** Event time of the sources that read a topic. */
+/** The watermarks of the sources that read a topic. */
 type SourceTimes = readonly (readonly [source: string, times: ChannelTimes])[]
 
 /** No source has these names. */
@@ -39,7 +39,7 @@ export function metadataOf(own: SourceTimes, about: About): string {
   const forms = [
     () => own,
     () => own.map(([name, all]) => [SHORT, [name, shortTimes(all)]]),
-    // The watermark is enough to know what is late. The tasks will tell the rest.
+    // The watermark suffices to detect late records. The upstream tasks will report the rest.
     () => own.map(([name, { '': reached }]) => [name, reached === undefined ? {} : { '': reached }]),
   ]
   let metadata = ''
@@ -59,12 +59,12 @@ export function aboutIn(committed: NewOffset): About {
   return about
 }
 
-/** Whether somebody has set the offset, and no task has committed one since. */
+/** Whether the offset was set manually, and no task has committed one since. */
 export function wasSet(committed: NewOffset): boolean {
   return decodeMetadata(committed).length === 0 || (aboutIn(committed).offset ?? committed.offset) !== committed.offset
 }
 
-/** The newest version of the program that has committed offsets of these topics. Infinity if the offsets of its group do not tell. */
+/** The newest application version that has committed offsets of these topics. Infinity if the group's offsets do not record it. */
 export function lastVersionAtWork(all: readonly NewOffset[], topics: readonly string[]): number {
   const committed = all.filter(({ topic }) => topics.includes(topic))
   if (committed.length === 0 || committed.some(wasSet)) return Infinity
@@ -75,7 +75,7 @@ function encodeMetadata(entries: readonly unknown[]): string {
   return deflateRawSync(JSON.stringify(entries)).toString('base64')
 }
 
-/** Times that are near to each other, as differences: the first one, and then the name, the time and the beginning of the silence of each channel. */
+/** Delta-encodes timestamps that are close together: the first one, and then the name, the watermark and the idle start of each channel. */
 type ShortTimes = readonly [first: number, channels: readonly (string | number | null)[]]
 
 function shortTimes(times: ChannelTimes): ShortTimes {

@@ -3,11 +3,11 @@ import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import { FolderStorage, type SnapshotStorage } from './snapshot-storage.ts'
 
-/** Copies of the state, so that a worker without it reads only the rest of the changelog. */
+/** Snapshots of the state, so that a worker without local state replays only the tail of the changelog. */
 export interface SnapshotOptions {
-  /** A folder that all workers see, or another storage, such as S3 with `@millrace/streams-s3`. */
+  /** A directory that all workers share, or another storage, such as S3 with `@millrace/streams-s3`. */
   readonly to: string | SnapshotStorage
-  /** How often each task makes one. At most 12 hours, because changelogs forget deletions after a day. Default: 10 minutes. */
+  /** How often each task takes a snapshot. At most 12 hours, because changelogs retain tombstones for a day. Default: 10 minutes. */
   readonly every?: Duration
 }
 
@@ -15,46 +15,46 @@ export interface SnapshotOptions {
 export interface RunOptions {
   /** `host:port` of one or more brokers of the cluster. */
   readonly brokers: readonly string[]
-  /** The folder for the state. Each task has a folder in it. Workers on one machine can share it. */
+  /** The state directory. Each task has a subdirectory in it. Workers on one machine can share it. */
   readonly stateDir: string
   /**
-   * - `exactlyOnce`, the default: results, state and progress are committed in one transaction. Consumers must read committed records only.
-   * - `atLeastOnce`: results are visible earlier. After a crash, the records since the last commit are processed again, and count again.
+   * - `exactlyOnce`, the default: results, state and offsets are committed in one transaction. Consumers must read committed records only.
+   * - `atLeastOnce`: results are visible earlier. After a crash, the records since the last commit are reprocessed, and counted twice.
    */
   readonly guarantee?: 'exactlyOnce' | 'atLeastOnce'
-  /** How long results wait for a commit. Default: 100 ms. */
+  /** The commit interval. Default: 100 ms. */
   readonly commitInterval?: Duration
   /**
-   * What happens to a record, window or timer that cannot be decoded, processed or written. `fail`, the default, stops the worker. `skip` goes on with the next one. With
-   * `{ deadLetter: 'topic' }` the record is written there as it was read, with the error in its headers.
+   * What happens to a record, window or timer that cannot be decoded, processed or written. `fail`, the default, stops the worker. `skip` continues with the
+   * next one. With `{ deadLetter: 'topic' }` the record is written there as it was read, with the error in its headers.
    */
   readonly onError?: 'fail' | 'skip' | { readonly deadLetter: string }
-  /** Where to continue when the next records of an input were deleted before they were processed. Default: `fail`. */
+  /** Where to resume if the next records of an input were deleted before they were processed. Default: `fail`. */
   readonly onOutOfRange?: 'fail' | 'earliest' | 'latest'
-  /** Steps of an earlier version whose state is no longer needed. Without them here, a version that does not have them is refused. */
+  /** Steps of an earlier version whose state is no longer needed. A version that removes a stateful step refuses to start unless it is listed here. */
   readonly dropState?: readonly string[]
   /**
-   * How many other workers keep a copy of the state of each task, so that one of them can take it over at once. Each copy needs the space and the processor time
-   * of writing it. Default: 0.
+   * The number of standby replicas: other workers that keep a copy of each task's state, so that one of them can take over at once. Each needs the disk space
+   * and CPU time to write it. Default: 0.
    */
   readonly standbys?: number
   readonly snapshots?: SnapshotOptions
-  /** Where other processes can reach this one, such as `http://10.0.0.5:8080`. `worker.locate` tells it to all workers. */
+  /** The URL at which other processes can reach this one, such as `http://10.0.0.5:8080`. `worker.locate` returns it on every worker. */
   readonly address?: string
-  /** How long a query waits for a task that starts or moves. With 0 it does not wait. Default: 30 s. */
+  /** How long an interactive query waits for a task that is starting or moving. With 0 it does not wait. Default: 30 s. */
   readonly queryTimeout?: Duration
-  /** Others take over the tasks of a worker that was not heard of for so long. Default: 10 s. */
+  /** The session timeout: other workers take over the tasks of a worker that has sent no heartbeat for this long. Default: 10 s. */
   readonly sessionTimeout?: Duration
   /**
-   * How long a task that has to end waits while no call of `mapAsync` or `predict` answers. Then it ends without a commit, and the records are processed again where it
-   * begins next. Default: 20 s.
+   * How long a stopping task waits while no call of `mapAsync` or `predict` completes. It then stops without a commit, and the records are reprocessed where it
+   * starts next. Default: 20 s.
    */
   readonly closeTimeout?: Duration
-  /** Receives what happens to the worker, such as errors after which it tries again. A logger of pino fits. */
+  /** Receives the worker's log messages, such as errors after which it retries. A pino logger works. */
   readonly log?: Logger
 }
 
-/** Options of `app.check`. It takes the others of `app.run`, too, and ignores them. */
+/** Options of `app.check`. It accepts and ignores the other options of `app.run`. */
 export type CheckOptions = Pick<RunOptions, 'brokers' | 'dropState'>
 
 export interface RunSettings extends Required<
@@ -92,11 +92,11 @@ const CHOICES = {
   onOutOfRange: ['fail', 'earliest', 'latest'],
 } as const
 
-/** Throws `MillraceError` CONFIG_INVALID for options that are invalid. */
+/** Throws `MillraceError` CONFIG_INVALID for invalid options. */
 export function runSettings(options: RunOptions): RunSettings {
   const { brokers, dropState } = checkSettings(options, 'app.run')
   const { stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options
-  if (typeof stateDir !== 'string' || stateDir === '') throw invalid('stateDir', 'the path of a folder', stateDir)
+  if (typeof stateDir !== 'string' || stateDir === '') throw invalid('stateDir', 'the path of a directory', stateDir)
   const settings = {
     brokers,
     stateDir,
@@ -140,7 +140,7 @@ function snapshotSettings(given: SnapshotOptions): NonNullable<RunSettings['snap
     throw invalid('snapshots', "an object such as { to: '/mnt/snapshots' }", given)
   const { to, every = '10m' } = given
   const isStorage = typeof to === 'object' && to !== null && typeof to.put === 'function'
-  if (!isStorage && (typeof to !== 'string' || to === '')) throw invalid('snapshots.to', 'a folder or a storage', to)
+  if (!isStorage && (typeof to !== 'string' || to === '')) throw invalid('snapshots.to', 'a directory or a storage', to)
   const everyMs = positiveMs(every, 'snapshots.every')
   if (everyMs > MAX_BETWEEN_SNAPSHOTS_MS) throw invalid('snapshots.every', 'at most 12h', every)
   return { storage: typeof to === 'string' ? new FolderStorage(to) : to, everyMs }

@@ -12,33 +12,33 @@ export interface Commit {
   readonly records: readonly CommitRecord[]
   /** For the changelogs, in the order in which they must be written. */
   readonly changes: readonly (readonly CommitRecord[])[]
-  /** Where the task continues after a restart. */
+  /** Where the task resumes after a restart. */
   readonly offsets: readonly NewOffset[]
 }
 
 /** Writes the results of a task, its changelog and its progress. */
 export interface Outputs {
-  /** Ends what an earlier worker of the task has left open. It can write nothing more. */
+  /** Aborts the transaction that a previous owner of the task has left open, and fences that worker. */
   begin(): Promise<void>
   commit(commit: Commit): Promise<readonly SentRecord[]>
   close(): Promise<void>
 }
 
-/** A record that is against the rules of its topic. */
+/** A record that violates the limits of its topic. */
 export interface Refused {
   readonly record: Written & Pick<ProducerRecord, 'topic'>
   readonly code: ErrorCode
 }
 
-/** Topics have refused records of a commit. */
+/** Brokers have rejected records of a commit. */
 export class RefusedCommit extends Error {
   override readonly name = 'RefusedCommit'
   readonly fix: string | null
-  /** A function, because a log must not get the records. */
+  /** A function, so that the records are not logged. */
   readonly refused: () => readonly Refused[]
 
   constructor(cause: KafkaError, refused: readonly Refused[]) {
-    super(`a commit was refused: ${cause.message}`, { cause })
+    super(`a commit was rejected: ${cause.message}`, { cause })
     this.fix = cause.fix
     this.refused = () => refused
   }
@@ -59,20 +59,20 @@ function explained(error: unknown, records: readonly CommitRecord[]): unknown {
     return outcome instanceof KafkaError && AGAINST_RULES.has(outcome.code) ? [{ record, outcome }] : []
   })
   if (found[0] === undefined) return error
-  // After an attempt without an answer, all records of a batch have the error of one of them.
+  // After an attempt without a response, all records of a batch have the error of one of them.
   const blamed = found.filter(({ outcome }) => (outcome as Partial<SendError>).maybeWritten !== true)
   if (blamed.length === 0) return Object.assign(error, { retriable: true })
   const refused = blamed.map(({ record, outcome }) => ({ record: { headers: [], ...record }, code: outcome.code }))
   return new RefusedCommit(found[0].outcome, refused)
 }
 
-/** Of the producer. */
+/** The batch size of the producer. */
 export interface Batching {
   readonly maxBatchBytes?: number
 }
 
 /**
- * Each task has a transactional id of its own. So a worker that has lost a task without knowing it is fenced as soon as another one begins it, and a task
+ * Each task has its own transactional ID. So a zombie worker is fenced as soon as another one starts the task, and a task
  * that fails does not abort the transactions of others.
  */
 export class ExactlyOnce implements Outputs {
@@ -105,11 +105,11 @@ export class ExactlyOnce implements Outputs {
   }
 }
 
-/** The group is about to divide its work, so the commit must wait for the next generation. */
+/** The group is rebalancing, so the commit must wait for the next generation. */
 const IS_DIVIDING: ReadonlySet<number> = new Set([ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.ILLEGAL_GENERATION])
 const TRIES = 20
 const PAUSE_MS = 50
-/** Afterwards the task starts again, or ends if the worker is being closed. */
+/** Afterwards the task restarts, or stops if the worker is closing. */
 const DELIVERY_MS = 30_000
 
 export class AtLeastOnce implements Outputs {
@@ -120,7 +120,7 @@ export class AtLeastOnce implements Outputs {
   constructor(client: Client, group: WorkGroup, batching: Batching = {}) {
     this.group = group
     this.mayWrite = group.lease()
-    // Nothing fences this producer. Its results and changes would replace the newer ones of the next worker.
+    // Nothing fences this producer. Its results and changes would overwrite the newer ones of the next owner.
     this.producer = client.producer({
       lingerMs: 0,
       deliveryTimeoutMs: DELIVERY_MS,
@@ -134,7 +134,7 @@ export class AtLeastOnce implements Outputs {
   }
 
   async commit({ records, changes, offsets }: Commit): Promise<readonly SentRecord[]> {
-    // A state that says that a window was closed must not come before its result, which would be lost after a crash.
+    // The state that marks a window as closed must not be written before its result, or a crash would lose the result.
     let sent: readonly SentRecord[] = []
     for (const group of [records, ...changes])
       try {

@@ -1,16 +1,16 @@
 import type { RolloutData } from './rollout.ts'
 
-/** What each worker tells the others. */
+/** What each worker reports to the others. */
 export interface MemberData extends Partial<RolloutData> {
   /** Where other processes reach it. */
   readonly address: string
-  /** Of the program. Workers of earlier versions of this library have 0. */
+  /** The application version. 0 for workers of earlier versions of this library. */
   readonly version: number
-  /** The folder of its state, with the name of the machine. Workers with the same folder share the copies in it. */
+  /** Its state directory, with the host name. Workers with the same directory share the copies in it. */
   readonly folder: string
-  /** Another one after each start. Missing in earlier versions of this library. */
+  /** Changes with each start. Missing in earlier versions of this library. */
   readonly start?: string
-  /** By task: how many changes its copy has had. */
+  /** By task: how many changes its copy has applied. */
   readonly copies: Readonly<Record<string, number>>
 }
 
@@ -20,16 +20,16 @@ export interface Member extends MemberData {
   readonly tasks: readonly string[]
 }
 
-/** A copy that lacks no more than this is nearly complete: as many changes as in Kafka Streams, or a hundredth of all. */
+/** A copy that lags no more than this is caught up: as many changes as in Kafka Streams, or 1% of all. */
 const LACKS_RECORDS = 10_000
 const LACKS_SHARE = 0.01
 
-/** More than for any copy that a worker lacks. */
+/** More than the cost of any lag. */
 const OTHER_VERSION = 3
 
 /**
- * What it costs a worker to take over a task, for `WorkGroup`. With standbys, a task that runs moves only to a worker with a nearly complete copy. Without them nobody
- * would ever have one, so it moves anyway. While a new version of the program replaces another one, a task that runs stays with its version, and one that nobody has goes to the
+ * The cost for a worker to take over a task, for `WorkGroup`. With standbys, a running task moves only to a worker with a caught-up copy. Without them no
+ * worker would ever have one, so it moves anyway. During a rolling upgrade, a running task stays with its version, and an unassigned one goes to the
  * newest.
  */
 export function costOfMove(
@@ -41,7 +41,7 @@ export function costOfMove(
     standbys,
   }: {
     readonly members: readonly MemberData[]
-    /** The worker that has the task now. */
+    /** The current owner of the task. */
     readonly owner?: Pick<MemberData, 'version'> | undefined
     readonly standbys: number
   },
@@ -58,8 +58,8 @@ export function costOfMove(
 }
 
 /**
- * Decides which workers keep copies of which tasks. All workers get the same answer for the same members, so they need not agree. A copy stays where it is, unless
- * its worker has more than its share: a new worker gets copies that way, and then the tasks.
+ * Assigns the standby replicas. It is deterministic, so the workers need no coordination. A standby stays where it is, unless
+ * its worker has more than its share: that is how a new worker gets standbys, and then the tasks.
  */
 export function placeStandbys(
   tasks: readonly string[],

@@ -11,14 +11,14 @@ import { type About, aboutIn, type ChangelogHashes, metadataOf } from './offset-
 import type { CommitRecord, Outputs } from './outputs.ts'
 import type { StatePosition } from './state.ts'
 
-/** The topic that has a copy of each committed offset whose records reach a state. A task may have to read all of it, so its segments are small. */
+/** The topic that has a copy of each committed offset whose records reach a state store. A task may have to read all of it, so its segments are small. */
 export function processedTopic(application: string): NewTopic {
   const configs = { 'cleanup.policy': 'compact', 'segment.bytes': String(8 * 1024 * 1024), ...ANY_TIME }
   return { name: `${application}-topology-offsets`, partitions: 1, configs }
 }
 
 interface Processed extends NewOffset {
-  /** The ids of the changelogs that the records before the offset have reached. It says nothing about those that were created since. */
+  /** The IDs of the changelogs that the records before the offset have reached. It does not cover changelogs created since. */
   readonly states: readonly string[]
 }
 
@@ -31,10 +31,10 @@ export interface ProcessedParts {
 }
 
 /**
- * Which records of its inputs a task has put into the state of the application: into its own, or through internal topics into that of other tasks. The offsets of the
- * group say the same, until somebody sets or deletes them, or they expire.
+ * Which input records a task has applied to the application's state: to its own, or through internal topics to that of other tasks. The group's offsets
+ * record the same, until they are reset, are deleted or expire.
  *
- * Workers of earlier versions of this library commit without it. So a task must not continue before these offsets, but they do not tell where it has to.
+ * Workers of earlier versions of this library commit without it. So these offsets are only a lower bound for where a task resumes.
  */
 export class ProcessedOffsets {
   private readonly parts: ProcessedParts
@@ -65,12 +65,12 @@ export class ProcessedOffsets {
     )
   }
 
-  /** Whether the records of the task reach a state. */
+  /** Whether the records of the task reach a state store. */
   get feedsState(): boolean {
     return this.ids.size > 0
   }
 
-  /** The last commit of an input whose records are in the present state. It can be of an earlier topic with that name. */
+  /** The last commit of an input whose records are in the current state. It can belong to an earlier topic with that name. */
   async lastOf(topic: string): Promise<NewOffset | undefined> {
     const last = this.feedsState ? (await (this.written ??= this.read())).get(topic) : undefined
     return last !== undefined && this.isOfPresentState(last) ? last : undefined
@@ -84,7 +84,7 @@ export class ProcessedOffsets {
     return steps.length === 0 ? undefined : [hashOf(steps.map(({ name }) => name)), hashOf(this.idsOf(steps))]
   }
 
-  /** Throws if the last commit of an input was of the same steps with other changelogs. A worker creates those that are missing, so their state would be empty. */
+  /** Throws if the last commit of an input had the same steps with different changelogs. A worker recreates missing ones, so their state would be empty. */
   checkChangelogs(topic: string, { changelogs: before, version = 0 }: About): void {
     const present = this.changelogsOf(topic)
     if (before === undefined || before[0] !== present?.[0] || before[1] === present[1]) return
@@ -92,7 +92,7 @@ export class ProcessedOffsets {
     if (steps.every((step) => (this.parts.since[step] ?? 0) <= version)) throw lostChangelog(topic, steps)
   }
 
-  /** The same outputs, which write the offsets of each commit after its changes. */
+  /** Wraps the outputs, so that they write the offsets of each commit after its changes. */
   writingTo(outputs: Outputs): Outputs {
     if (!this.feedsState) return outputs
     const { topic, parts, lineage } = this
@@ -117,7 +117,7 @@ export class ProcessedOffsets {
   }
 
   /**
-   * The last commits of the inputs for which the group has none, because their offsets were set or have expired. `places` are where the task would continue in them.
+   * The last commits of the inputs for which the group has none, because their offsets were reset or have expired. `places` are where the task would resume.
    * Rejects if a step has already counted records from there on.
    */
   async recall(
@@ -129,26 +129,26 @@ export class ProcessedOffsets {
     return places.flatMap((place) => {
       const last = written.get(place.topic)
       const isSame = (one: Processed): boolean => aboutIn(one).id === topicIds[place.topic]
-      // After a worker of an earlier version of this library, the disk knows more than the topic.
+      // After a worker of an earlier version of this library, the local state is ahead of the topic.
       const known = [last ?? [], onDisk(place, position) ?? []].flat().filter(isSame)
       for (const one of known.toSorted((a, b) => b.offset - a.offset)) {
         const counting = this.containing(one, this.lineage.countingFrom(place.topic))
         if (place.offset < one.offset && counting.length > 0) throw countsTwice(place, one, counting)
       }
       if (last === undefined || !this.isOfPresentState(last)) return []
-      // With the event time of then, the records that come again would be late.
+      // With the stored watermark, the replayed records would be late.
       return [isSame(last) && place.offset >= last.offset ? last : { ...last, metadata: metadataOf([], aboutIn(last)) }]
     })
   }
 
-  /** False if the changelogs were deleted since: those of the task, or if it has none, those behind it. */
+  /** False if the changelogs were deleted since: those of the task, or if it has none, those downstream. */
   private isOfPresentState({ topic, states }: Processed): boolean {
     const fed = this.lineage.fedBy([topic])
     const own = fed.filter(({ name }) => this.parts.part.steps.some((step) => step.name === name))
     return this.idsOf(own.length > 0 ? own : fed).some((id) => states.includes(id))
   }
 
-  /** Those of the steps whose present state has the records. */
+  /** The changelogs of the steps whose current state includes the records. */
   private containing(last: Processed, steps: readonly NodeDescription[]): string[] {
     const { version = 0 } = aboutIn(last)
     const has = (step: string): boolean =>
@@ -173,7 +173,7 @@ export class ProcessedOffsets {
     return found
   }
 
-  /** All tasks share the partition, so a transaction that another one has left open hides the later commits of this one. Rejects until it has ended. */
+  /** All tasks share the partition, so a transaction that another one has left open hides the later commits of this one. Rejects until it completes. */
   private async checkHidden(): Promise<void> {
     const { client, part, partition } = this.parts
     const place = { topic: this.topic, partition: 0 }
@@ -188,13 +188,13 @@ export class ProcessedOffsets {
 }
 
 function unreadable(topic: string, why: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', `The last commit of the task cannot be read from ${topic} now: ${why}.`, {
+  return new MillraceError('REQUEST_REFUSED', `Cannot read the last commit of the task from ${topic}: ${why}.`, {
     retriable: true,
-    fix: 'Wait: the task tries again by itself.',
+    fix: 'Wait: the task retries automatically.',
   })
 }
 
-/** Earlier versions of this library have written it only into the state itself. */
+/** Earlier versions of this library wrote it only to the local state. */
 function onDisk({ topic, partition }: InputPlace, { offsets, topicIds }: StatePosition): Processed | null {
   const offset = offsets[topic]
   if (offset === undefined) return null
@@ -212,7 +212,7 @@ function lostChangelog(topic: string, steps: readonly string[]): MillraceError {
     'REQUEST_REFUSED',
     `A changelog of ${steps.join(' or ')} was deleted, but the group still has offsets of topic ${topic}. The state would lack the records before them.`,
     {
-      fix: 'To go on without that state, give the step another name and add the old one to dropState. Or delete the group and all internal topics of the application: it then begins anew.',
+      fix: 'To continue without that state, rename the step and add the old name to dropState. Or delete the group and all internal topics of the application: it then starts over.',
     },
   )
 }
@@ -224,9 +224,9 @@ function countsTwice(
 ): MillraceError {
   return new MillraceError(
     'REQUEST_REFUSED',
-    `The offsets of the group were set or have expired. The task would continue at offset ${offset} of topic ${topic} partition ${partition}, but the state of ${listed(steps)} contains the records before offset ${last.offset}. They would count twice.`,
+    `The offsets of the group were reset or have expired. The task would resume at offset ${offset} of topic ${topic} partition ${partition}, but the state of ${listed(steps)} contains the records before offset ${last.offset}. They would be counted twice.`,
     {
-      fix: `Set the offset of the group to ${last.offset} or more. To compute a step again from earlier records, give it another name and add the old one to dropState.`,
+      fix: `Set the offset of the group to ${last.offset} or more. To recompute a step from earlier records, rename it and add the old name to dropState.`,
     },
   )
 }

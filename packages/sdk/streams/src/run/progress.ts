@@ -10,29 +10,29 @@ import { aboutIn, type ChangelogHashes, metadataOf, timesIn, wasSet } from './of
 import type { ProcessedOffsets } from './processed-offsets.ts'
 import type { State } from './state.ts'
 
-/** Where a task continues. */
+/** Where a task resumes. */
 export interface Progress extends CommittedLives {
   readonly offsets: readonly InputPlace[]
   readonly times: TaskCommit['times']
-  /** Of the topics that it reads. */
+  /** The IDs of its input topics. */
   readonly topicIds: Readonly<Record<string, string>>
-  /** By topic that it reads. */
+  /** By input topic. */
   readonly changelogs?: Readonly<Record<string, ChangelogHashes | undefined>>
-  /** Of the program that runs the task now. */
+  /** The application version that runs the task. */
   readonly version?: number
   readonly committed: Committed
   /** Whether the group lacks a commit of the task for one of its inputs, or `ProcessedOffsets` lacks its copy. */
   readonly lacksCommit?: boolean
-  /** When that was, in milliseconds since 1970; null if an earlier version has done it. */
+  /** The time of that commit, in milliseconds since 1970; null if an earlier version made it. */
   readonly committedAt: number | null
   /**
-   * Topics that may have forgotten deletions which their tables have not seen, such as those that were created again. Each commit says so until the tables were compared
-   * with them, because the task can end before.
+   * Topics that may have lost tombstones which their tables have not seen, such as recreated topics. Each commit records this until the tables have been
+   * compared with them, because the task can stop before that.
    */
   readonly unchecked: readonly string[]
 }
 
-/** The offsets to commit. Their metadata has the event time of each source, so that a record which was late is late for the next worker, too. */
+/** The offsets to commit. Their metadata has the watermark of each source, so that a late record is late for the next worker, too. */
 export function committable(
   { sources }: Part,
   progress: Pick<Progress, 'offsets' | 'times'> &
@@ -47,7 +47,7 @@ export function committable(
       version,
       offset,
       changelogs: progress.changelogs?.[topic],
-      // With each topic, because the next version of the program may read only one of them.
+      // Stored with each topic, because the next application version may read only one of them.
       ...(lives ? { at, lives } : {}),
       ...(unchecked.includes(topic) ? { isUnchecked: true } : {}),
     })
@@ -55,7 +55,7 @@ export function committable(
   })
 }
 
-/** What the offsets of a group say about a task, apart from where it continues. */
+/** What the offsets of a group record about a task, apart from where it resumes. */
 export function committedState(
   part: Part,
   partition: number,
@@ -73,7 +73,7 @@ export function committedState(
   }
 }
 
-/** The sources of a topic are numbered, so their names change when a new version adds or removes one. Such a source gets the earliest event time of the topic. */
+/** The sources of a topic are numbered, so their names change when a new version adds or removes one. Such a source gets the lowest watermark of the topic. */
 function timesOfSources({ sources }: Part, committed: NewOffset): (readonly [string, ChannelTimes])[] {
   const all = new Map(timesIn(committed))
   const watermark = (times: ChannelTimes): number => times['']?.[0] ?? Number.MAX_SAFE_INTEGER
@@ -87,7 +87,7 @@ function timesOfSources({ sources }: Part, committed: NewOffset): (readonly [str
 type Offsets = State['position']['offsets']
 
 const SET_OFFSETS =
-  'Set the offsets of the group to where the application should continue, for example with admin.groups.alterOffsets.'
+  'Set the offsets of the group to where the application should resume, for example with admin.groups.alterOffsets.'
 
 export interface Finding {
   readonly client: Client
@@ -103,15 +103,15 @@ export interface Finding {
 }
 
 /**
- * Finds where a task continues: with the offsets of its group. If the cluster has forgotten them, because the application did not run for long, those in the
- * state are used. A task without both begins with the first records. Rejects if records would count twice from there.
+ * Finds where a task resumes: at the offsets of its group. If they have expired, because the application did not run for a long time, those in the
+ * state are used. A task with neither starts from the earliest records. Rejects if records would be counted twice.
  */
 export async function findProgress(finding: Finding): Promise<Progress> {
   const { client, part, partition, state, all, since, processed } = finding
   const internal = await internalTopics(finding)
   const committed = all.filter((one) => one.partition === partition)
   const isKnown = part.sources.some(({ topic }) => committed.some((one) => one.topic === topic))
-  // Other tasks may have begun and committed already. Only the changelog of a step that was added can have the state of another one.
+  // Other tasks may have started and committed already. Only the changelog of an added step can hold the state of another step.
   const mayHaveRun =
     committed.length === 0 ||
     Object.keys(state.position.changelogs).length > 0 ||
@@ -123,7 +123,7 @@ export async function findProgress(finding: Finding): Promise<Progress> {
   const unchecked: string[] = []
   for (const topic of new Set(part.sources.map((source) => source.topic))) {
     const { partitions, topicId } = internal.get(topic) ?? (await client.admin.describeTopic(topic))
-    // Inputs of a part that are not joined can have different numbers of partitions.
+    // Inputs of a sub-topology that are not joined can have different numbers of partitions.
     if (partition >= partitions.length) continue
     const stored = (state.position.topicIds[topic] ?? topicId) === topicId ? inState[topic] : undefined
     const known = committed.find((one) => one.topic === topic)
@@ -157,7 +157,7 @@ export async function findProgress(finding: Finding): Promise<Progress> {
   return { offsets, topicIds, changelogs, unchecked, ...found, ...ofGroup }
 }
 
-/** By name: the internal topics that the part reads or writes. */
+/** By name: the internal topics that the sub-topology reads or writes. */
 type InternalTopics = ReadonlyMap<string, TopicMetadata>
 
 async function internalTopics({ client, group, part }: Finding): Promise<InternalTopics> {
@@ -171,8 +171,8 @@ async function internalTopics({ client, group, part }: Finding): Promise<Interna
 }
 
 /**
- * Where the task continues if the group has no offsets. Somebody who has deleted the internal topics, too, wants to begin anew. A state that lacks changes, or that was
- * restored and has processed nothing since, does not tell where to continue: records would count twice.
+ * Where the task resumes if the group has no offsets. A user who has also deleted the internal topics wants to start over. State that lacks changes, or was
+ * restored and has processed nothing since, does not determine where to resume: records would be counted twice.
  */
 async function offsetsInState(finding: Finding, internal: InternalTopics): Promise<Offsets> {
   const { client, group, part, partition, state } = finding
@@ -184,7 +184,7 @@ async function offsetsInState(finding: Finding, internal: InternalTopics): Promi
     throw new MillraceError(
       'REQUEST_REFUSED',
       `The group ${group} has no offsets for partition ${partition} any more, and ${deleted.join(' and ')} was deleted, but not ${kept.join(' and ')}.`,
-      { fix: `${SET_OFFSETS} Or delete all internal topics of the application: it then begins anew.` },
+      { fix: `${SET_OFFSETS} Or delete all internal topics of the application: it then starts over.` },
     )
   const isUsable = deleted.length === 0 && part.sources.some(({ topic }) => offsets[topic] !== undefined)
   if (await hasOnlyNewInputs(finding)) return isUsable ? offsets : {}
@@ -196,14 +196,14 @@ async function offsetsInState(finding: Finding, internal: InternalTopics): Promi
     if (from < latest && (await hasRecords(client, { topic, partition, from: { offset: from } })))
       throw new MillraceError(
         'REQUEST_REFUSED',
-        `The group ${group} has no offsets for partition ${partition} any more, but the state in ${topic} contains records that it has processed. They would count twice.`,
-        { fix: `${SET_OFFSETS} Or delete the internal topics of the application: it then begins anew.` },
+        `The group ${group} has no offsets for partition ${partition} any more, but the state in ${topic} contains records that it has processed. They would be counted twice.`,
+        { fix: `${SET_OFFSETS} Or delete the internal topics of the application: it then starts over.` },
       )
   }
   return isUsable ? offsets : {}
 }
 
-/** Whether all inputs were created again since the last commit. Then the state contains none of their records. */
+/** Whether all inputs were recreated since the last commit. Then the state contains none of their records. */
 async function hasOnlyNewInputs({ client, part, state, processed }: Finding): Promise<boolean> {
   for (const { topic, role } of part.sources) {
     const last = role === 'repartition' ? undefined : await processed.lastOf(topic)
@@ -219,7 +219,7 @@ async function hasRecords(client: Client, place: Assignment): Promise<boolean> {
   return false
 }
 
-/** The cluster deletes the offsets of a topic with it. So the state may know the id of the one before, unless it is of another cluster. */
+/** Deleting a topic deletes its offsets. So the state may have the ID of the previous topic, unless it belongs to another cluster. */
 function idInState({ group, part, state }: Finding, internal: InternalTopics, topic: string): string | undefined {
   const { topicIds } = state.position
   const [store] = part.stores
@@ -241,15 +241,15 @@ async function startOf(
   if (!isOther && wanted >= earliest && wanted <= latest) return wanted
   if (onOutOfRange !== 'fail') return onOutOfRange === 'earliest' ? earliest : latest
   const [problem, has] = isOther
-    ? ['the topic was deleted and created again', `has offsets from ${earliest} to ${latest}`]
+    ? ['the topic was deleted and recreated', `has offsets from ${earliest} to ${latest}`]
     : wanted < earliest
       ? ['records were deleted before they were processed', `begins at offset ${earliest}`]
-      : ['the topic was created again or has lost records', `ends at offset ${latest}`]
+      : ['the topic was recreated or has lost records', `ends at offset ${latest}`]
   throw new MillraceError(
     'REQUEST_REFUSED',
-    `The task must continue at offset ${wanted} of topic ${topic} partition ${partition}, which ${has} now: ${problem}.`,
+    `The task must resume at offset ${wanted} of topic ${topic} partition ${partition}, which ${has} now: ${problem}.`,
     {
-      fix: "Set onOutOfRange to 'earliest' to go on with the first record that is left, or to 'latest' to go on with new ones.",
+      fix: "Set onOutOfRange to 'earliest' to resume at the first remaining record, or to 'latest' to resume with new records.",
     },
   )
 }

@@ -11,15 +11,15 @@ export interface QueriesParts {
   readonly members: Members
   /** The tasks of this worker, by name. */
   readonly runners: ReadonlyMap<string, TaskRunner>
-  /** The state of the global tables; null before they are read. */
+  /** The state of the global tables; null until they are loaded. */
   readonly globals: () => State | null
-  /** Where other processes reach this worker, or nothing. */
+  /** The address of this worker, if it has one. */
   readonly address: string
   /** How long a query waits for a task. */
   readonly timeoutMs: number
 }
 
-/** The error for a task that the worker at `place` has. */
+/** The error for a task that the worker at `place` owns. */
 type Refusal = (store: string, place: string) => MillraceError
 
 interface Reading {
@@ -31,14 +31,14 @@ interface Reading {
 const TICK_MS = 20
 
 /**
- * Finds the state that has the answer to a query, here or at another worker. A query waits for a task that starts here, or that has no worker at the moment. It
- * never answers from a state that is not restored yet. Where a task is null, it stands for the global tables.
+ * Finds the state for an interactive query, on this worker or another one. A query waits for a task that is starting here, or that is unassigned. It
+ * never reads state that is still being restored. A null task stands for the global tables.
  */
 export class Queries {
   private readonly parts: QueriesParts
   /** Shared by all queries that wait. */
   private tick: Promise<void> | null = null
-  /** Once the worker ends: the error that has stopped it, if any. */
+  /** Once the worker has stopped: the error that stopped it, if any. */
   private end: { readonly cause: Error | undefined } | null = null
 
   constructor(parts: QueriesParts) {
@@ -64,8 +64,8 @@ export class Queries {
   async locate(store: string, key: unknown): Promise<string | null> {
     const { places, members, address } = this.parts
     if (address === '')
-      throw new MillraceError('CONFIG_INVALID', 'The workers do not know where they can be reached.', {
-        fix: "Give each its address, as in app.run({ address: 'http://10.0.0.5:8080' }).",
+      throw new MillraceError('CONFIG_INVALID', 'The workers have no address configured.', {
+        fix: "Pass each worker its own URL, as in app.run({ address: 'http://10.0.0.5:8080' }).",
       })
     const task = await places.taskOf(store, key)
     if (task === null) return address
@@ -73,19 +73,19 @@ export class Queries {
     return members.addressOf(task)
   }
 
-  /** The worker ends, so no task will start any more. */
+  /** The worker is stopping, so no further task will start. */
   close(cause?: Error): void {
     this.end ??= { cause }
   }
 
-  /** Those of these tasks that this worker has, once all of them run. */
+  /** The subset of these tasks that this worker owns, once all of them are running. */
   private async ownTasks(store: string, tasks: readonly string[]): Promise<readonly string[]> {
     const { members } = this.parts
     // A worker that was closed has handed its tasks over.
     if (this.end !== null && this.end.cause === undefined) return []
     let starting: string | null = null
     for await (const _ of this.attempts()) {
-      // Outside of its group, the worker may get any of them back.
+      // While it is out of its group, the worker may get any of them back.
       const own = tasks.filter((task) => !members.isJoined || members.isOwn(task))
       starting = own.find((task) => this.stateOf(task) === null) ?? null
       if (starting === null) return own
@@ -93,7 +93,7 @@ export class Queries {
     throw this.unavailable(store, starting)
   }
 
-  /** Each page looks for the state anew, because a task that starts again has another one. */
+  /** Each page looks up the state again, because a restarted task has a new instance. */
   private async read({ store, task, elsewhere }: Reading, range: KeyRange): Promise<readonly StateEntry[]> {
     const { members } = this.parts
     for await (const _ of this.attempts()) {
@@ -109,7 +109,7 @@ export class Queries {
     throw this.unavailable(store, task)
   }
 
-  /** Yields at once, and then after each tick, until the time is over or the worker ends. A late tick counts once, so a busy machine uses up no time. */
+  /** Yields at once, and then after each tick, until the timeout or until the worker stops. A delayed tick counts once, so a stall does not use up the timeout. */
   private async *attempts(): AsyncGenerator<void, void> {
     for (let waitedMs = 0; this.end === null; waitedMs += TICK_MS) {
       yield
@@ -130,14 +130,14 @@ export class Queries {
       return new MillraceError('REQUEST_REFUSED', `The store ${store} cannot be read, because the worker ${why}`, {
         cause,
         retriable: true,
-        fix: 'Ask another worker.',
+        fix: 'Query another worker.',
       })
     }
     const waited = `The query has waited for ${durationLiteral(this.parts.timeoutMs)}`
-    const message = `The task ${task ?? 'of the global tables'} with keys of ${store} is being started. ${waited}; ${this.delayOf(task)}`
+    const message = `The task ${task ?? 'of the global tables'} with keys of ${store} is starting. ${waited}; ${this.delayOf(task)}`
     return new MillraceError('REQUEST_REFUSED', message, {
       retriable: true,
-      fix: 'Ask again later, or give app.run a longer queryTimeout.',
+      fix: 'Retry later, or increase queryTimeout in app.run.',
     })
   }
 
@@ -145,20 +145,20 @@ export class Queries {
     const { runners, members } = this.parts
     if (!members.isJoined) return 'this worker has lost contact with its group.'
     const status = task === null ? undefined : runners.get(task)?.status
-    if (status === undefined) return 'the workers are still handing tasks over.'
+    if (status === undefined) return 'the workers are still rebalancing.'
     if (status.state === 'restoring') return `the task has ${status.recordsToRestore} records left to restore.`
-    return status.error === null ? 'the task does not run yet.' : `its last attempt failed: ${status.error.message}`
+    return status.error === null ? 'the task is not running yet.' : `its last attempt failed: ${status.error.message}`
   }
 }
 
 function keyElsewhere(store: string, place: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', `The key is in the part of ${store} that ${place} has.`, {
-    fix: 'Find the worker with `worker.locate`, and ask there.',
+  return new MillraceError('REQUEST_REFUSED', `The key is in a partition of ${store} that ${place} owns.`, {
+    fix: 'Find the owner with `worker.locate`, and query that worker.',
   })
 }
 
 function movedAway(store: string, place: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', `A part of ${store} has moved to ${place} while its entries were read.`, {
+  return new MillraceError('REQUEST_REFUSED', `A partition of ${store} moved to ${place} while its entries were being read.`, {
     retriable: true,
     fix: 'Read the entries again.',
   })

@@ -2,7 +2,7 @@ import type { Logger } from '@millrace/base'
 
 const INTERVAL_MS = 10_000
 
-/** Reports the end of a restore, and its progress if it takes long. */
+/** Logs the completion of a restore, and its progress if it takes long. */
 export class RestoreLog {
   private readonly log: Logger
   private readonly task: string
@@ -17,7 +17,7 @@ export class RestoreLog {
     this.unit = unit
   }
 
-  /** So much is left to read. */
+  /** Reports how much is left to read. */
   left(left: number): void {
     this.all = Math.max(this.all, left)
     const { task, unit, all } = this

@@ -9,10 +9,10 @@ import { ownTime } from '../task/topic-rules.ts'
 import { type Begins, FROM_TOPIC } from './lives.ts'
 import type { State, StatePosition } from './state.ts'
 
-/** A state that has not seen the record of a deletion before the changelog forgets it would keep the entry for ever. */
+/** State that misses a tombstone before compaction removes it would keep the entry for ever. */
 const DELETIONS_KNOWN_MS = DELETIONS_KEPT_MS - 3_600_000
 
-/** Whether deletions may be missing in a changelog that the state has not seen. */
+/** Whether compaction may have removed tombstones that the state has not seen. */
 export function isOld(completeAt: number, now: number): boolean {
   return now - completeAt > DELETIONS_KNOWN_MS
 }
@@ -33,15 +33,15 @@ export interface Restoring {
   readonly progress: (left: number) => void
 }
 
-/** The topic with the changes of a store, as it is now. */
+/** The changelog of a store, as it is now. */
 interface Changelog {
-  /** Where they begin, as in `Begins`. */
+  /** Where the changes start, as in `Begins`. */
   readonly begin: number
   readonly store: StoreSpec
   readonly topic: string
   readonly topicId: string
   readonly earliest: number
-  /** The last stable offset, or for a table the offset with which the task continues. */
+  /** The last stable offset, or for a table the offset at which the task resumes. */
   readonly end: number
 }
 
@@ -49,7 +49,7 @@ interface Missing extends Changelog {
   readonly from: number
 }
 
-/** Brings the state of a task to its last commit: reads what the changelogs have and the state has not. */
+/** Restores the state of a task to its last commit, by replaying the changelog records that it lacks. */
 export async function restore(restoring: Restoring): Promise<void> {
   const { part, state, progress } = restoring
   if (part.stores.length === 0) return
@@ -65,7 +65,7 @@ export async function restore(restoring: Restoring): Promise<void> {
   })
 }
 
-/** Whether the state has everything that the changelogs have now. */
+/** Whether the state is caught up with the changelogs. */
 export async function isComplete(restoring: Omit<Restoring, 'signal' | 'progress'>): Promise<boolean> {
   const { position } = restoring.state
   return (await changelogsOf(restoring)).every((changelog) => lackOf(restoring, changelog, position) === 0)
@@ -77,7 +77,7 @@ export function isRecent({ completeAt, topicIds }: StatePosition, present: Reado
   return isSame && !isOld(completeAt, Date.now())
 }
 
-/** Empties the stores whose state is not a part of what the changelogs still have. */
+/** Clears the stores whose state is inconsistent with what the changelogs still have. */
 async function prepare(restoring: Restoring, now: number): Promise<Missing[]> {
   const { state } = restoring
   const { position } = state
@@ -96,7 +96,7 @@ async function prepare(restoring: Restoring, now: number): Promise<Missing[]> {
     topicIds: Object.fromEntries(missing.map(({ topic, topicId }) => [topic, topicId])),
     begins: restoring.begins,
     ...(hasCleared ? { offsets: null } : {}),
-    // What is left of an old state is complete, and the rest is read from its beginning now.
+    // What remains of the old state is complete, and the rest is replayed from the beginning.
     ...(lacksDeletions ? { completeAt: now } : {}),
   })
   return missing
@@ -109,7 +109,7 @@ function lackOf(
   { changelogs, topicIds, begins = {} }: StatePosition,
 ): number | null {
   const from = changelogs[store.name]
-  // It is the state of something else that had the name.
+  // The state belongs to something else that had the same name.
   if ((begins[store.name] ?? (store.seed === undefined ? 0 : FROM_TOPIC)) !== begin) return null
   if (from === undefined || from < earliest || from > end || (topicIds[topic] ?? topicId) !== topicId) return null
   const isMarker = isTransactional && begin !== FROM_TOPIC && end - from === 1
@@ -137,9 +137,9 @@ async function changelogsOf({
     const { topic = '' } = places[at] ?? {}
     const [first, last] = [earliest[at], ends[at]]
     if (typeof first !== 'number' || typeof last !== 'number')
-      throw new MillraceError('REQUEST_REFUSED', `Partition ${partition} of topic ${topic} has no leader now.`, {
+      throw new MillraceError('REQUEST_REFUSED', `Partition ${partition} of topic ${topic} currently has no leader.`, {
         retriable: true,
-        fix: 'Start the brokers that have it.',
+        fix: 'Start the brokers that host it.',
       })
     const begin = beginOf(store)
     const end = begin === FROM_TOPIC ? Math.min(last, offsets.get(topic) ?? first) : Math.max(last, begin)
@@ -179,7 +179,7 @@ function changeOf({ name: store }: StoreSpec): ReadChange {
   }
 }
 
-/** The records of a topic that is a table. Those that the task has skipped are skipped again. */
+/** The records of a table's source topic. Those that the task has skipped are skipped again. */
 function tableChange({ sources }: Part, { name: store, topic = '', keys, value: format }: StoreSpec): ReadChange {
   const source = sources.find((one) => one.topic === topic)
   if (source === undefined) throw new Error(`no source reads the table ${topic}`)
@@ -193,7 +193,7 @@ function tableChange({ sources }: Part, { name: store, topic = '', keys, value: 
       const value = row.value === null ? null : format.encode(row.value, { topic, part: 'value' })
       return [{ store, key, value, timestamp: row.timestamp }]
     } catch (error) {
-      // The record is readable once the registry of its schema answers.
+      // The record is readable once the registry of its schema responds.
       if (isRetriable(error)) throw error
       return []
     }

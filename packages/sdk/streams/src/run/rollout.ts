@@ -5,32 +5,32 @@ import type { Member } from './placement.ts'
 import type { Versions } from './stored-topology.ts'
 import { type PartitionCounts, tasksOf } from './topics.ts'
 
-/** What a worker tells those of other versions of the program. Earlier versions of this library do not. */
+/** What a worker reports to workers of other application versions. Earlier versions of this library do not send it. */
 export interface RolloutData {
   /** As in `History`. */
   readonly sharesTasksFrom: number
-  /** By part: the number of its tasks. */
+  /** By sub-topology: the number of its tasks. */
   readonly tasksOf: Readonly<Record<string, number>>
-  /** Whether it has ended all of its tasks for a newer version, and takes no more. */
+  /** Whether it has stopped all of its tasks for a newer version, and accepts no more. */
   readonly hasYielded: boolean
 }
 
 export interface RolloutParts extends Versions {
   readonly counts: PartitionCounts
   readonly log: Logger
-  /** Also while it ends them. */
+  /** Includes tasks that are stopping. */
   readonly hasTasks: () => boolean
-  /** Tells the group that `works` has changed. */
+  /** Notifies the group that `works` has changed. */
   readonly share: () => void
   /** Lets all tasks commit, and wait for their `turn` again. */
   readonly pause: () => void
 }
 
 /**
- * Keeps tasks from running beside those of a version that gives the same topics to other tasks: both would process the same records, and neither would fence the other.
+ * Keeps tasks from running beside those of a version that assigns the same topics to other tasks: both would process the same records, without fencing.
  *
- * The old workers go on until a new one gets a task. Then all of them yield their tasks, and the new ones wait for that. When the last new worker has ended, the old ones take
- * the tasks back.
+ * The old workers continue until a new one is assigned a task. Then they all yield their tasks, and the new ones wait for that. When the last new worker
+ * has stopped, the old ones take the tasks back.
  */
 export class Rollout {
   private readonly parts: RolloutParts
@@ -45,7 +45,7 @@ export class Rollout {
     this.parts = parts
   }
 
-  /** The parts of which this worker takes tasks. */
+  /** The sub-topologies whose tasks this worker accepts. */
   get works(): string[] {
     return this.successor === undefined ? Object.keys(this.tasksOf) : []
   }
@@ -57,15 +57,15 @@ export class Rollout {
   }
 
   /**
-   * For the leader of the group. Parts that only a newer version has get their tasks when one of its workers leads, or when this one has yielded. Those of an older version
-   * keep theirs until it has yielded, or nobody would read their topics.
+   * For the group leader. Sub-topologies that only a newer version has get their tasks when one of its workers leads, or when this one has yielded. Those of
+   * an older version keep theirs until it has yielded, or their topics would not be read.
    */
   countOf(work: string): number {
     const versions = [this.successor?.tasksOf ?? this.tasksOf, ...this.predecessors.map((one) => one.tasksOf)]
     return versions.find((counts) => counts?.[work] !== undefined)?.[work] ?? 0
   }
 
-  /** The group has divided the tasks, and none of them has been started yet. */
+  /** The group has assigned the tasks, and none of them has been started yet. */
   assigned(members: readonly Member[]): void {
     const { version, history, log, share, pause } = this.parts
     const [before, wasWaiting] = [this.successor, this.isWaiting]
@@ -78,7 +78,7 @@ export class Rollout {
     if (this.isWaiting && !wasWaiting) {
       log.info(
         { version },
-        'workers of another version have other tasks for the same topics, so the tasks of this one wait',
+        'workers of another version have different tasks for the same topics, so the tasks of this one wait',
       )
       pause()
     }

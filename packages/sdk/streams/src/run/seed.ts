@@ -20,8 +20,8 @@ export interface Seeding {
 }
 
 /**
- * Writes tables that were read from their topics into their changelogs: new ones, and those of earlier versions, which had none. Until the last commit, which says where they begin there, the task goes on from the topic of the table
- * after a crash.
+ * Seeds the changelogs of tables that were loaded from their source topics: new tables, and those of earlier versions, which had no changelog. Until the
+ * last commit records where they start there, a task that crashes resumes from the source topic.
  */
 export async function seedTables(seeding: Seeding): Promise<Begins> {
   const { application, part, partition, state, outputs, progress, begins, endOf, signal } = seeding

@@ -3,21 +3,21 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { dirname, join } from 'node:path'
 
 /**
- * Where snapshots are stored: objects of a few megabytes that are written once and never changed. Names have folders, separated by slashes. Calls can come at the
- * same time, and reject when the storage does not answer.
+ * Where snapshots are stored: immutable objects of a few megabytes. Names are paths, separated by slashes. Calls can be
+ * concurrent, and reject if the storage does not respond.
  */
 export interface SnapshotStorage {
-  /** Stores an object. Until all of it is stored, it must not be seen. */
+  /** Stores an object atomically: it must not be visible until it is complete. */
   put(name: string, content: Uint8Array): Promise<void>
   /** Null if there is no such object. */
   get(name: string): Promise<Uint8Array | null>
-  /** The names of all objects in a folder. */
+  /** The names of all objects in a directory. */
   list(folder: string): Promise<readonly string[]>
   /** Deletes objects, if they exist. */
   delete(names: readonly string[]): Promise<void>
 }
 
-/** Stores snapshots in a folder, which all workers should see. */
+/** Stores snapshots in a directory, which all workers should share. */
 export class FolderStorage implements SnapshotStorage {
   private readonly path: string
 
@@ -30,7 +30,7 @@ export class FolderStorage implements SnapshotStorage {
     await mkdir(dirname(path), { recursive: true })
     const part = join(this.path, `.part-${randomUUID()}`)
     try {
-      // On the disk before it has its name, so that it is whole after a power failure, too.
+      // Synced before the rename, so that it is also complete after a power failure.
       await writeFile(part, content, { flush: true })
       await rename(part, path)
     } catch (error) {

@@ -7,7 +7,7 @@ import { RestoreLog } from './restore-log.ts'
 import type { SnapshotStorage } from './snapshot-storage.ts'
 import { BESIDE, type State, type StatePosition } from './state.ts'
 
-/** A file of a snapshot. Its content is an object named after its SHA-256, so that a table is uploaded once, however many snapshots have it. */
+/** A file of a snapshot. Its content is an object named after its SHA-256, so that an SSTable is uploaded once for all snapshots. */
 interface SnapshotFile {
   readonly name: string
   readonly size: number
@@ -24,18 +24,18 @@ interface Manifest {
 
 export interface SnapshotsOptions {
   readonly storage: SnapshotStorage
-  /** The folder of the task in the storage. */
+  /** The directory of the task in the storage. */
   readonly folder: string
   readonly everyMs: number
   readonly log: Logger
-  /** Ends uploads and downloads. */
+  /** Aborts uploads and downloads. */
   readonly signal: AbortSignal
 }
 
-/** The last one is for the case that objects of the newest are missing. */
+/** The previous snapshot is a fallback in case objects of the newest one are missing. */
 const KEPT = 2
 const AT_ONCE = 8
-/** After a failure. */
+/** The backoff after a failure. */
 const RETRY_MS = 60_000
 const ENDING_MS = 500
 
@@ -43,11 +43,11 @@ const ENDING_MS = 500
 export class Snapshots {
   private readonly options: SnapshotsOptions
   private dueAt = Infinity
-  /** Resolves when no upload is under way. */
+  /** Resolves when no upload is in progress. */
   uploaded: Promise<void> = Promise.resolve()
   private readonly closing = new AbortController()
   private readonly signal: AbortSignal
-  /** The tables of earlier snapshots, by name: in one database, LevelDB does not use a name again. */
+  /** The SSTables of earlier snapshots, by name: LevelDB never reuses a name within a database. */
   private readonly tables = new Map<string, SnapshotFile>()
 
   constructor(options: SnapshotsOptions) {
@@ -59,33 +59,33 @@ export class Snapshots {
     return Date.now() >= this.dueAt
   }
 
-  /** Finds out when the next snapshot is due: other workers may have made some. */
+  /** Determines when the next snapshot is due: other workers may have taken some. */
   async begin(): Promise<void> {
     try {
       const [last] = await this.manifests()
-      // The clock of the worker that has made it may have been wrong.
+      // The clock of the worker that took it may have been wrong.
       this.dueAt = last === undefined ? 0 : Math.min(timeOf(last), Date.now()) + this.options.everyMs
     } catch (error) {
       this.dueAt = Date.now() + RETRY_MS
-      this.warn(error, 'the snapshots cannot be listed')
+      this.warn(error, 'cannot list the snapshots')
     }
   }
 
   /**
-   * Copies the state, which takes milliseconds, and uploads the copy while the task goes on. Nothing may use the state until the promise resolves. `isComplete` asks the
-   * cluster: a worker that has lost the task without knowing it makes no snapshot.
+   * Copies the state, which takes milliseconds, and uploads the copy in the background. Nothing may use the state until the promise resolves. `isComplete`
+   * checks with the cluster, so that a zombie worker takes no snapshot.
    */
   async take(state: State, isComplete: () => Promise<boolean>): Promise<void> {
     const { log, folder: task, everyMs } = this.options
     const copy = `${state.path}${BESIDE}snapshot-${randomUUID()}`
     const failed = (error: unknown): void => {
       this.dueAt = Date.now() + Math.min(everyMs, RETRY_MS)
-      if (!this.signal.aborted) this.warn(error, 'there is no snapshot now')
+      if (!this.signal.aborted) this.warn(error, 'cannot take a snapshot')
     }
     this.dueAt = Infinity
     const completeAt = Date.now()
     try {
-      if (!(await isComplete())) throw new Error('the changelogs have changes that this worker does not know')
+      if (!(await isComplete())) throw new Error('the changelogs have changes that this worker has not applied')
       await state.write([], { completeAt })
       const since = performance.now()
       await state.checkpoint(copy)
@@ -100,19 +100,19 @@ export class Snapshots {
       .then(() => deleteCopy(copy))
   }
 
-  /** Gives up an upload, without waiting for long: another worker may need the task. What was uploaded is of use to the next snapshot. */
+  /** Aborts an upload without waiting long: another worker may need the task. The next snapshot reuses what was uploaded. */
   async close(): Promise<void> {
     this.closing.abort()
     await Promise.race([this.uploaded, sleep(ENDING_MS, undefined, { ref: false })])
   }
 
   /**
-   * Creates the folder of a state from the newest snapshot that is whole, if `isUsable` says that the rest is in the changelogs. Otherwise nothing happens: the changelogs
-   * have everything.
+   * Creates a state directory from the newest complete snapshot, if `isUsable` confirms that the rest is in the changelogs. Otherwise it does nothing: the
+   * changelogs have everything.
    */
   async restore(path: string, isUsable: (position: StatePosition) => boolean): Promise<void> {
     const names = await this.manifests().catch((error: unknown) => {
-      this.warn(error, 'the snapshots cannot be listed, so the whole changelog is read')
+      this.warn(error, 'cannot list the snapshots, replaying the whole changelog')
       return []
     })
     for (const name of names)
@@ -141,7 +141,7 @@ export class Snapshots {
     })
     const createdAt = Date.now()
     const manifest: Manifest = { format: 1, createdAt, position, files }
-    // The newest one has the last name, also if the clock was ahead when the one before was made.
+    // The name of the newest one sorts last, even if the clock was ahead when the previous one was taken.
     const [last] = await this.manifests()
     const order = Math.max(createdAt, last === undefined ? 0 : timeOf(last) + 1)
     const name = `${folder}/manifests/${String(order).padStart(15, '0')}-${randomUUID()}.json`
@@ -160,7 +160,7 @@ export class Snapshots {
     return file
   }
 
-  /** Deletes older snapshots, and those of the objects that were there before this one which no snapshot has any more. */
+  /** Deletes older snapshots, and the objects that predate this one and that no snapshot references any more. */
   private async deleteOld(stored: ReadonlySet<string>): Promise<void> {
     const { storage, folder } = this.options
     const names = await this.manifests()
@@ -172,14 +172,14 @@ export class Snapshots {
     await storage.delete([...stored].filter((name) => !used.has(name)))
   }
 
-  /** Downloads into a folder beside it. What is there of an earlier attempt is used. */
+  /** Downloads into a sibling directory, reusing the files of an earlier attempt. */
   private async download(path: string, { files, createdAt }: Manifest): Promise<void> {
     const { log, folder: task } = this.options
     const part = `${path}${BESIDE}download`
     await mkdir(part, { recursive: true })
     const wanted = new Set(files.map(({ name }) => name))
     for (const name of await readdir(part)) if (!wanted.has(name)) await rm(join(part, name), { force: true })
-    log.info({ task, snapshot: new Date(createdAt).toISOString() }, 'state is downloaded from a snapshot')
+    log.info({ task, snapshot: new Date(createdAt).toISOString() }, 'downloading state from a snapshot')
     const restoreLog = new RestoreLog(log, { task, unit: 'bytes' })
     let left = files.reduce((sum, { size }) => sum + size, 0)
     restoreLog.left(left)
@@ -197,7 +197,7 @@ export class Snapshots {
     const content = await this.options.storage.get(`${this.options.folder}/files/${hash}`)
     if (content === null) throw new Error(`the object ${hash} is missing`)
     if (sha256(content) !== hash) throw new Error(`the object ${hash} is damaged`)
-    // The database trusts its tables, so they must be whole after a power failure, too.
+    // The database trusts its SSTables, so they must also be complete after a power failure.
     await writeFile(path, content, { flush: true })
   }
 
@@ -212,11 +212,11 @@ export class Snapshots {
     if (content === null) return null
     const manifest = JSON.parse(Buffer.from(content).toString()) as Manifest
     if (manifest.format !== 1)
-      throw new Error(`it has format ${String(manifest.format)}, which this version does not know`)
+      throw new Error(`it has format ${String(manifest.format)}, which this version does not support`)
     return manifest
   }
 
-  /** Runs a few at once, and no more after the first error. */
+  /** Runs a few concurrently, and starts no more after the first error. */
   private async each<T>(items: readonly T[], run: (item: T) => Promise<void>): Promise<void> {
     const left = items.values()
     const failure = new AbortController()

@@ -7,20 +7,20 @@ import { openTaskState, type TaskStateParts } from './task-state.ts'
 
 export interface StandbyParts extends Omit<TaskStateParts, 'signal'> {
   readonly partition: number
-  /** Called once the copy has had everything that the changelogs had. */
+  /** Called once the standby has caught up with the changelogs. */
   readonly completed: () => void
 }
 
-/** How far a copy may be behind: it reads what is new in such intervals. */
+/** How far a standby may lag: it polls for new records at this interval. */
 const INTERVAL_MS = 2_000
 const RETRY_MS = 1_000
 
-/** A copy of the state of a task that another worker runs. It follows the changelogs. */
+/** A standby replica of the state of a task that another worker runs. It follows the changelogs. */
 export class Standby {
-  /** How many records the changelogs have that the copy lacks. */
+  /** How many changelog records the standby lags behind. */
   recordsToRestore = 0
   state: State | null = null
-  /** How many changes the copy has had. */
+  /** How many changes the standby has applied. */
   changes = 0
   readonly id: string
   private readonly parts: StandbyParts
@@ -46,7 +46,7 @@ export class Standby {
         await this.follow()
       } catch (error) {
         if (signal.aborted) return
-        this.parts.settings.log.warn({ task: this.id, error }, 'the standby copy cannot be continued now')
+        this.parts.settings.log.warn({ task: this.id, error }, 'cannot update the standby replica')
         await this.pause(RETRY_MS)
       }
   }
@@ -73,7 +73,7 @@ export class Standby {
     await restore({
       ...place,
       begins: await beginsOf({ ...place, ...committedState(part, partition, committed) }),
-      // A table must not be ahead of the task that may be continued here.
+      // A table must not be ahead of the task that may resume here.
       offsets: new Map(
         committed.filter((one) => one.partition === partition).map(({ topic, offset }) => [topic, offset]),
       ),

@@ -6,7 +6,7 @@ export interface StandbysParts {
   readonly create: (task: string) => Standby
 }
 
-/** The copies that this worker keeps of the state of tasks that others run. */
+/** The standby replicas on this worker. */
 export class Standbys {
   private readonly parts: StandbysParts
   private readonly running = new Map<string, Standby>()
@@ -20,7 +20,7 @@ export class Standbys {
     return [...this.running.values()]
   }
 
-  /** Keeps copies of these tasks from now on, and of no others. */
+  /** Keeps standbys of exactly these tasks from now on. */
   place(wanted: ReadonlySet<string>): void {
     for (const task of this.running.keys()) if (!wanted.has(task)) void this.end(task)
     for (const task of wanted) {
@@ -30,7 +30,7 @@ export class Standbys {
     }
   }
 
-  /** Ends a copy, for example because the task begins here. The state stays on the disk. */
+  /** Stops a standby, for example because the task starts here. The state stays on disk. */
   end(task: string): Promise<void> {
     const standby = this.running.get(task)
     if (standby === undefined) return this.ending.get(task) ?? Promise.resolve()

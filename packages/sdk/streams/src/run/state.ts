@@ -7,17 +7,17 @@ import { ClassicLevel } from 'classic-level'
 import type { StoreChange, StoredValue } from '../task/store.ts'
 import { copyClosed } from './checkpoint.ts'
 
-/** How far the state of a task is. It is written in the same batch as the data. */
+/** The position of a task's state. It is written in the same batch as the data. */
 export interface StatePosition {
-  /** By topic: the offset after the last record that the state contains. Empty while it has changes of the changelogs that came later. */
+  /** By topic: the offset after the last record that the state contains. Empty while it has later changelog records. */
   readonly offsets: Readonly<Record<string, number>>
   /** By store: the offset in its changelog after the last change that the state contains. */
   readonly changelogs: Readonly<Record<string, number>>
-  /** The ids of these topics. Offsets mean nothing in a topic that was created again. */
+  /** The IDs of these topics. Offsets are meaningless in a recreated topic. */
   readonly topicIds: Readonly<Record<string, string>>
   /** By store: where its changes begin in the changelog. Missing where that is the beginning, and in states of earlier versions. */
   readonly begins?: Readonly<Record<string, number>>
-  /** When the state had all changes that its changelogs had, in milliseconds since 1970. */
+  /** When the state was last caught up with its changelogs, in milliseconds since 1970. */
   readonly completeAt: number
 }
 
@@ -31,7 +31,7 @@ const TIMESTAMP_BYTES = 8
 const REOPEN_TRIES = 50
 const REOPEN_MS = 20
 
-/** Other folders than those of tasks have this in their names. Topics cannot, and tasks are named after topics. */
+/** Marks directories that do not belong to a task. Tasks are named after topics, whose names cannot contain it. */
 export const BESIDE = '@'
 
 /** Entries of a store between two keys, at most `limit`. */
@@ -48,11 +48,11 @@ export interface StateEntry extends StoredValue {
   readonly key: Uint8Array
 }
 
-/** Creates the folder of a state from somewhere else, such as a snapshot, or leaves it alone. */
+/** Creates a state directory from another source, such as a snapshot, or does nothing. */
 export type FillFolder = (path: string) => Promise<void>
 
 /**
- * The state of a task in a folder of its own: a LevelDB database, which only one process can open. A key is the name of the store, a zero byte and the key
+ * The state of a task in its own directory: a LevelDB database, which only one process can open. A key is the name of the store, a zero byte and the key
  * of the changelog; a value is the timestamp as a 64-bit float and the value of the changelog.
  */
 export class State implements AsyncDisposable {
@@ -72,8 +72,8 @@ export class State implements AsyncDisposable {
   }
 
   /**
-   * Opens the folder, or creates it: `fill` can do that. A damaged database is deleted, because all of it is in the changelogs. Rejects with DIRECTORY_LOCKED while
-   * another process has it open.
+   * Opens the directory, or creates it, optionally with `fill`. A corrupt database is deleted, because the changelogs have it all. Rejects with DIRECTORY_LOCKED
+   * while another process has it open.
    */
   static async open(path: string, fill: FillFolder = async () => undefined): Promise<State> {
     if (!State.exists(path)) await fill(path)
@@ -87,7 +87,7 @@ export class State implements AsyncDisposable {
     return State.read(path)
   }
 
-  /** Whether the folder has a database. */
+  /** Whether the directory has a database. */
   static exists(path: string): boolean {
     return existsSync(`${path}/CURRENT`)
   }
@@ -103,12 +103,12 @@ export class State implements AsyncDisposable {
     )
   }
 
-  /** False after a checkpoint that could not open the database again. */
+  /** False after a checkpoint that could not reopen the database. */
   get isOpen(): boolean {
     return this.level.status === 'open'
   }
 
-  /** How many changes of the changelogs the state has had: of two copies, the one with more is newer. */
+  /** How many changelog records the state has applied: of two copies, the one with more is newer. */
   get changes(): number {
     return Object.values(this.position.changelogs).reduce((sum, offset) => sum + offset, 0)
   }
@@ -148,7 +148,7 @@ export class State implements AsyncDisposable {
     return pagesOf((rest) => this.entries(store, rest), range)
   }
 
-  /** The approximate size of each store on the disk. */
+  /** The approximate size of each store on disk. */
   sizes(stores: readonly string[]): Promise<readonly number[]> {
     return this.query(() =>
       Promise.all(
@@ -160,7 +160,7 @@ export class State implements AsyncDisposable {
     )
   }
 
-  /** Writes changes and the new position together: after a crash there are both or none. With `null`, the state forgets its offsets. */
+  /** Writes the changes and the new position atomically. With `null`, the offsets of the state are cleared. */
   async write(changes: readonly StoreChange[], position: PositionChange): Promise<void> {
     const { offsets, changelogs, topicIds, begins } = this.position
     const next = {
@@ -183,7 +183,7 @@ export class State implements AsyncDisposable {
     this.position = next
   }
 
-  /** Deletes all entries of a store, and how far it was. */
+  /** Deletes all entries of a store, and its position. */
   async clear(store: string): Promise<void> {
     const { [store]: _, ...changelogs } = this.position.changelogs
     this.position = { ...this.position, changelogs }
@@ -192,7 +192,7 @@ export class State implements AsyncDisposable {
   }
 
   /**
-   * Makes a copy of the present state in a new folder, without copying the data: its tables are links. LevelDB can tell only by closing which files belong together,
+   * Creates a checkpoint of the state in a new directory, with hard links to its SSTables. LevelDB has a consistent set of files only while it is closed,
    * so nothing may read or write meanwhile, apart from queries, which wait.
    */
   async checkpoint(folder: string): Promise<void> {
@@ -224,7 +224,7 @@ export class State implements AsyncDisposable {
     }
   }
 
-  /** A worker that has just started may look into the folder at this moment. */
+  /** A worker that has just started may be inspecting the directory at this moment. */
   private async reopen(): Promise<void> {
     for (let tries = 1; ; tries++)
       try {
@@ -238,9 +238,9 @@ export class State implements AsyncDisposable {
   private async query<T>(read: () => Promise<T>): Promise<T> {
     while (this.pause !== null) await this.pause.catch(() => undefined)
     if (!this.isOpen)
-      throw new MillraceError('REQUEST_REFUSED', `The task ${basename(this.path)} has ended on this worker.`, {
+      throw new MillraceError('REQUEST_REFUSED', `The task ${basename(this.path)} has stopped on this worker.`, {
         retriable: true,
-        fix: 'Ask again in a moment: it begins again, here or at another worker.',
+        fix: 'Retry in a moment: it restarts on this worker or another one.',
       })
     const result = read()
     this.queries.add(result)
@@ -301,7 +301,7 @@ function notOpened(path: string, cause: unknown): MillraceError {
   return new MillraceError('DIRECTORY_LOCKED', `${path} is in use by another worker.`, {
     cause,
     retriable: true,
-    fix: 'Wait until that worker has ended the task, or give each worker a stateDir of its own.',
+    fix: 'Wait until that worker has stopped the task, or give each worker a stateDir of its own.',
   })
 }
 
@@ -310,6 +310,6 @@ function failed(path: string, what: string, cause: unknown, retriable = false): 
   return new MillraceError('IO_FAILED', `The state in ${path} cannot be ${what}: ${reason.message}`, {
     cause,
     retriable,
-    fix: 'Check that the disk has free space and that this process may write to the folder. Then start the worker again: it continues with the last commit.',
+    fix: 'Check that the disk has free space and that this process can write to the directory. Then restart the worker: it resumes from the last commit.',
   })
 }

@@ -21,7 +21,7 @@ export class StorePlaces {
     this.counts = counts
   }
 
-  /** Throws if there is no such store, or if it has nothing for queries. */
+  /** Throws if there is no such store, or if it is not queryable. */
   find(name: string): StorePlace {
     const { parts, globals } = this.topology
     for (const part of [...parts, globals])
@@ -33,12 +33,12 @@ export class StorePlaces {
     })
   }
 
-  /** All tasks of a part, in the order of their partitions. */
+  /** All tasks of a sub-topology, in the order of their partitions. */
   tasksOf(part: Part): string[] {
     return Array.from({ length: tasksOf(part, this.counts) }, (_, partition) => `${nameOfPart(part)}-${partition}`)
   }
 
-  /** The task that has a key; null for a global table. */
+  /** The task that owns a key; null for a global table. */
   async taskOf(name: string, wanted: unknown): Promise<string | null> {
     const { part } = this.find(name)
     if (part === null) return null

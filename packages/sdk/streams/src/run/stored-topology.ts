@@ -21,12 +21,12 @@ import { lastVersionAtWork } from './offset-metadata.ts'
 
 const KEY = 'topology'
 const SUFFIX = '-topology'
-/** In a header, because earlier versions of this library take a description with fields that they do not know for another program. */
+/** In a header, because earlier versions of this library treat a description with unknown fields as a different topology. */
 const HISTORY = 'millrace-history'
 
-/** What a worker must know of the other versions of its program. */
+/** What a worker must know of the other versions of its application. */
 export interface Versions {
-  /** The topology, with the names that its parts had before. */
+  /** The topology, with the names that its sub-topologies had before. */
   readonly topology: Topology
   /** Workers of the highest version get the tasks. */
   readonly version: number
@@ -36,22 +36,22 @@ export interface Versions {
 export interface StartRules {
   readonly dropState: readonly string[]
   readonly log: Logger
-  /** Called when the program may start. If it rejects, the program does not become the stored one. */
+  /** Called when the version may start. If it rejects, the version is not stored. */
   readonly prepare?: () => Promise<void>
 }
 
-/** A program beside the one that is stored. */
+/** A topology, paired with the stored one. */
 export interface Comparison {
   readonly stored: StoredVersion | null
-  /** The program, with what it inherits. */
+  /** The topology, with what it inherits. */
   readonly topology: Topology
   readonly description: Description
   readonly isSame: boolean
 }
 
 /**
- * Compares the topology with the one that has written the state, which is in a topic, because other workers may have the state. Rejects if it cannot go on
- * with that state, and stores it otherwise. A worker of an earlier version can start again while others run: each of its tasks then decides.
+ * Compares the topology with the one that wrote the state, which is stored in a topic because other workers may have the state. Rejects if they are
+ * incompatible, and stores it otherwise. A worker of an earlier version can restart while others run: each of its tasks then decides.
  */
 export async function checkTopology(client: Client, given: Topology, rules: StartRules): Promise<Versions> {
   const { dropState, log, prepare } = rules
@@ -62,7 +62,7 @@ export async function checkTopology(client: Client, given: Topology, rules: Star
     if (!isSame)
       log.info(
         { version: own, newest: versionOf(stored) },
-        'a newer version of the application runs, and keeps its tasks',
+        'a newer version of the application is running, and keeps its tasks',
       )
     await prepare?.()
     return { topology, version: own, history: historyUntil(own, stored.history) }
@@ -73,11 +73,11 @@ export async function checkTopology(client: Client, given: Topology, rules: Star
   const next = await successorOf(client, comparison)
   await store(client, next)
   const changes = stored === null ? '' : differenceAsText(compareTopologies(stored.description, description))
-  log.info({ version: versionOf(next), changes }, 'a new version of the application begins')
+  log.info({ version: versionOf(next), changes }, 'starting a new version of the application')
   return { topology, version: versionOf(next), history: next.history }
 }
 
-/** The number of a program that does not replace the stored one. An earlier program does if no worker runs, or if it gives up the state of a newer step. */
+/** The number of a version that does not replace the stored one. An earlier version replaces it if no worker runs, or if it drops the state of a newer step. */
 async function knownVersion(
   client: Client,
   { stored, description, isSame }: Comparison,
@@ -102,13 +102,13 @@ export async function compareWithStored(client: Client, given: Topology): Promis
   return { stored, topology, description, isSame }
 }
 
-/** What is stored if the program starts. */
+/** What is stored if the version starts. */
 export async function successorOf(client: Client, { stored, description }: Comparison): Promise<StoredVersion> {
   const offsets = stored === null ? [] : await client.admin.groups.offsets(description.application)
   return nextVersion(description, stored, (topics) => lastVersionAtWork(offsets, topics))
 }
 
-/** Why the program cannot replace the stored one. */
+/** Why the version cannot replace the stored one. */
 export async function refusalsAtStart(
   client: Client,
   { stored, description }: Comparison,
@@ -143,8 +143,8 @@ export async function lostOnTheWay(
     if (dropState.includes(step) || !(mayGetMore || (await hasUnread(client, application, topic)))) continue
     refusals.push({
       step,
-      why: `${step} loses the records that are on their way through ${topic}, which is no longer read`,
-      fix: `Let the version that has ${step} process them, and stop all of its workers first. To give the records up, add ${step} to dropState.`,
+      why: `${step} loses the records that are still in ${topic}, which is no longer read`,
+      fix: `Let the version that has ${step} process them, and stop all of its workers first. To discard the records, add ${step} to dropState.`,
     })
   }
   return refusals
@@ -165,7 +165,7 @@ async function hasUnread(client: Client, group: string, topic: string): Promise<
 
 /**
  * Rejects if another application has an internal topic or a transactional id of this one: `shop` with the state `eu-totals` has the same as `shop-eu` with `totals`.
- * Transactional ids are compared only at the first start of this application. Two that already run with the same ones may not use them, because `atLeastOnce` needs no transactions.
+ * Transactional IDs are compared only at the first start. Two applications that already run with the same ones might not use them, as with `atLeastOnce`.
  */
 export async function checkNames(client: Client, topology: Topology): Promise<void> {
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
@@ -175,7 +175,7 @@ export async function checkNames(client: Client, topology: Topology): Promise<vo
     const other = topic.slice(0, -SUFFIX.length)
     const canClash = topic === `${other}${SUFFIX}` && [...own].some((name) => name.startsWith(`${other}-`))
     if (!canClash || other === topology.name) continue
-    // It may be a topic of something else, or one that this application may not read.
+    // The topic may belong to something else, or this application may not be authorized to read it.
     const found = (await readTopic(client, topic).catch(() => null))?.description
     const shared = found?.application === other ? namesOf(found, isNew).find((name) => own.has(name)) : undefined
     if (shared === undefined) continue
@@ -183,13 +183,13 @@ export async function checkNames(client: Client, topology: Topology): Promise<vo
       'CONFIG_INVALID',
       `The applications ${topology.name} and ${other} would both use ${shared}, and destroy the state or stop the tasks of each other.`,
       {
-        fix: `Give a step of ${topology.name}, or the application, another name. If ${other} is no longer in use, delete the topic ${topic}.`,
+        fix: `Rename a step of ${topology.name}, or the application. If ${other} is no longer in use, delete the topic ${topic}.`,
       },
     )
   }
 }
 
-/** The internal topics, and what the transactional ids of the tasks begin with. */
+/** The internal topics, and the prefixes of the tasks' transactional IDs. */
 function namesOf({ application, parts, internalTopics }: Description, hasIds: boolean): string[] {
   const ids = parts.map(({ name, nodes }) => name ?? nodes.find(({ type }) => type === 'read')?.topic)
   return [...internalTopics.map(({ name }) => name), ...(hasIds ? ids.map((id) => `${application}-${id}`) : [])]

@@ -37,17 +37,17 @@ export interface LoopParts extends TaskSurroundings {
   readonly outputs: Outputs
   readonly progress: Progress
   readonly lates: Lates
-  /** Default: the topics take everything. */
+  /** Default: the topics accept everything. */
   readonly written?: WrittenTopics
-  /** Makes a snapshot of the state if one is due. */
+  /** Takes a snapshot of the state if one is due. */
   readonly saveState: () => Promise<void>
-  /** Aborted when the task has to end. */
+  /** Aborted when the task has to stop. */
   readonly ending: AbortSignal
-  /** Aborted when it has to end without a commit. */
+  /** Aborted when it has to stop without a commit. */
   readonly dropped: AbortSignal
 }
 
-/** What a task has done since it began here. */
+/** What a task has done since it started here. */
 export interface LoopCounts {
   /** Records that were read and processed. */
   records: number
@@ -56,23 +56,23 @@ export interface LoopCounts {
   failedRecords: number
 }
 
-/** Unchanged entries of each store that stay in memory. */
+/** How many clean entries of each store are cached. */
 const CACHED_ENTRIES = 10_000
-/** Records that are processed before sockets and other tasks have their turn, and how long they may take. Otherwise the group would think that the worker is gone. */
+/** The maximum number of records, and of milliseconds, before yielding to sockets and other tasks. Otherwise the worker's session would time out. */
 const AT_ONCE = 500
 const TURN_MS = 50
-/** A transaction has about so much at most. */
+/** The approximate maximum size of a transaction. */
 const RECORDS_IN_COMMIT = 20_000
 const BYTES_IN_COMMIT = 16 << 20
-/** How often a task without records looks whether event time has moved: more often if others wait for it. */
+/** How often a task without records checks whether the watermark has advanced: more often if other tasks wait for it. */
 const LOOK_MS = 1_000
 const LOOK_FOR_OTHERS_MS = 200
 const MIN_PAUSE_MS = 5
-/** How often the clock moves while a commit waits for asynchronous steps. */
+/** How often the clock advances while a commit waits for asynchronous steps. */
 const CLOCK_MS = 50
 const PURGE_MS = 30_000
 
-/** Runs a task from one commit to the next. After an error it is thrown away, and another one begins with the last commit. */
+/** Runs a task from one commit to the next. After an error it is discarded, and a new loop resumes from the last commit. */
 export class TaskLoop {
   readonly counts: LoopCounts = { records: 0, commits: 0, failedRecords: 0 }
   private readonly parts: LoopParts
@@ -85,7 +85,7 @@ export class TaskLoop {
   private readonly prepare: ReturnType<typeof preparation>
   private readonly lookMs: number
   private records: CommitRecord[] = []
-  /** Of the values in `records`. */
+  /** The size of the values in `records`. */
   private bytes = 0
   private turnEndsAt = Infinity
   private committed: string
@@ -94,7 +94,7 @@ export class TaskLoop {
   /** No timer fires while a commit waits for asynchronous steps, or there might always be another row in them. */
   private isSettling = false
   private committedAt = performance.now()
-  /** The first commit deletes, too, so that a worker which often starts again leaves nothing behind. */
+  /** The first commit also purges, so that a worker that restarts often leaves nothing behind. */
   private purgedAt = -Infinity
 
   private constructor(parts: LoopParts, timerKeys: ReadonlyMap<string, readonly Uint8Array[]>) {
@@ -133,8 +133,8 @@ export class TaskLoop {
   }
 
   /**
-   * Processes records that the unchecked inputs should have had. Returns whether these were all: the next commit then says that the inputs were checked. If the task has to end
-   * before, they are checked again where it begins next.
+   * Processes the records that are missing in the unchecked inputs. Returns whether all were processed: the next commit then marks the inputs as checked. If
+   * the task has to stop first, they are checked again where it starts next.
    */
   async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
     for await (const record of records) {
@@ -148,7 +148,7 @@ export class TaskLoop {
     return true
   }
 
-  /** Ends with a commit, but not if the task was dropped. */
+  /** Finishes with a commit, unless the task was lost. */
   async run(): Promise<void> {
     const { inputs, task } = this
     const { ending, dropped } = this.parts
@@ -170,7 +170,7 @@ export class TaskLoop {
     }
   }
 
-  /** The offsets after the records that were processed, with the event time of their topics. */
+  /** The offsets after the records that were processed, with the watermarks of their topics. */
   get positions(): readonly (InputPlace & { readonly eventTime: number })[] {
     const times = this.task.eventTimes()
     return this.inputs.offsets.map((place) => ({ ...place, eventTime: times.get(place.topic) ?? -Infinity }))
@@ -196,7 +196,7 @@ export class TaskLoop {
     )
   }
 
-  /** Without anything to write, commits are rare: then they only find out whether event time has moved. */
+  /** With nothing to write, commits are rare: they only check whether the watermark has advanced. */
   private get commitMs(): number {
     const { records, task, hasProcessed } = this
     const hasWork = hasProcessed || records.length > 0 || task.pendingRows > 0
@@ -210,7 +210,7 @@ export class TaskLoop {
 
   /** Returns whether there may be more records at once. */
   private async process(): Promise<boolean> {
-    // Timers that have used up the turn must leave records theirs.
+    // Timers that have used up the turn must not starve the records.
     this.turnEndsAt = performance.now() + TURN_MS
     for (let count = 0; count < AT_ONCE && performance.now() < this.turnEndsAt; count++) {
       if (this.task.hasDue || this.task.isFull) return true
@@ -263,8 +263,8 @@ export class TaskLoop {
   }
 
   /**
-   * Resolves when no row is in an asynchronous step. The clock goes on until then, because calls can have a timeout. Rejects if the task has to end and they do not
-   * answer.
+   * Resolves when no row is in an asynchronous step. The clock advances until then, because calls can have a timeout. Rejects if the task has to stop and they
+   * do not complete.
    */
   private async settled(): Promise<void> {
     const { task } = this
@@ -281,7 +281,7 @@ export class TaskLoop {
           answered = { rows, at: now, isEnding: ending.aborted }
         if (!dropped.aborted && now - answered.at < settings.closeTimeoutMs) continue
         if (ending.aborted) throw unanswered(rows)
-        settings.log.warn({ task: task.id, rows }, 'the commit waits for calls that do not answer: give them a timeout')
+        settings.log.warn({ task: task.id, rows }, 'the commit is waiting for calls that do not complete: set a timeout for them')
         answered.at = now
       }
     } finally {
@@ -322,7 +322,7 @@ export class TaskLoop {
     }
   }
 
-  /** Nobody else reads the records of a repartition topic, and it keeps them until they are deleted: those before the offsets that were committed. */
+  /** Purges a repartition topic up to the committed offsets. It has no other consumers, and retains its records until they are deleted. */
   private purge(committed: readonly InputPlace[]): void {
     if (performance.now() - this.purgedAt < PURGE_MS) return
     this.purgedAt = performance.now()
@@ -334,7 +334,7 @@ export class TaskLoop {
     if (deletions.length > 0)
       client.admin
         .deleteRecordsOf(deletions)
-        .catch((error: unknown) => settings.log.warn({ error }, 'processed records cannot be deleted now'))
+        .catch((error: unknown) => settings.log.warn({ error }, 'cannot purge processed records'))
   }
 
   private host(timerKeys: ReadonlyMap<string, readonly Uint8Array[]>): TaskHost {
@@ -364,19 +364,19 @@ export class TaskLoop {
 }
 
 function unusable(topic: string, problem: string): MillraceError {
-  return new MillraceError('CONFIG_INVALID', `The internal topic ${topic} refuses event time: its record ${problem}.`, {
+  return new MillraceError('CONFIG_INVALID', `The internal topic ${topic} rejects watermark markers: the record ${problem}.`, {
     fix: 'Remove that setting from the topic.',
   })
 }
 
 function unanswered(rows: number): MillraceError {
-  return new MillraceError('TIMED_OUT', `${rows} records were in calls without an answer when the task had to end`, {
+  return new MillraceError('TIMED_OUT', `${rows} records were in pending calls when the task had to stop`, {
     retriable: true,
-    fix: 'They are processed again. Give `mapAsync` or `predict` a `timeout`.',
+    fix: 'They will be reprocessed. Set a `timeout` on `mapAsync` or `predict`.',
   })
 }
 
-/** For each topic that the part reads, the ids of the tasks that write markers to it. */
+/** For each topic that the sub-topology reads, the ids of the tasks that write markers to it. */
 function writersOfInputs({ topology, part, counts }: LoopParts): Record<string, string[]> {
   return Object.fromEntries(
     part.sources.map(({ topic }) => [

@@ -23,9 +23,9 @@ export interface TaskStatus {
   /** The first topic that it reads, and the partition: `orders-3`. */
   readonly id: string
   readonly state: 'starting' | 'restoring' | 'running'
-  /** How many records of its changelogs have to be read before it runs. */
+  /** How many changelog records are left to restore before it runs. */
   readonly recordsToRestore: number
-  /** Why the task had to start again, until it runs. */
+  /** The error that made the task restart, until it is running again. */
   readonly error: Error | null
 }
 
@@ -37,25 +37,25 @@ export interface RunnerParts extends TaskSurroundings, Versions {
   readonly ready: Promise<void>
   /** Resolves when no task of another version can read the same partitions, or when the signal is aborted. */
   readonly turn: (signal: AbortSignal) => Promise<void>
-  /** The task cannot go on. */
+  /** Called on a fatal error. */
   readonly failed: (error: Error) => void
 }
 
 const PAUSE_MS = { first: 100, longest: 5_000 }
 
-/** How long to wait before the next attempt, after so many failures before the last one. */
+/** The backoff before the next attempt, by the number of failures before the last one. */
 export function pauseAfter(failures: number): number {
   return doubled(PAUSE_MS, failures)
 }
 
-/** Keeps a task running while this worker has it. After a temporary error it starts again with the last commit. */
+/** Keeps a task running while this worker owns it. After a retriable error it restarts from the last commit. */
 export class TaskRunner {
   status: TaskStatus
   readonly part: Part
   readonly partition: number
   /** While the task runs. */
   running: { readonly state: State; readonly loop: TaskLoop } | null = null
-  /** How many changes the state has had. */
+  /** How many changes the state has applied. */
   private lastChanges = 0
   private state: State | null = null
   private readonly parts: RunnerParts
@@ -83,19 +83,19 @@ export class TaskRunner {
     return this.state?.changes ?? this.lastChanges
   }
 
-  /** Commits what was processed, and ends. Never rejects. */
+  /** Commits what was processed, and stops. Never rejects. */
   stop(): Promise<void> {
     this.ending.abort()
     return this.ended
   }
 
-  /** Ends without a commit, because another worker may have the task already. */
+  /** Stops without a commit, because another worker may already own the task. */
   drop(): Promise<void> {
     this.dropping.abort()
     return this.stop()
   }
 
-  /** Commits what was processed, and begins anew with what the worker knows by now. */
+  /** Commits what was processed, and restarts with the worker's current metadata. */
   restart(): void {
     this.restarting.abort()
   }
@@ -110,9 +110,9 @@ export class TaskRunner {
         await this.attempt()
       } catch (thrown) {
         const error = thrown as Error
-        if (signal.aborted) return log.info({ task: id, error }, 'task ended without a commit')
+        if (signal.aborted) return log.info({ task: id, error }, 'task stopped without a commit')
         if (!(await this.written.learnFrom(error)) && !isPassing(error)) return this.parts.failed(error)
-        log.warn({ task: id, error }, 'task starts again')
+        log.warn({ task: id, error }, 'restarting task')
         if (this.status.state === 'running') failures = 0
         this.status = { id, state: 'starting', recordsToRestore: 0, error }
         await sleep(pauseAfter(failures), undefined, { signal }).catch(() => undefined)
@@ -125,7 +125,7 @@ export class TaskRunner {
     await this.parts.turn(this.ending.signal)
     this.restarting = new AbortController()
     await this.written.read()
-    // Another worker may have the task by now, and must not be fenced.
+    // Another worker may own the task by now, and must not be fenced.
     this.ending.signal.throwIfAborted()
     const batching = { maxBatchBytes: this.written.maxBatchBytes }
     const outputs =
@@ -133,7 +133,7 @@ export class TaskRunner {
         ? new ExactlyOnce(client, topology.name, id, batching)
         : new AtLeastOnce(client, group, batching)
     try {
-      // First, so that nobody else changes what is read now.
+      // Fence first, so that no other worker changes what is read next.
       await outputs.begin()
       await using opened = await openTaskState({ client, topology, settings, part, id, signal: this.ending.signal })
       this.state = opened.state
@@ -147,7 +147,7 @@ export class TaskRunner {
     }
   }
 
-  /** Where the task continues. Rejects if it cannot go on from there with the state that the application has. */
+  /** Where the task resumes. Rejects if that position is inconsistent with the application's state. */
   private async find(state: State): Promise<{ found: Progress; lates: Lates; processed: ProcessedOffsets }> {
     const { client, topology, part, partition, settings, version, history } = this.parts
     const { dropState, onOutOfRange } = settings
@@ -194,8 +194,8 @@ export class TaskRunner {
     const endOf = async (topic: string): Promise<number> => (await client.admin.offsets(topic, partition)).latest
     const begins = await seedTables({ ...named, outputs, progress: found, begins: before, endOf, signal })
     const progress = { ...found, lives: livesOf(part, begins) }
-    // Without transactions, the first changes can be written without offsets. They must not look like those of a group that the cluster has forgotten.
-    // And if it has forgotten them, the next worker of the task must not depend on this disk. Nor must the next version, which may read only an input that is new.
+    // Without transactions, the first changes can be written without offsets. That must not look like a group whose offsets have expired.
+    // And if they have expired, the next owner of the task must not depend on this disk. Nor must the next version, which may read only a new input.
     const mustCommit = (!isTransactional && processed.feedsState) || found.offsets.some(({ offset }) => offset > 0)
     if (mustCommit && found.lacksCommit === true)
       await outputs.commit({ records: [], changes: [], offsets: committable(part, progress) })
@@ -203,7 +203,7 @@ export class TaskRunner {
     const hasAll = (): Promise<boolean> => isComplete({ ...restoring, begins })
     const saveState = async (): Promise<void> => {
       if (snapshots?.isDue === true && !signal.aborted) await snapshots.take(state, hasAll)
-      // A producer keeps the batch size with which it began.
+      // A producer keeps the batch size with which it was created.
       if (this.written.maxBatchBytes > batchBytes) this.restart()
     }
     const ending = AbortSignal.any([signal, this.restarting.signal])
@@ -222,13 +222,13 @@ export class TaskRunner {
     this.status = { id: this.status.id, state: 'running', recordsToRestore: 0, error: null }
     this.running = { state, loop }
     const isChecked = await loop.add(lostDeletions({ client, part, partition, state, progress }))
-    // Until here, a topic that was created again must be found again after a crash.
+    // Up to here, a recreated topic must be detected again after a crash.
     if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
     await loop.run()
   }
 }
 
-/** Errors after which the last commit is a good place to go on: another worker has had the task for a while, or the topic has changed. */
+/** Errors after which the task can resume from the last commit: another worker has owned it for a while, or the topic has changed. */
 const MAY_PASS: ReadonlySet<number> = new Set([
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -237,7 +237,7 @@ const MAY_PASS: ReadonlySet<number> = new Set([
   ErrorCode.OFFSET_OUT_OF_RANGE,
 ])
 
-/** What the other records of a transaction get when it has ended, for example because one was not acknowledged in time. */
+/** The error of the other records of an aborted transaction, for example because one was not acknowledged in time. */
 const AFTER_THE_END: ReadonlySet<number> = new Set([
   ErrorCode.TRANSACTION_ABORTABLE,
   ErrorCode.INVALID_TXN_STATE,

@@ -22,12 +22,12 @@ export interface TaskState extends AsyncDisposable {
   readonly snapshots: Snapshots | null
 }
 
-/** The folder for the states of an application. */
+/** The state directory of an application. */
 export function folderOf({ stateDir }: RunSettings, application: string): string {
   return join(stateDir, application)
 }
 
-/** Opens the state of a task. Without one on this disk, it begins with the latest snapshot. */
+/** Opens the state of a task. Without local state, it starts from the latest snapshot. */
 export async function openTaskState(parts: TaskStateParts): Promise<TaskState> {
   const { topology, settings, id, signal, part } = parts
   const { log } = settings

@@ -14,11 +14,11 @@ export interface TaskVersionParts extends Versions {
   readonly part: Part
   readonly partition: number
   readonly dropState: readonly string[]
-  /** Ends what the worker of another task has left open. */
+  /** Aborts the transaction that the worker of another task has left open. */
   readonly fence: (task: string) => Promise<void>
 }
 
-/** What the versions of the program that have run a task before have left. */
+/** What the application versions that ran a task earlier have left behind. */
 export interface TaskVersion {
   readonly lates: Lates
   /** The offsets of the group. */
@@ -26,8 +26,8 @@ export interface TaskVersion {
 }
 
 /**
- * A newer version may have been started, and may have run the task, since this worker has compared its program with the stored one. Rejects if the task cannot go on
- * with what that version has committed.
+ * A newer version may have started, and run the task, since this worker compared its topology with the stored one. Rejects if the task cannot resume
+ * from what that version has committed.
  */
 export async function checkTask(parts: TaskVersionParts): Promise<TaskVersion> {
   const { client, topology, part, partition, version } = parts
@@ -52,7 +52,7 @@ export async function checkTask(parts: TaskVersionParts): Promise<TaskVersion> {
   }
 }
 
-/** The newest version of the program that has committed an input of the task; 0 if the offsets do not tell. */
+/** The newest application version that has committed an input of the task; 0 if the offsets do not record it. */
 function lastVersionOf({ part, partition }: TaskVersionParts, committed: readonly NewOffset[]): number {
   const own = committed.filter(
     (one) => one.partition === partition && part.sources.some(({ topic }) => topic === one.topic),
@@ -60,7 +60,7 @@ function lastVersionOf({ part, partition }: TaskVersionParts, committed: readonl
   return Math.max(0, ...own.map((one) => aboutIn(one).version ?? 0))
 }
 
-/** The other parts that have read inputs of the task in the version that ran it last. A worker of that version may stand still with an open transaction. */
+/** The other sub-topologies that read inputs of the task in the version that ran it last. A worker of that version may be stalled in an open transaction. */
 function otherReaders({ part, history }: TaskVersionParts, last: number, newer: StoredVersion | null): string[] {
   const readers =
     newer !== null ? readersOf(newer.description) : last < history.sharesTasksFrom ? history.formerReaders : {}
@@ -69,7 +69,7 @@ function otherReaders({ part, history }: TaskVersionParts, last: number, newer: 
   )
 }
 
-/** As at the start of a worker, for the steps that the inputs of the task feed in one of both versions. */
+/** The same check as at the start of a worker, for the steps that the task's inputs feed in either version. */
 async function refusalsOfTask(
   { client, part, version, dropState }: TaskVersionParts,
   own: Description,
@@ -85,7 +85,7 @@ async function refusalsOfTask(
   return [
     ...(await lostOnTheWay(client, own.application, { topics: abandoned, dropState, mayGetMore: false })),
     ...refusalsOf(stored.description, own, dropState).filter(({ step }) => affected.has(step ?? '')),
-    ...givenUp.map((step) => ({ step, why: `${step} was given up, and its state lacks records`, fix: '' })),
+    ...givenUp.map((step) => ({ step, why: `${step} was dropped, and its state lacks records`, fix: '' })),
   ]
 }
 

@@ -22,7 +22,7 @@ export async function checkTopics({ admin }: Client, topology: Topology): Promis
   return { existing, counts }
 }
 
-/** Creates the topics that are missing: the internal ones, and those of results and failed records. Rejects as `checkTopics` does. */
+/** Creates the missing internal, output and dead letter topics. Rejects as `checkTopics` does. */
 export async function prepareTopics(
   client: Client,
   topology: Topology,
@@ -45,7 +45,7 @@ export async function prepareTopics(
 }
 
 /**
- * Gives internal topics of earlier versions the settings on which the results depend, where they have the defaults of the cluster. What somebody has set for a topic stays.
+ * Applies the settings that correctness depends on to internal topics of earlier versions, where they have the cluster defaults. Topic overrides are kept.
  */
 export async function completeConfigs({ admin }: Client, topology: Topology): Promise<void> {
   const topics = describe(topology).internalTopics
@@ -59,7 +59,7 @@ export async function completeConfigs({ admin }: Client, topology: Topology): Pr
   }
 }
 
-/** A part has a task for each partition of its largest input. */
+/** A sub-topology has a task for each partition of its largest input. */
 export function tasksOf({ sources }: Part, counts: PartitionCounts): number {
   return Math.max(...sources.map(({ topic }) => counts.get(topic) ?? 0))
 }
@@ -84,7 +84,7 @@ function resultTopics({ nodes }: Topology): NewTopic[] {
 }
 
 /**
- * A repartition topic has as many partitions as the topics that it is joined with. If all of them are repartition topics, the largest input of the parts
+ * A repartition topic has as many partitions as the topics that it is joined with. If all of them are repartition topics, the largest input of the sub-topologies
  * that write them decides.
  */
 function partitionCounts(topology: Topology, existing: PartitionCounts): Map<string, number> {
@@ -96,7 +96,7 @@ function partitionCounts(topology: Topology, existing: PartitionCounts): Map<str
     const joined = groups.find((group) => group.includes(topic)) ?? [topic]
     const open = joined.filter((one) => !counts.has(one))
     const fixed = Math.max(0, ...joined.map((one) => counts.get(one) ?? 0))
-    // Parts can write to each other, so those that are being decided count as 0.
+    // Sub-topologies can write to each other, so those that are being decided are treated as 0.
     for (const one of open) counts.set(one, 0)
     const read = open.flatMap((one) => writersOf(topology, one)).flatMap(({ sources }) => sources)
     const count = fixed > 0 ? fixed : Math.max(1, ...read.map((source) => decide(source.topic)))
@@ -108,7 +108,7 @@ function partitionCounts(topology: Topology, existing: PartitionCounts): Map<str
   return counts
 }
 
-/** The topics of the program, and internal ones that exist or whose number of partitions the program has chosen. */
+/** The input topics, and internal topics that exist or whose partition count the application has set. */
 function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<string, number> {
   const counts = new Map<string, number>()
   for (const node of nodes) {
@@ -121,7 +121,7 @@ function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<
   return counts
 }
 
-/** A key belongs to another partition when there are more of them, and its state would be missing there. */
+/** With more partitions a key maps to a different one, which lacks its state. */
 function checkState({ name }: Topology, part: Part, { existing, counts }: TopicCounts): void {
   const tasks = tasksOf(part, counts)
   for (const store of part.stores) {
@@ -131,9 +131,9 @@ function checkState({ name }: Topology, part: Part, { existing, counts }: TopicC
     const grown = part.sources.filter((source) => counts.get(source.topic) === tasks).map((source) => source.topic)
     throw new MillraceError(
       'CONFIG_INVALID',
-      `${name} has state for ${before} of the ${tasks} partitions of ${grown.join(' and ')}: since partitions were added, most keys are in another one than their state.`,
+      `${name} has state for ${before} of the ${tasks} partitions of ${grown.join(' and ')}: since partitions were added, most keys are no longer in the partition that has their state.`,
       {
-        fix: 'Give the application another name: it then begins without state, and with the first records.',
+        fix: 'Rename the application: it then starts without state, from the earliest records.',
       },
     )
   }

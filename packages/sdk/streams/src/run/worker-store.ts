@@ -1,30 +1,30 @@
 import type { StoreSpec } from '../task/store.ts'
 import { type KeyRange, pagesOf, type StateEntry } from './state.ts'
 
-/** Which entries a query wants. All bounds belong to the range; what is missing has none. */
+/** The range of a query. All bounds are inclusive and optional. */
 export interface StoreRange<K> {
   readonly from?: K
   readonly to?: K
-  /** Only for windows: those that begin at this time or later. */
+  /** Only for windows: those that start at this time or later. */
   readonly since?: Date | number
-  /** Only for windows: those that begin at this time or earlier. */
+  /** Only for windows: those that start at this time or earlier. */
   readonly until?: Date | number
 }
 
 export interface StoredEntry<K, V> {
   readonly key: K
   readonly value: V
-  /** Of a window. */
+  /** The start of the window, for a windowed store. */
   readonly start?: number
 }
 
-/** Reads entries of one partition of a store. Rejects if another worker has it. */
+/** Reads entries of one partition of a store. Rejects if another worker owns it. */
 export type ReadPage = (range: KeyRange) => Promise<readonly StateEntry[]>
 
 /** The partitions of a store. */
 export interface StorePartitions {
   of(key: unknown): Promise<ReadPage>
-  /** Those of this worker. */
+  /** The partitions that this worker owns. */
   all(): Promise<readonly ReadPage[]>
 }
 
@@ -33,7 +33,7 @@ const START_BYTES = 8
 /** After the start of any window, which is a positive 64-bit integer. */
 const LAST_START = Buffer.alloc(START_BYTES, 0xff)
 
-/** The committed state of a step on this worker. Queries wait for tasks that start, and reject with a retriable error after `queryTimeout`. */
+/** The committed state of a step on this worker, for interactive queries. They wait for starting tasks, and reject with a retriable error after `queryTimeout`. */
 export class WorkerStore<K, V> {
   private readonly spec: StoreSpec
   private readonly partitions: StorePartitions
@@ -45,8 +45,8 @@ export class WorkerStore<K, V> {
   }
 
   /**
-   * The value of a key. For windows it is that of the one which begins at `start`, or else of the latest one. Rejects if another worker has the key: `worker.locate`
-   * tells which.
+   * The value of a key. For windows, that of the window that starts at `start`, or else of the latest one. Rejects if another worker owns the key, which
+   * `worker.locate` finds.
    */
   async get(key: K, start?: Date | number): Promise<V | undefined> {
     const read = await this.partitions.of(key)
@@ -55,7 +55,7 @@ export class WorkerStore<K, V> {
     return undefined
   }
 
-  /** The entries that this worker has, one partition after the other, each in the order of the bytes of its keys. */
+  /** The entries on this worker, partition by partition, each in the byte order of its keys. */
   async *entries(range: StoreRange<K> = {}): AsyncGenerator<StoredEntry<K, V>, void> {
     for (const read of await this.partitions.all()) yield* this.scan(read, range, false)
   }
@@ -70,7 +70,7 @@ export class WorkerStore<K, V> {
       }
   }
 
-  /** The bytes between which the wanted entries are, and maybe others. */
+  /** A byte range that contains the requested entries, and possibly others. */
   private boundsOf({ from, to, since }: StoreRange<K>): Omit<KeyRange, 'limit'> {
     const isWindow = this.spec.role === 'windows'
     const context = { topic: this.spec.name, part: 'key' } as const
@@ -88,7 +88,7 @@ export class WorkerStore<K, V> {
     }
   }
 
-  /** Null for an entry outside of the range: keys of different lengths are mixed with the starts of their windows. */
+  /** Null for an entry outside of the range: keys of different lengths are interleaved with the starts of their windows. */
   private keyOf(bytes: Uint8Array, { from, to, since, until }: StoreRange<K>): Pick<StoredEntry<K, V>, 'key'> | null {
     const { keys, name, role } = this.spec
     const context = { topic: name, part: 'key' } as const

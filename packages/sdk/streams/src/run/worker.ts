@@ -33,7 +33,7 @@ export async function startWorker(given: Topology, idleMs: number, options: RunO
     const prepare = async (): Promise<void> => void (counts = await prepareTopics(client, given, settings))
     const versions = await checkTopology(client, given, { ...settings, prepare })
     await completeConfigs(client, given).catch((error: unknown) =>
-      settings.log.warn({ error }, 'the settings of internal topics cannot be completed'),
+      settings.log.warn({ error }, 'cannot update the settings of internal topics'),
     )
     const folder = folderOf(settings, given.name)
     await mkdir(folder, { recursive: true })
@@ -104,40 +104,40 @@ export class Worker implements AsyncDisposable {
     this.group = this.createGroup()
   }
 
-  /** Resolves when the worker was closed. Rejects when it had to stop; if nobody handles that, Node ends the process with the error. */
+  /** Resolves when the worker has been closed. Rejects if it stops on an error; if the rejection is unhandled, Node exits with that error. */
   get finished(): Promise<void> {
     return this.ended
   }
 
-  /** The tasks that this worker has now. */
+  /** The tasks that are currently assigned to this worker. */
   get tasks(): readonly TaskStatus[] {
     return Array.from(this.runners.values(), ({ status }) => status)
   }
 
   /**
-   * The committed state of a step, or a table, as far as this worker has it. Throws if there is none with this name. `locate` finds the worker that has a key.
+   * The local partitions of the state store of a step or table, as committed. Throws if no store has this name. `locate` finds the worker that owns a key.
    */
   store<V = unknown, K = string>(name: string): WorkerStore<K, V> {
     return this.queries.store<K, V>(name)
   }
 
-  /** The `address` of the worker that has a key of a store, which may be this one. It waits while the task with the key moves, and is null if that takes longer than `queryTimeout`. */
+  /** The `address` of the worker that owns a key of a store, which may be this one. Waits while the key's task moves; null if that exceeds `queryTimeout`. */
   locate(store: string, key: unknown): Promise<string | null> {
     return this.queries.locate(store, key)
   }
 
-  /** What this worker does at the moment, as plain numbers. It asks the cluster for the ends of the topics. */
+  /** The current metrics of this worker, as plain numbers. It fetches the end offsets from the cluster. */
   metrics(): Promise<StreamsMetrics> {
     const { client, topology } = this.parts
     return workerMetrics({ client, application: topology.name }, [...this.runners.values()], this.standbys.all)
   }
 
-  /** The metrics as text for Prometheus, which your HTTP server can return. */
+  /** The metrics in the Prometheus text format, for your HTTP server to return. */
   async metricsText(): Promise<string> {
     return metricsAsText(await this.metrics())
   }
 
-  /** Resolves when the group has divided the tasks. @internal */
+  /** Resolves when the group has assigned the tasks. @internal */
   async join(): Promise<void> {
     this.globals = await GlobalTables.open(this.parts, (error) => this.fail(error))
     this.group.share(this.works)
@@ -181,7 +181,7 @@ export class Worker implements AsyncDisposable {
     })
   }
 
-  /** By task: how many changes the state on this disk has had. */
+  /** By task: how many changes the local state has applied. */
   private get changes(): Readonly<Record<string, number>> {
     const used = [...this.standbys.all, ...this.runners.values()].map(({ id, changes }) => [id, changes] as const)
     return { ...this.copies.changes, ...Object.fromEntries(used) }
@@ -191,7 +191,7 @@ export class Worker implements AsyncDisposable {
     return this.rollout.works
   }
 
-  /** The tasks with state, by name. */
+  /** The stateful tasks, by name. */
   private get stateful(): ReadonlyMap<string, { readonly part: Part; readonly partition: number }> {
     const { topology, counts } = this.parts
     return new Map(
@@ -207,7 +207,7 @@ export class Worker implements AsyncDisposable {
   }
 
   private fail(error: Error): void {
-    this.parts.settings.log.error({ error }, 'the worker stops')
+    this.parts.settings.log.error({ error }, 'stopping the worker')
     this.queries.close(error)
     void this.shut().then(() => this.end.reject(error))
   }
@@ -231,7 +231,7 @@ export class Worker implements AsyncDisposable {
     })
     if (this.closing !== null) return
     for (const [topic, count] of next) counts.set(topic, count)
-    // Tasks behind a repartition topic must hear from all that write to it.
+    // Tasks downstream of a repartition topic need markers from all tasks that write to it.
     for (const runner of this.runners.values())
       if (runner.part.sources.some(({ role }) => role === 'repartition')) runner.restart()
     this.globals?.restart()
@@ -240,7 +240,7 @@ export class Worker implements AsyncDisposable {
 
   private start(task: WorkPart): void {
     const { globals } = this
-    if (globals === null) throw new Error('tasks begin after the global tables')
+    if (globals === null) throw new Error('tasks start after the global tables')
     const name = taskName(task)
     const ready = this.standbys.end(name)
     this.copies.use(name)
@@ -265,11 +265,11 @@ export class Worker implements AsyncDisposable {
     if (runner === undefined) return
     this.runners.delete(name)
     await end(runner)
-    // It may have begun again meanwhile.
+    // It may have restarted in the meantime.
     if (!this.runners.has(name)) this.copies.leave(name, runner.changes)
   }
 
-  /** Keeps a copy of the state of a task that another worker runs. */
+  /** Keeps a standby replica of a task that another worker runs. */
   private follow(task: string): Standby {
     const found = this.stateful.get(task)
     if (found === undefined) throw new Error(`the topology has no task ${task}`)
@@ -292,8 +292,8 @@ export class Worker implements AsyncDisposable {
 
 function explained(group: string, error: Error): Error {
   if (!(error instanceof KafkaError && error.code === ErrorCode.INCONSISTENT_GROUP_PROTOCOL)) return error
-  return new MillraceError('REQUEST_REFUSED', `The group ${group} has members that are no workers of this library.`, {
+  return new MillraceError('REQUEST_REFUSED', `The group ${group} has members that are not workers of this library.`, {
     cause: error,
-    fix: 'Stop them first if they are an earlier version of the application, or give the application another name.',
+    fix: 'Stop them first if they are an earlier version of the application, or rename the application.',
   })
 }

@@ -10,12 +10,12 @@ import { type Refused, RefusedCommit } from './outputs.ts'
 
 /** The default of a producer. */
 const BATCH_BYTES = 900_000
-/** What refusals have taught ends with the first commit after this time, because the topic may take more by then. */
+/** Limits inferred from rejections expire with the first commit after this time, because the topic may accept more by then. */
 const LEARNED_MS = 60_000
-/** How long a record may be on its way to the broker. */
+/** How long a record may be in flight to the broker. */
 const WAY_MS = 60_000
 
-/** The topics that the tasks of a part write to. */
+/** The topics that the tasks of a sub-topology write to. */
 export function writtenBy(part: Part, application: string, { onError }: Pick<RunSettings, 'onError'>): string[] {
   const deadLetters = typeof onError === 'object' ? [onError.deadLetter] : []
   const changelogs = part.stores.map((store) => changelogOf(application, store))
@@ -23,11 +23,11 @@ export function writtenBy(part: Part, application: string, { onError }: Pick<Run
 }
 
 /**
- * What a task knows about the rules of the topics that it writes. It reads their settings at each start. If a commit is refused all the same, the settings have changed, or the
- * worker may not read them, or its clock is not that of the broker. Then it learns from the refusal, and the next attempt finds the record that is to blame.
+ * The limits of the topics that a task writes. It reads their settings at each start. If a commit is still rejected, the settings have changed, the worker is
+ * not authorized to read them, or its clock differs from the broker's. It then infers the limit from the rejection, and the next attempt finds the record.
  */
 export class WrittenTopics {
-  /** As in `TaskOptions`. It takes time, so it begins after the first commit with a value that could not be stored. */
+  /** As in `TaskOptions`. It takes time, so it is enabled after the first commit with a value that could not be stored. */
   checksState = false
   private readonly client: Pick<Client, 'admin'>
   private readonly topics: readonly string[]
@@ -46,7 +46,7 @@ export class WrittenTopics {
     return this.learned.get(topic) ?? this.settings.get(topic) ?? NO_RULES
   }
 
-  /** A size that all topics take: a transaction cannot split a batch that is refused. The producer only estimates the last record of a batch. */
+  /** A size that all topics accept: a transaction cannot split a rejected batch. The producer only estimates the last record of a batch. */
   get maxBatchBytes(): number {
     const least = Math.min(...this.topics.map((topic) => this.rules(topic).mostBytes))
     return Math.max(1, Math.floor(Math.min(this.learnedBatchBytes, 0.875 * least)))
@@ -59,7 +59,7 @@ export class WrittenTopics {
     const outcomes = await this.client.admin.configs
       .describe(resources, { documentation: false })
       .catch((error: unknown) => (error instanceof BatchError ? error.outcomes : Promise.reject(error as Error)))
-    // Whoever may write to a topic need not be allowed to read its settings.
+    // Permission to write to a topic does not imply permission to read its settings.
     const failure = outcomes.find((outcome) => outcome instanceof Error && !(outcome instanceof KafkaError))
     if (failure instanceof Error) throw failure
     let hasChanged = false
@@ -80,24 +80,24 @@ export class WrittenTopics {
     this.learnedBatchBytes = BATCH_BYTES
   }
 
-  /** Resolves with whether an attempt that has ended with this error has taught something, so that the next one can do better. */
+  /** Resolves with whether this error has revealed a new limit, so that a retry can succeed. */
   async learnFrom(error: Error): Promise<boolean> {
     const isUnstorable = error instanceof UnstorableError
     const isRefused =
       error instanceof RefusedCommit || (error instanceof StepError && error.cause instanceof RefusedError)
     if (error instanceof SendAllError && error.outcomes.some(isAborted) && !error.outcomes.some(endsTransaction)) {
-      // This is all that a transaction says about a batch that was too large.
+      // This is all that a transaction reports about a batch that was too large.
       this.learnedBatchBytes = this.maxBatchBytes / 4
       this.learnedAt = performance.now()
     }
     if (!isUnstorable && !isRefused) return false
     if (isUnstorable && !this.checksState) return (this.checksState = true)
-    // If the cluster does not answer now, the next attempt waits for it.
+    // If the cluster does not respond now, the next attempt waits for it.
     if (await this.read().catch(() => true)) return true
     return error instanceof RefusedCommit && error.refused().filter((one) => this.learn(one)).length > 0
   }
 
-  /** Returns whether it is news. */
+  /** Returns whether the limit is new. */
   private learn({ record, code }: Refused): boolean {
     const { topic, key, timestamp } = record
     const known = this.rules(topic)
@@ -107,7 +107,7 @@ export class WrittenTopics {
       change = batchBytes(record) <= known.mostBytes ? { mostBytes: batchBytes(record) - 1 } : null
     else if (known.refusedTimes?.has(timestamp) !== true) {
       const { beforeMs } = this.settings.get(topic) ?? NO_RULES
-      // It has become too old on its way, and so would the next records of a backlog in each attempt.
+      // It became too old in flight, and so would the next records of a backlog in each attempt.
       const margin = timestamp < Date.now() - beforeMs ? { beforeMs: beforeMs - Math.min(WAY_MS, beforeMs / 2) } : {}
       change = { ...margin, refusedTimes: new Set(known.refusedTimes).add(timestamp) }
     }

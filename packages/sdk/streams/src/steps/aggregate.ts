@@ -9,10 +9,10 @@ import { isIncomplete } from './incomplete.ts'
 import { emitComputed, emitDeletion, orNothing } from './tables.ts'
 
 /**
- * Aggregates all values of a key. The input is a stream, whose values are added, or a table, whose old values are taken back first. The output is a
- * table. As in Kafka Streams, a key stays when all of its values were taken back, with a count of 0.
+ * Aggregates all values of a key. The input is a stream, whose values are added, or a table, whose old values are subtracted first. The output is a
+ * table. As in Kafka Streams, a key remains when all of its values have been subtracted, with a count of 0.
  *
- * A value that cannot be added counts as missing: the old one is taken back all the same, and it is not taken back itself later.
+ * A value that cannot be added is treated as missing: the old one is still subtracted, and it is not itself subtracted later.
  */
 export function aggregate(
   store: string,
@@ -25,7 +25,7 @@ export function aggregate(
   }
 }
 
-/** Beside the states of a group: hashes of the values that could not be added, unless `remove` refuses them anyway. */
+/** Stored with the states of a group: hashes of the values that could not be added, unless `remove` rejects them anyway. */
 const UNCOUNTED = '$uncounted'
 
 class AggregateOperator {
@@ -100,13 +100,13 @@ class AggregateOperator {
   private withFailed(left: States | undefined, value: unknown): States | undefined {
     const states = left ?? this.combined.start()
     const isRefused = (run: () => States): boolean => orNothing(run).error !== undefined
-    // `remove` may refuse it only beside the values that the group has now.
+    // `remove` may reject it only in combination with the group's current values.
     if (isRefused(() => this.combined.remove(states, value)) && isRefused(() => this.combined.add(undefined, value)))
       return left
     return withUncounted(states, [...uncountedIn(states), hashOf(value)])
   }
 
-  /** Stores the first of these that has room. */
+  /** Stores the first of these that fits. */
   private setFirst(key: unknown, choices: readonly (States | undefined)[], timestamp: number): States | undefined {
     return choices.find(
       (states) => states !== undefined && orNothing(() => this.totals.set(key, states, timestamp)).error === undefined,

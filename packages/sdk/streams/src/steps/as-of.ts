@@ -5,14 +5,14 @@ import type { StepContext } from '../task/step-context.ts'
 import { HeldRows, isEarly } from './held-rows.ts'
 import type { JoinKind } from './stream-join.ts'
 
-/** The versions of a key in the order of their times. The value of a version is null if the key was deleted then. */
+/** The versions of a key in timestamp order. The value of a version is null if the key was deleted then. */
 export type Versions = Part<unknown>
 
 /**
  * Joins each record of input 0 with the version of its key that was valid at the time of the record. Input 1 has the versions. They are kept for `keepMs`
  * after the next one; the latest one stays.
  *
- * With a store `held`, versions may come later than records that are newer. Then a record waits until event time has reached it.
+ * With a `held` store, versions may arrive after newer records. A record then waits until the watermark has reached it.
  */
 export function asOf(
   {
@@ -50,7 +50,7 @@ export function asOf(
         next.findLastIndex((item) => item.time <= horizon),
       )
       versions.set(key, { items: next.slice(first), last: 0 }, Math.max(timestamp, time))
-      // A key that was deleted and has no other versions is the same as none, once nobody may ask for an earlier one.
+      // A deleted key without other versions can be removed once no lookup can need an earlier version.
       if (value === null) timers.set(time + keepMs, key)
     }
     const join = (row: Row): void => {

@@ -5,9 +5,9 @@ import type { PendingWork, StepContext } from '../task/step-context.ts'
 export interface AsyncCalls {
   /** Returns a result for each row, in their order. */
   readonly call: (rows: readonly Row[]) => Promise<readonly unknown[]>
-  /** The most calls at the same time. */
+  /** The maximum number of concurrent calls. */
   readonly concurrency: number
-  /** Whether results leave in the order in which the rows came. */
+  /** Whether results are emitted in input order. */
   readonly isOrdered: boolean
   readonly timeoutMs: number
   /** A call gets up to `maxBatch` rows, and waits for them for `maxWaitMs` at most. */
@@ -15,18 +15,18 @@ export interface AsyncCalls {
   readonly maxWaitMs: number
 }
 
-/** A commit waits for all calls, so only as many wait as are answered in so many rounds. */
+/** A commit waits for all calls, so the queue holds only as many as complete in this many rounds. */
 const MAX_ROUNDS = 16
 
 /** Rows that share a call. */
 interface Batch {
   readonly rows: Row[]
   readonly done: (() => void)[]
-  /** Hands on the results; null until the call has ended. */
+  /** Emits the results; null until the call has completed. */
   finish: (() => void) | null
 }
 
-/** Calls something asynchronous for each row, or for batches of them. */
+/** Calls an asynchronous function for each row, or for batches of them. */
 export function asyncCalls(calls: AsyncCalls): (context: StepContext) => Receive {
   return (context) => {
     const operator = new AsyncOperator(context, calls)
@@ -38,9 +38,9 @@ class AsyncOperator {
   private readonly calls: AsyncCalls
   private readonly pending: PendingWork
   private readonly emit: (row: Row) => void
-  /** Batches whose results were not handed on, in the order of their rows. */
+  /** Batches whose results have not been emitted, in the order of their rows. */
   private readonly batches: Batch[] = []
-  /** Those of them that wait for a free call. */
+  /** The subset that waits for a free slot. */
   private readonly ready: Batch[] = []
   /** The batch that takes the next row. */
   private filling: Batch | null = null
@@ -69,7 +69,7 @@ class AsyncOperator {
     return batch
   }
 
-  /** The batch takes no more rows. */
+  /** Closes the batch to further rows. */
   private close(batch: Batch | null): void {
     if (batch === null || batch !== this.filling) return
     this.filling = null
@@ -100,7 +100,7 @@ class AsyncOperator {
     batch.finish?.()
   }
 
-  /** What to do for each row: hand on its result, or throw. A batch that fails is repeated row by row, so that one row cannot fail the others. */
+  /** What to do for each row: emit its result, or throw. A failed batch is retried row by row, so that one row cannot fail the others. */
   private async outcomes(rows: readonly Row[]): Promise<(() => void)[]> {
     try {
       const results = await this.withTimeout(rows)
@@ -113,7 +113,7 @@ class AsyncOperator {
     }
   }
 
-  /** Not at the same time, because there may be no more calls than `concurrency`. */
+  /** Sequential, so that `concurrency` is not exceeded. */
   private async oneByOne(rows: readonly Row[]): Promise<(() => void)[]> {
     const outcomes: (() => void)[] = []
     for (const row of rows) if (!this.pending.hasEnded()) outcomes.push(...(await this.outcomes([row])))
@@ -127,7 +127,7 @@ class AsyncOperator {
       return await new Promise((resolve, reject) => {
         const fail = (ms: number, hint = ''): void => reject(new Error(`no result after ${ms} ms${hint}`))
         if (timeoutMs < Infinity) this.pending.after(timeoutMs, () => fail(timeoutMs))
-        else unwatch = this.pending.watch((ms) => fail(ms, ': give the step a `timeout`, also to wait longer'))
+        else unwatch = this.pending.watch((ms) => fail(ms, ': set a `timeout` on the step, which can also be longer'))
         call(rows).then(resolve, reject)
       })
     } finally {

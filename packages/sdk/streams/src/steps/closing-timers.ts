@@ -3,18 +3,18 @@ import type { StepContext } from '../task/step-context.ts'
 export interface Closing {
   readonly timers: string
   readonly lateMs: number
-  /** It is over, because event time or the clock says so. `isPast` tells whether `onPast` is called next. */
+  /** It has closed, by the watermark or by the clock. `isPast` indicates whether `onPast` is called next. */
   readonly onEnd: (end: number, key: unknown, isPast: boolean) => void
-  /** No record can belong to it any more, because records say so. */
+  /** The watermark has passed it, so no record can belong to it any more. */
   readonly onPast: (end: number, key: unknown) => void
 }
 
 /**
- * Timers for what ends at a time and then still waits for late records: they fire `lateMs` after it, with the time of the end. Returns the function that sets them.
+ * Timers for anything that has an end time and a grace period: they fire `lateMs` after the end, with the end time. Returns the function that sets them.
  *
- * On a quiet topic, the clock ends what has records. What is needed to recognise or join the records that may still come stays until `onPast`.
+ * On an idle topic, the clock closes what has records. The state that is needed to recognise or join further records is kept until `onPast`.
  *
- * A new version of a program can choose another `late`. So each timer in the state has the number of the one with which it was set; otherwise nobody would know which
+ * A new application version can change `late`. So each stored timer has the index of the value with which it was set; otherwise it would be unknown which
  * window it belongs to.
  */
 export function closingTimers(

@@ -8,20 +8,20 @@ export interface Expiry {
   readonly ttlMs: number
 }
 
-/** Called with the key and the value of an entry that has ended. */
+/** Called with the key and the value of an entry that has expired. */
 export type OnExpired = (key: unknown, value: unknown, time: number) => void
 
-/** An entry is still there for so long after its end, because timers come with the next record. */
+/** How long an entry remains after it has expired, because timers fire with the next record. */
 const GRACE_MS = 1000
 
-/** A store whose entries may end. */
+/** A store whose entries may expire. */
 export interface ExpiringStore<K, V> extends Store<K, V> {
-  /** Ends the entry of a key if its time was over at `time`. Without it, an entry is there until event time has reached its timer, which other records decide. */
+  /** Expires the entry of a key if its TTL had elapsed at `time`. Otherwise it would remain until the watermark reaches its timer, which depends on other records. */
   expire(key: K, time: number): void
 }
 
 /**
- * A store whose entries end `ttlMs` after their timestamp; without an expiry none does. An entry has one timer. If it was renewed by then, the timer sets the next
+ * A store whose entries expire `ttlMs` after their timestamp, if there is an expiry. An entry has one timer. If it was renewed by then, the timer sets the next
  * one.
  */
 export function expiringStore<K, V>(

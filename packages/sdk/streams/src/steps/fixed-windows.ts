@@ -8,7 +8,7 @@ import { closingTimers } from './closing-timers.ts'
 import { isIncomplete } from './incomplete.ts'
 import type { WindowBounds } from './window-bounds.ts'
 
-/** When a window's result is handed on: at each change, or once, when no record can change it any more. */
+/** When a window's result is emitted: at each change, or once, when no record can change it any more. */
 export type Emit = 'onChange' | 'onClose'
 
 /** What the operators of all kinds of windows need. */
@@ -21,8 +21,8 @@ export interface WindowStep {
 }
 
 /**
- * Marks the state of a window whose final result was emitted by the clock. Records that still come for it are late. No aggregate can have this name, because results
- * have a field of it.
+ * Marks the state of a window whose final result was emitted by the clock. Further records for it are late. No aggregate can have this name, because it is
+ * a field of the results.
  */
 const CLOSED = 'end'
 
@@ -32,7 +32,7 @@ export function shownWindow({ result }: Combined<unknown>): (state: States) => u
 }
 
 /**
- * Tumbling and hopping windows [start, end). A window takes records until event time has reached its end and `lateMs` more, or until its final result was emitted. A
+ * Tumbling and hopping windows [start, end). A window accepts records until the watermark reaches its end plus `lateMs`, or its final result is emitted. A
  * record whose windows are all closed goes to the output `late`.
  */
 export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: StepContext) => Receive {
@@ -52,7 +52,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: 
         if (!isPast) states.set(at, { ...state, [CLOSED]: end }, timestamp)
       } catch (error) {
         if (!(error instanceof RefusedError)) throw error
-        // The state has no room for the mark, which alone is needed from now on.
+        // The state is too large to add the mark, which is all that is needed from now on.
         states.set(at, { [CLOSED]: end }, timestamp)
       }
       emitResult(at, state, { timestamp, headers: NO_HEADERS })
@@ -70,7 +70,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: 
       for (let start = bounds.lastStart(row.timestamp); ; start = bounds.startBefore(start)) {
         const end = bounds.endOf(start)
         if (end <= row.timestamp || end <= closed) break
-        // Numbers of this size are further apart than the windows, so the loop would never end.
+        // Doubles of this magnitude are further apart than the windows, so the loop would not terminate.
         if (start > Number.MAX_SAFE_INTEGER && bounds.startBefore(start) === start)
           throw new RangeError(`the timestamp ${row.timestamp} is too large for windows: it must be in milliseconds`)
         const at = { key: row.key, start }
@@ -94,7 +94,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: 
   }
 }
 
-/** A late record is counted, whether or not the program uses the output. */
+/** A late record is counted, whether or not the application uses the output. */
 export function passLate(context: StepContext, late: (row: Row) => void, row: Row): void {
   context.count('late')
   late(row)

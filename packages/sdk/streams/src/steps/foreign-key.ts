@@ -8,11 +8,11 @@ import { forState } from '../task/state-format.ts'
 import type { JoinKind } from './stream-join.ts'
 import { emitChange, orNothing, type TableReader } from './tables.ts'
 
-// A join of tables by a foreign key takes three steps, because the rows of both sides are in different partitions:
+// A foreign-key join takes three steps, because the rows of both sides are in different partitions:
 //
 // 1. The left side subscribes to the key that it refers to: `subscribe` writes to a repartition topic.
-// 2. `answer`, beside the right table, remembers who subscribed. It answers at once, and again whenever the right value changes.
-// 3. `resolve`, beside the left table, joins the answer with the present left value, unless that refers to another key by now.
+// 2. `answer`, beside the right table, stores the subscribers. It responds at once, and again whenever the right value changes.
+// 3. `resolve`, beside the left table, joins the response with the current left value, unless that refers to another key by now.
 
 /**
  * A left key, as bytes in Base64, and the partition of its row. These bytes need not be those of the topic, which may have chosen another partition. Earlier versions
@@ -23,18 +23,18 @@ export interface Subscriber {
   readonly partition?: number | undefined
 }
 
-/** A left key wants the value of a right key, or no longer. */
+/** A left key subscribes to a right key, or unsubscribes. */
 export interface Subscription extends Subscriber {
   readonly isOver: boolean
   /** In a record without a key: the right key, as bytes in Base64, that could not be written. */
   readonly refused?: string
 }
 
-/** No right row has a key that its schema refuses. Without an answer that says so, the result would keep the partner before. */
+/** No right row can have a key that its schema rejects. Without a response to that effect, the result would keep the previous match. */
 export function withoutKey(rightKeys: TextFormat<unknown>): (unsent: Row) => Pick<Row, 'key' | 'value'> {
   return ({ key, value }) => ({
     key: null,
-    // As one that is over, it means nothing to earlier versions.
+    // Marked as an unsubscription, so that earlier versions ignore it.
     value: { ...(value as Subscription), isOver: true, refused: rightKeys.encode(key) } satisfies Subscription,
   })
 }
@@ -45,12 +45,12 @@ export interface Answer {
   readonly value: string | null
 }
 
-/** A right value that cannot be sent counts as missing, or the result would keep the one before. */
+/** A right value that cannot be sent is treated as missing, or the result would keep the previous one. */
 export function withoutValue({ key, value }: Row): Pick<Row, 'key' | 'value'> {
   return { key, value: { of: (value as Answer).of, value: null } satisfies Answer }
 }
 
-/** Converts keys and values to texts and back, so that messages of any type fit into JSON. */
+/** Converts keys and values to strings and back, so that messages of any type fit into JSON. */
 export interface TextFormat<T> {
   encode(value: T): string
   decode(text: string): T
@@ -64,12 +64,12 @@ export function asText<T>(given: Format<T>, context: FormatContext): TextFormat<
   }
 }
 
-/** Base64 for no bytes. The list of subscribers uses the empty text for its head. */
+/** Stands for zero bytes in Base64. The subscriber list uses the empty string for its head. */
 const EMPTY_KEY = '='
 
 type KeyOf = (value: unknown) => unknown
 
-/** Finds the right key of a left value, also as a text. Throws for one that cannot be encoded: nobody would answer its subscription. */
+/** Finds the right key of a left value, also as a string. Throws if it cannot be encoded: its subscription would get no response. */
 function references(
   context: StepContext,
   keyOf: KeyOf,
@@ -202,7 +202,7 @@ export function answer(
   }
 }
 
-/** Input 0 has the answers, input 1 the changes of the left table. The results are stored, because they are made of two messages. */
+/** Input 0 has the responses, input 1 the changes of the left table. The results are stored, because they are made of two messages. */
 export function resolve(
   store: string,
   {
@@ -241,9 +241,9 @@ export function resolve(
     }
     return (row, input) => {
       const left = input === 1 ? row.value : (lookup(row.key).value ?? null)
-      // The error was that of the subscription.
+      // The subscription has already reported the error.
       const refersTo = orNothing(() => reference(left)).value
-      // Without a reference there will be no answer.
+      // Without a reference there will be no response.
       if (refersTo === null) return change(row, () => (left !== null && kind === 'left' ? merge(left, null) : null))
       if (input === 1) return
       const { of, value } = row.value as Answer

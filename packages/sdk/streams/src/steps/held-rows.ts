@@ -17,7 +17,7 @@ interface Held {
   readonly input: ConsumedRecord | null
 }
 
-/** The store of `HeldRows`. Workers of earlier versions leave it alone, so its rows go on when a newer one has the task again. */
+/** The store of `HeldRows`. Workers of earlier versions ignore it, so its rows are released when a newer one owns the task again. */
 export function heldStore(name: string, key: Format<unknown>, value: Format<unknown>): StoreSpec {
   const format = forState(value)
   const held: Format<Held> = {
@@ -33,19 +33,19 @@ export function heldStore(name: string, key: Format<unknown>, value: Format<unkn
   return { ...listStore(name, key, held), isAdded: true, hasTimers: true, writeOrder: 'last' }
 }
 
-/** Whether rows with earlier times may still come. */
+/** Whether rows with earlier timestamps may still arrive. */
 export function isEarly(row: Row, context: StepContext): boolean {
   return context.comingTime(row) < row.timestamp && isPlausible(row, context)
 }
 
-/** A row that is too far ahead of the clock to move event time does not wait for it either. */
+/** A row that is too far ahead of the clock to advance the watermark does not wait for it either. */
 export function isPlausible({ timestamp }: Row, context: StepContext): boolean {
   return timestamp <= context.wallClock() + MAX_AHEAD_MS
 }
 
 /**
- * Rows that have come before others with earlier times: behind an internal topic, a task first reads the records of a commit, and then how far event time was. They are state,
- * in a list for each key and time. The step sets a timer for that time.
+ * Buffers out-of-order rows: downstream of an internal topic, a task first reads the records of a commit, and then the watermark. The rows are stored
+ * in a list for each key and timestamp. The step sets a timer for that timestamp.
  */
 export class HeldRows {
   private readonly context: StepContext
@@ -53,7 +53,7 @@ export class HeldRows {
   private readonly receive: (row: Row) => void
   /** By key: how many lists there are, and a time that is not after the first of them. */
   private readonly keys = new Map<string, { readonly first: number; readonly lists: number }>()
-  /** Those that were there when the task began. */
+  /** The keys that were stored when the task started. */
   readonly stored: readonly PartKey[]
 
   constructor(context: StepContext, store: string, receive: (row: Row) => void) {
@@ -69,7 +69,7 @@ export class HeldRows {
     return this.keys.size > 0 && this.keys.has(this.context.keyId(key))
   }
 
-  /** Whether a row must wait because others of its key do that are not newer. */
+  /** Whether a row must wait behind buffered rows of its key that are not newer. */
   isBehind({ key, timestamp }: Row): boolean {
     return this.keys.size > 0 && (this.keys.get(this.context.keyId(key))?.first ?? Infinity) <= timestamp
   }
@@ -82,11 +82,11 @@ export class HeldRows {
     return time
   }
 
-  /** Hands on the rows of the key and this time. Returns whether there were some. */
+  /** Emits the rows with this key and timestamp. Returns whether there were any. */
   release(time: number, key: unknown): boolean {
     const rows: { readonly row: Row; readonly input: ConsumedRecord | null }[] = []
     this.lists.visit(key, time, ({ time: timestamp, value: { value, bytes = null, headers, input } }) => {
-      // What is in the state cannot be changed, and a function may change its value.
+      // Stored values are immutable, and a function may mutate its value.
       rows.push({ row: new Row(key, value, { timestamp, headers, value, bytes }).copy(), input })
     })
     if (rows.length === 0) return false

@@ -3,8 +3,8 @@ export const DAY_MS = 86_400_000
 const MAX_DAYS = 1000
 
 /**
- * The days of a time zone, with numbers from 1970-01-01 on. They have 23 or 25 hours when the clock changes. With `beginMs` they begin so long after midnight, by the
- * clock of the zone.
+ * The days of a time zone, numbered from 1970-01-01. They have 23 or 25 hours at daylight saving changes. With `beginMs` they start that long after midnight,
+ * in local time.
  */
 export class LocalDays {
   private readonly format: Intl.DateTimeFormat
@@ -18,7 +18,7 @@ export class LocalDays {
     this.beginMs = beginMs
   }
 
-  /** What the clock of the zone shows, as if it were UTC. */
+  /** The local time, as if it were UTC. */
   clockAt(time: number): number {
     return time + this.offsetAt(time)
   }
@@ -41,7 +41,7 @@ export class LocalDays {
     return start
   }
 
-  /** When the clock shows `clock` for the first time, or what comes after it if it leaves that out. */
+  /** The first instant with the local time `clock`, or the next one if that local time is skipped. */
   private firstTime(clock: number): number {
     const [before, after] = [this.offsetAt(clock - DAY_MS), this.offsetAt(clock + DAY_MS)]
     if (before === after) return clock - before

@@ -7,7 +7,7 @@ import { emitComputed, NOTHING, orNothing, type TableReader } from './tables.ts'
 
 type Merge = (left: unknown, right: unknown) => unknown
 
-/** Joins each record of a stream with the present value of a table: that of its own key, or of the key that `keyOf` finds in it. */
+/** Joins each record of a stream with the current value of a table: that of its own key, or of the key that `keyOf` finds in it. */
 export function lookupJoin(
   table: TableReader<unknown, unknown>,
   {
@@ -50,7 +50,7 @@ export function tableJoin({ left, right, kind, merge }: TablePair): (context: St
       // The entry of a store changes in place.
       return { left: a.value ?? null, right: b.value ?? null, timestamp: Math.max(a.timestamp, b.timestamp) }
     }
-    // Both sides can be made from one table. Then one change comes from both, and the first row has told all of it.
+    // Both sides can be derived from one table. Then a change arrives from both, and the first row has already emitted all of it.
     let told: { readonly changes: readonly Change[]; readonly count: number } | null = null
     return (row) => {
       const changes = context.changes.all
@@ -76,7 +76,7 @@ interface Joinable {
   readonly timestamp: number
 }
 
-/** The present value of a join of tables: it is computed from both sides, and stored nowhere. */
+/** The current value of a table-table join: it is computed from both sides, and stored nowhere. */
 export function readJoined({ left, right, kind, merge }: TablePair): TableReader<unknown, unknown> {
   return (context) => {
     const [readLeft, readRight] = [left(context), right(context)]

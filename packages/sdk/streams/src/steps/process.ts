@@ -15,7 +15,7 @@ import type { Store } from '../task/store.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
 import { HeldRows, isPlausible } from './held-rows.ts'
 
-/** The clocks that a program can set timers by. */
+/** The clocks for user-defined timers. */
 export type ProgramClock = 'event' | 'wall'
 
 /** State of the current key. */
@@ -25,30 +25,30 @@ export interface KeyState<T> {
   delete(): void
 }
 
-/** Timers of the current key. A key has one timer of each name; setting it again moves it. */
+/** Timers of the current key. A key has one timer of each name; setting it again reschedules it. */
 export interface KeyTimers {
-  /** `at` is in event time, or with `clock: 'wall'` by the clock of the machine. In milliseconds since 1970; a fraction is rounded up. */
+  /** `at` is in event time, or in wall-clock time with `clock: 'wall'`. In milliseconds since 1970; a fraction is rounded up. */
   set(name: string, at: number, options?: { readonly clock?: ProgramClock }): void
   clear(name: string): void
 }
 
-/** What `onRecord` and `onTimer` get. It is valid until they return. */
+/** The context of `onRecord` and `onTimer`. It is valid until they return. */
 export interface ProcessContext<K = unknown, S = unknown, O = unknown> {
   readonly key: K
   /** Event time of the record, or the time of the timer. */
   readonly timestamp: number
   readonly headers: readonly RecordHeader[]
-  /** The event time that all inputs have reached; -Infinity at first. */
+  /** The watermark: the event time that all inputs have reached. Initially -Infinity. */
   readonly watermark: number
   readonly state: { readonly [Name in keyof S]: KeyState<S[Name]> }
   readonly timers: KeyTimers
-  /** Hands a value to one of the side outputs. */
+  /** Emits a value to one of the side outputs. */
   readonly outputs: { readonly [Name in keyof O]: (value: O[Name]) => void }
 }
 
 export interface ProcessStep {
   readonly state: Readonly<Record<string, { readonly store: string; readonly expiry: Expiry | null }>>
-  /** The store for the present time of each timer, and the one of `TimerQueue`. */
+  /** The store for the current time of each timer, and the one of `TimerQueue`. */
   readonly timerTimes: string
   readonly timers: string
   /** The store of rows that wait for a timer. */
@@ -61,10 +61,10 @@ export interface ProcessStep {
 /** The timers of a key by name. */
 export type TimerTimes = Readonly<Record<string, { readonly at: number; readonly clock: ProgramClock }>>
 
-/** Timers of a key that set each other for the same time would keep the task for ever. */
+/** Timers of a key that set each other for the same time would block the task for ever. */
 const MAX_AT_ONE_TIME = 10_000
 
-/** Runs the functions of a program with state and timers for each key. */
+/** Runs user functions with per-key state and timers. */
 export function processRecords(step: ProcessStep): (context: StepContext) => Receive {
   return (context) => {
     const operator = new ProcessOperator(context, step)
@@ -76,7 +76,7 @@ class ProcessOperator implements ProcessContext {
   key: unknown = null
   timestamp = 0
   headers: readonly RecordHeader[] = NO_HEADERS
-  /** Those of the record, which the functions may pass on. */
+  /** The headers of the record, which the functions may forward. */
   value: unknown = undefined
   bytes: Uint8Array | null = null
   readonly state: Record<string, KeyState<unknown>> = {}
@@ -84,16 +84,16 @@ class ProcessOperator implements ProcessContext {
   readonly outputs: Record<string, (value: unknown) => void> = {}
   private readonly context: StepContext
   private readonly step: ProcessStep
-  /** The time of the timer that fires now. On a quiet topic it is later than what the records say. */
+  /** The time of the timer that is firing. On an idle topic it is ahead of the watermark. */
   private fired = -Infinity
-  /** Those whose entries end. */
+  /** The states whose entries expire. */
   private readonly stores: ExpiringStore<unknown, unknown>[] = []
   /** Those of `state`. */
   private readonly all: Store<unknown, unknown>[] = []
   private readonly times: Store<unknown, TimerTimes>
   private readonly emit: (row: Row) => void
   private readonly held: HeldRows
-  /** Those of event time fire for timers and for rows that wait, so both happen in the order of their times. */
+  /** Event-time timers also fire for buffered rows, so that both are handled in timestamp order. */
   private readonly queues: Readonly<Record<ProgramClock, Timers>>
 
   constructor(context: StepContext, step: ProcessStep) {
@@ -106,7 +106,7 @@ class ProcessOperator implements ProcessContext {
       wall: context.timers(step.timers, (time, key) => this.fire('wall', time, key), 'wall'),
     })
     this.held = new HeldRows(context, step.held, (row) => this.handle(row))
-    // A worker of an earlier version may have had the task meanwhile, for which these timers meant nothing.
+    // A worker of an earlier version, which ignores these timers, may have owned the task in the meantime.
     for (const { key, start } of this.held.stored) queues.event.set(start, key)
     for (const [name, { store, expiry }] of Object.entries(step.state)) {
       const entries = expiringStore<unknown, unknown>(context, { store, expiry })
@@ -120,15 +120,15 @@ class ProcessOperator implements ProcessContext {
     }
     this.timers = {
       set: (name, given, { clock = 'event' } = {}) => {
-        // Programs say "never" like this.
+        // This is how applications express "never".
         const time = given === Number.MAX_SAFE_INTEGER ? LAST_TIME : given
-        if (!isTime(time)) throw new TypeError(`a timer needs a time in milliseconds since 1970, not ${String(time)}`)
+        if (!isTime(time)) throw new TypeError(`a timer needs a timestamp in milliseconds since 1970, not ${String(time)}`)
         const at = Math.ceil(time)
         const { [name]: before, ...others } = this.times.get(this.key) ?? {}
         if (before?.at === at && before.clock === clock) return
         queues[clock].set(at, this.key)
         this.times.set(this.key, { ...others, [name]: { at, clock } }, this.timestamp)
-        // A timer that is moved with each record would be stored for each of them.
+        // A timer that is rescheduled with each record would be stored for each of them.
         const isShared = Object.values(others).some((other) => other.at === before?.at && other.clock === before.clock)
         if (before !== undefined && !isShared && !this.held.has(this.key))
           queues[before.clock].forget(before.at, this.key)
@@ -160,7 +160,7 @@ class ProcessOperator implements ProcessContext {
     }
   }
 
-  /** A function may have changed a value in place after it has set it. The commit could not tell whose error that is. */
+  /** A function may have mutated a value after setting it. The commit could not attribute that error to a record. */
   private checkState(row: StreamRecord): void {
     for (const store of this.all)
       try {
@@ -171,8 +171,8 @@ class ProcessOperator implements ProcessContext {
   }
 
   /**
-   * What was due for the key before the record happens before it. In a backlog, event time reaches the timer and the record at once; without one, the timer would have
-   * fired first.
+   * Timers of the key that are due before the record fire first. In a backlog, the watermark reaches the timer and the record at once; without one, the timer
+   * would have fired first.
    */
   private fireBefore(row: Row): void {
     const { key, timestamp } = row
@@ -185,8 +185,8 @@ class ProcessOperator implements ProcessContext {
   }
 
   /**
-   * Behind an internal topic, a task reads the records of a commit before it hears how far event time was. A record could then move a timer that was due before it, so
-   * it waits.
+   * Downstream of an internal topic, a task reads the records of a commit before their watermark. A record could then reschedule a timer that was due before it,
+   * so it is buffered.
    */
   private hasTimerBefore(row: Row): boolean {
     const times = this.times.get(row.key)
@@ -215,7 +215,7 @@ class ProcessOperator implements ProcessContext {
     if (clock === 'event' && this.held.release(time, key)) this.fireTimers(clock, time, key)
   }
 
-  /** A timer that was moved or cleared has another time in the state, or none. */
+  /** A timer that was rescheduled or cleared has another time in the state, or none. */
   private fireTimers(clock: ProgramClock, time: number, key: unknown): void {
     const isDue = ([, timer]: [string, TimerTimes[string]]): boolean => timer.clock === clock && timer.at === time
     // A timer can set another one for the same time.
@@ -228,7 +228,7 @@ class ProcessOperator implements ProcessContext {
       this.forget(name)
       try {
         if (count > MAX_AT_ONE_TIME)
-          throw new RangeError(`the timer ${name} is set again and again for the time at which it fires`)
+          throw new RangeError(`the timer ${name} is set repeatedly for the time at which it fires`)
         this.emitAll(this.step.onTimer(name, this))
       } catch (error) {
         this.context.failed(error, timerRow(key, time))

@@ -17,8 +17,8 @@ export interface Session {
 }
 
 /**
- * Sessions of records that are at most `gapMs` apart. A record can extend a session, or join several into one; the result then names those that it
- * `replaces`. A session closes when event time has passed its end by more than `gapMs` and `lateMs`.
+ * Sessions of records that are at most `gapMs` apart. A record can extend a session, or merge several into one; the result then names those that it
+ * `replaces`. A session closes when the watermark has passed its end by more than `gapMs` and `lateMs`.
  */
 export function sessionWindows(step: WindowStep, gapMs: number): (context: StepContext) => Receive {
   return (context) => {
@@ -27,18 +27,18 @@ export function sessionWindows(step: WindowStep, gapMs: number): (context: StepC
   }
 }
 
-/** A record later than `late` still belongs to an open session that it touches, and can join it with one that is over. Sessions stay for so many times `late`. */
+/** A record beyond `late` still belongs to an open session that it touches, and can merge it with one that has ended. Sessions are kept this many times `late`. */
 const KEPT_LATE = 4
 
 class SessionOperator {
   private readonly context: StepContext
   private readonly step: WindowStep
   private readonly gapMs: number
-  /** How long a session stays after its end. It can still join one that is open, unless its final result was emitted. */
+  /** How long a session is retained after its end. It can still merge with an open one, unless its final result was emitted. */
   private readonly keptMs: number
   private readonly sessions: Store<unknown, readonly Session[]>
   private readonly timers: Timers
-  /** For what stays until no record can belong to it any more. */
+  /** For state that is retained until no record can belong to it any more. */
   private readonly past: Timers
   private readonly emit: (row: Row) => void
   private readonly late: (row: Row) => void
@@ -106,7 +106,7 @@ class SessionOperator {
         this.sessions.set(key, next, latestEnd(all))
       } catch (error) {
         if (!(error instanceof RefusedError)) throw error
-        // The state has no room for the marks. Sessions that stayed open would keep it full for ever.
+        // The state is too large to add the marks. Sessions that stayed open would keep it full for ever.
         const others = all.filter((session) => !over.includes(session))
         this.sessions.set(key, others, latestEnd(all))
       }
@@ -123,11 +123,11 @@ class SessionOperator {
       }
   }
 
-  /** Records say that the time has come, so nothing belongs any more to the sessions that are over. */
+  /** The watermark has reached this time, so no further record belongs to the sessions that have ended. */
   private forget(time: number, key: unknown): void {
     const all = this.sessions.get(key) ?? []
     const isFinal = this.step.emit === 'onClose'
-    // A late record can join the session before an open one, as long as no final result was emitted.
+    // A late record can merge an open session with the previous one, as long as no final result was emitted.
     const kept = all.filter((session, index) => {
       const next = all[index + 1]
       if (!this.isOver(session, time)) return true

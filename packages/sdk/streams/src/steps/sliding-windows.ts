@@ -7,7 +7,7 @@ import { closingTimers } from './closing-timers.ts'
 import { passLate, type WindowStep } from './fixed-windows.ts'
 import { isIncomplete } from './incomplete.ts'
 
-/** The records of a key with the same time. */
+/** The records of a key with the same timestamp. */
 export interface Instant {
   readonly time: number
   readonly states: States
@@ -16,7 +16,7 @@ export interface Instant {
 /** The records of a key that are in open windows. */
 export interface Slide {
   readonly instants: readonly Instant[]
-  /** The end of the last window that has closed: two records can have a timer for the same window, and after the clock has closed it, records for it can come. */
+  /** The end of the last closed window: two records can have a timer for the same window, and records can still arrive after the clock has closed it. */
   readonly closed: number | null
 }
 
@@ -26,7 +26,7 @@ const EMPTY: Slide = { instants: [], closed: null }
  * Sliding windows [start, end], both inclusive and `sizeMs` apart. A key has a window for each set of records that fits into one: one that ends at
  * each record, and one that begins right after it.
  *
- * Only the aggregates of single times are stored. Those of windows are made of them, because a record is in many windows.
+ * Only per-timestamp aggregates are stored. Window aggregates are merged from them, because a record is in many windows.
  */
 export function slidingWindows(step: WindowStep, sizeMs: number): (context: StepContext) => Receive {
   return (context) => {
@@ -40,7 +40,7 @@ class SlidingOperator {
   private readonly step: WindowStep
   private readonly sizeMs: number
   private readonly slides: Store<unknown, Slide>
-  /** Sets a timer for the end of a window, which is not in it. */
+  /** Sets a timer for the end of a window, which is exclusive. */
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
   private readonly late: (row: Row) => void
@@ -104,7 +104,7 @@ class SlidingOperator {
     return [...starts].sort((a, b) => a - b)
   }
 
-  /** Closes the windows of a key that end at `end` or before it: their timers come later if `late` was longer in an earlier version of the program. */
+  /** Closes the windows of a key that end at `end` or before it: their timers come later if `late` was longer in an earlier application version. */
   private close(end: number, key: unknown): void {
     const { instants, closed } = this.slides.get(key) ?? EMPTY
     if (closed !== null && end <= closed) return
@@ -121,7 +121,7 @@ class SlidingOperator {
       this.emitResult(key, from, states, { timestamp: from + this.sizeMs, headers: NO_HEADERS })
   }
 
-  /** Records say that no window which ends at `end` or before it can get another one. */
+  /** By the watermark, no window that ends at or before `end` can receive another record. */
   private forget(end: number, key: unknown): void {
     if (this.step.emit === 'onChange') this.close(end, key)
     const { instants, closed } = this.slides.get(key) ?? EMPTY

@@ -2,13 +2,13 @@ import type { Receive } from '../graph/node.ts'
 import { refusePromise, Row, type StreamRecord } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 
-// The functions of a program get the value first, because most need nothing else, and then the whole record.
+// User functions get the value first, because most need nothing else, and then the whole record.
 
 type Create = (context: StepContext) => Receive
 
-/** The answer of a condition. A promise would always hold. */
+/** The result of a condition. A promise would always be truthy. */
 export function isTrue(answer: boolean): boolean {
-  refusePromise(answer, 'the answer of the condition')
+  refusePromise(answer, 'the result of the condition')
   return answer
 }
 

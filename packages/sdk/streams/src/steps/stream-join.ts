@@ -23,10 +23,10 @@ export interface StreamJoin {
 /** Marks of a stored record. */
 const WAITING = 0
 const DONE = 1
-/** The clock has made a result of it without a partner, so it gets none any more. */
+/** The clock has emitted it as unmatched, so it can no longer match. */
 const ALONE = 2
 
-/** Joins the records of two streams that have the same key and are near enough in time. */
+/** Joins the records of two streams that have the same key and are within the join window. */
 export function streamJoin(join: StreamJoin): (context: StepContext) => Receive {
   return (context) => {
     const operator = new StreamJoinOperator(context, join)
@@ -38,10 +38,10 @@ type SideName = 'left' | 'right'
 
 interface Side {
   readonly records: Lists<unknown, unknown>
-  /** A record at `time` can have partners from `time - beforeMs` to `time + afterMs`. */
+  /** A record at `time` can match records from `time - beforeMs` to `time + afterMs`. */
   readonly beforeMs: number
   readonly afterMs: number
-  /** Whether a record without a partner makes a result. */
+  /** Whether an unmatched record is emitted. */
   readonly isOuter: boolean
 }
 
@@ -52,7 +52,7 @@ class StreamJoinOperator {
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
   private readonly late: (row: Row) => void
-  /** The records of a key are stored in lists of this length, of which a record's partners are in two or three. */
+  /** The records of a key are stored in lists that span this much time. A record's matches are in two or three of them. */
   private readonly spanMs: number
 
   constructor(context: StepContext, join: StreamJoin) {
@@ -77,7 +77,7 @@ class StreamJoinOperator {
   receive(row: Row, side: SideName): void {
     const { key, value, timestamp: time } = row
     const { records, beforeMs, afterMs, isOuter } = this.sides[side]
-    // Nothing equals a missing key, so the record has no partner.
+    // Nothing equals a missing key, so the record has no match.
     if (key === null && value !== null && isOuter) return this.emitPair(row, side, null)
     if (isIncomplete(row, this.context)) return
     const isLate = time + afterMs + this.join.lateMs < this.context.eventTime()
@@ -98,7 +98,7 @@ class StreamJoinOperator {
     { from, to }: { readonly from: number; readonly to: number },
   ): boolean {
     const other = this.sides[side === 'left' ? 'right' : 'left']
-    // An older record counts as gone, though its list may still be there: it was emitted without a partner.
+    // An older record is treated as expired, though its list may still exist: it was emitted as unmatched.
     const oldest = Math.max(from, this.context.eventTime() - other.afterMs - this.join.lateMs)
     const partners: Item<unknown>[] = []
     const visit = (item: Item<unknown>): Item<unknown> | void => {
@@ -112,7 +112,7 @@ class StreamJoinOperator {
     return partners.length > 0
   }
 
-  /** A pair that fails leaves the record and its other pairs alone. */
+  /** A pair that fails does not affect the record or its other pairs. */
   private emitPair(row: Row, side: SideName, partner: Item<unknown> | null): void {
     const other = partner === null ? null : partner.value
     const { merge } = this.join
@@ -138,7 +138,7 @@ class StreamJoinOperator {
     }
   }
 
-  /** Deletes the lists whose records can have no partner any more. */
+  /** Deletes the lists whose records can no longer match. */
   private clear(end: number, key: unknown): void {
     for (const { records, afterMs } of Object.values(this.sides)) {
       const start = end - afterMs - this.spanMs
@@ -146,7 +146,7 @@ class StreamJoinOperator {
     }
   }
 
-  /** After it no record can have a partner in the list, unless it is late. */
+  /** After this time only a late record could have a match in the list. */
   private expiry(start: number, side: SideName): number {
     return start + this.spanMs + this.sides[side].afterMs
   }

@@ -5,7 +5,7 @@ import type { StoreEntry } from '../task/store.ts'
 import { type Expiry, expiringStore, type OnExpired } from './expiry.ts'
 
 /**
- * Finds the present value of a key in a table, or the one before the changes that go through the steps now, `since` one of them. A table that was made from another one has no
+ * Looks up the current value of a key in a table, or with `since` the value before the changes that are being propagated. A derived table has no
  * state of its own: it computes the value.
  */
 export type Lookup<K, V> = (key: K, since?: number) => StoreEntry<V>
@@ -17,12 +17,12 @@ type Create = (context: StepContext) => Receive
 
 export const NOTHING: StoreEntry<never> = Object.freeze({ value: undefined, timestamp: -Infinity })
 
-/** Hands on a change, unless there was nothing and is nothing. */
+/** Emits a change, unless both the old and the new value are null. */
 export function emitChange(emit: (row: Row) => void, change: Row): void {
   if (change.value !== null || change.old !== null) emit(change)
 }
 
-/** What a function of the program makes of both values of a change. */
+/** The results of a user function for both values of a change. */
 export function emitComputed(
   emit: (row: Row) => void,
   {
@@ -48,7 +48,7 @@ export function emitComputed(
     { timestamp, headers: row.headers, isLost, value: row.value, bytes: row.bytes },
     old,
   )
-  // If the old value has failed, nobody knows what the steps behind have.
+  // If the old value has failed, it is unknown what the downstream steps have.
   const hadValue = (): boolean => {
     const before = orNothing(computeOld)
     return before.value !== null || before.error !== undefined
@@ -58,8 +58,8 @@ export function emitComputed(
 }
 
 /**
- * A value for which a function of the program fails counts as missing, or what it has made before would stay for ever: the steps behind lose the old one, and then it is an
- * error of its record.
+ * A value for which a user function fails is treated as missing, or its previous result would remain for ever: the downstream steps lose the old value, and
+ * then the record fails.
  */
 export function orNothing<T>(compute: () => T): {
   readonly value: T | null
@@ -92,7 +92,7 @@ export function storeTable(store: string, expiry: Expiry | null = null): Create 
   }
 }
 
-/** Tells the steps behind a table that an entry has ended. */
+/** Notifies the steps downstream of a table that an entry has expired. */
 export function emitDeletion(emit: (row: Row) => void, result: (value: unknown) => unknown): OnExpired {
   return (key, value, timestamp) => emit(new Row(key, null, { timestamp, headers: NO_HEADERS }, result(value)))
 }
@@ -107,7 +107,7 @@ export function readStore<K, V>(store: string): TableReader<K, V> {
   }
 }
 
-/** Changes or leaves out values of a table: `change` returns null for those that are left out. */
+/** Maps or filters the values of a table: `change` returns null for those that are filtered out. */
 export function mapTable<K, V>(change: (value: V, record: StreamRecord<K, V>) => unknown): Create {
   return (context) => {
     const emit = context.output()
@@ -137,7 +137,7 @@ export function readMapped<K, V, R>(
   }
 }
 
-/** Makes records of changes: without the old value, a later step adds each value instead of replacing the one before. */
+/** Converts changes to records: without the old value, a later step adds each value instead of replacing the one before. */
 export function changes(): Create {
   return (context) => {
     const emit = context.output()
@@ -145,7 +145,7 @@ export function changes(): Create {
   }
 }
 
-/** Gives the values of a table other keys: a change leaves the old key and enters the new one. */
+/** Rekeys the values of a table: a change is subtracted from the old key and added to the new one. */
 export function rekeyTable<K, V>(keyOf: (value: V, record: StreamRecord<K, V>) => unknown): Create {
   return (context) => {
     const emit = context.output()

@@ -63,7 +63,7 @@ export class DayWindows implements WindowBounds {
   startBefore(start: number): number {
     const day = this.firstDay(this.days.of(start)) - this.every
     const before = this.days.start(day)
-    // A day that the zone has left out begins with the next one, and has no window.
+    // A day that the zone has skipped starts together with the next one, and has no window.
     return before < start ? before : this.days.start(day - this.every)
   }
 

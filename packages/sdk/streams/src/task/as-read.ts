@@ -4,8 +4,8 @@ import { type Format, type FormatContext, json } from '@millrace/client'
 export const JSON_FORMAT: Format<unknown> = json()
 
 /**
- * Encodes a value. If it is still the one in `read`, these bytes are the result: JSON can have numbers that JavaScript rounds, such as identifiers of 64 bits, and a program
- * that only passes a value on must not change them. A function may have changed the value in place, so what both become is compared.
+ * Encodes a value. If it still equals `read`, those bytes are returned: JSON can have numbers that JavaScript rounds, such as 64-bit IDs, and an application
+ * that only forwards a value must not change them. A function may have mutated the value, so the encodings of both are compared.
  */
 export function encodeAsRead(
   value: unknown,

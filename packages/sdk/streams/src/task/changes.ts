@@ -1,15 +1,15 @@
 import type { StepContext } from './step-context.ts'
 import type { StoreEntry } from './store.ts'
 
-/** A change of a table, with what the key had before. */
+/** A change of a table, with the key's previous value. */
 export interface Change extends StoreEntry<unknown> {
   readonly store: string
   readonly key: unknown
 }
 
 /**
- * The changes of tables that follow from one record or timer. A step that reads a table of which it also gets the changes must know what that was before, and which changes it has
- * told already.
+ * The table changes caused by one record or timer. A step that both reads a table and receives its changes must know the previous values, and which changes
+ * it has already emitted.
  */
 export class Changes {
   private changes: Change[] = []
@@ -20,7 +20,7 @@ export class Changes {
     this.keyId = keyId
   }
 
-  /** This object is another one for each record or timer. */
+  /** A new object for each record or timer. */
   get all(): readonly Change[] {
     return this.depth === 0 ? [] : this.changes
   }

@@ -1,14 +1,14 @@
 import type { RecordHeader } from '@millrace/client'
 
-/** What a task tells the tasks behind a repartition topic. `time` is null before its first record. */
+/** The watermark that a task sends downstream through a repartition topic. `time` is null before its first record. */
 export interface Marker {
   /** The id of the task. */
   readonly from: string
   readonly time: number | null
   readonly isIdle: boolean
-  /** Of an idle task, as in `Reached`. Missing if there is nothing to come, and in markers of earlier versions. */
+  /** For an idle task, as in `Reached`. Missing if no result is pending, and in markers of earlier versions. */
   readonly next?: number
-  /** How much further than `time` the clock of an idle task was. Missing for 0, and in markers of earlier versions. */
+  /** How far ahead of `time` the clock of an idle task was. Missing for 0, and in markers of earlier versions. */
   readonly aheadMs?: number
 }
 
@@ -26,26 +26,26 @@ export function readMarker(headers: readonly RecordHeader[]): Marker | null {
 }
 
 /**
- * How far event time has come at a place in the graph.
+ * The progress of event time at a point in the graph.
  *
- * Only records make others late. When all inputs are silent, event time goes on with the clock, so that the last windows close. That is another time, because nobody
- * knows which records are still to come: when one arrives, both are equal again.
+ * Only records advance the watermark. When all inputs are idle, event time advances with the clock, so that the last windows close. That time is tracked
+ * separately, because more records may arrive: when one does, both are equal again.
  */
 export interface Reached {
-  /** What the records say: the watermark. It never goes back. */
+  /** The watermark, as derived from records. It never decreases. */
   readonly time: number
-  /** `time`, or more if the place is idle. */
+  /** `time`, or later if this point is idle. */
   readonly clock: number
-  /** An idle place does not hold back the others. */
+  /** An idle point does not hold back the others. */
   readonly isIdle: boolean
-  /** The clock will make results here that have this time or a later one. Infinity: there is nothing to come. */
+  /** The earliest timestamp of the results that the clock will emit here. Infinity: none is pending. */
   readonly next: number
 }
 
-/** How far a channel was, since when it is idle, and `next` if there is something to come. */
+/** The watermark of a channel, since when it is idle, and `next` if a result is pending. */
 type ChannelTime = readonly [time: number | null, idleFrom: number | null, next?: number]
 
-/** By channel. The one with the empty name has the time of the source. Earlier versions know no `next`. */
+/** By channel. The one with the empty name has the time of the source. Earlier versions have no `next`. */
 export type ChannelTimes = Readonly<Record<string, ChannelTime>>
 
 /** The topic of a source, or one of the tasks that write to its repartition topic. */
@@ -53,23 +53,23 @@ interface Channel {
   /** The id of the task; empty for a topic. */
   readonly name: string
   time: number
-  /** From then on event time goes on with the clock. Infinity for a task that is at work, or was not heard yet: nobody else knows what it still has to read. */
+  /** From then on event time advances with the clock. Infinity for a task that is active or has not reported yet: only it knows what it still has to read. */
   idleFrom: number
-  /** It is not idle before, although it may be silent for longer: after a restart, there may be records of the time between. */
+  /** It is not idle before this time, even without records: after a restart, there may be records from the downtime. */
   awakeUntil: number
   next: number
-  /** Whether the task has told something since the start. */
+  /** Whether the task has sent a marker since the start. */
   isHeard: boolean
 }
 
-/** A record that is so far ahead of the clock does not move event time, or all others would be late. */
+/** A record this far ahead of the clock does not advance the watermark, or all others would be late. */
 export const MAX_AHEAD_MS = 86_400_000
-/** Records that were there at the start have come about at their own time, unless they are older. */
+/** Records that existed at the start are assumed to have arrived at about their event time, unless they are older than this. */
 const RECENT_MS = 86_400_000
 
 /**
- * The partition of a task, which identifies it among those that write to the same topic: they are all of one part. The number of the part, which comes first in the
- * id, is another one in a version of the program that has more parts before it.
+ * The partition of a task, which identifies it among the writers of a topic: they all belong to one sub-topology. The sub-topology number, which comes first
+ * in the ID, changes in an application version that has more sub-topologies before it.
  */
 function partitionOf(task: string): string {
   return task.slice(task.lastIndexOf('_') + 1)
@@ -77,14 +77,14 @@ function partitionOf(task: string): string {
 
 export interface SourceTimeOptions {
   readonly idleMs: number
-  /** The tasks that write to the topic; null for a topic of the program. */
+  /** The tasks that write to the topic; null for an input topic. */
   readonly tasks: readonly string[] | null
   readonly now: number
-  /** Those of an earlier run. */
+  /** The times of an earlier run. */
   readonly times: ChannelTimes
 }
 
-/** Event time at a source. A topic that is silent for longer than `idleMs` is idle, and so is one without records. */
+/** The watermark of a source. A topic is idle if it has had no records for longer than `idleMs`, or has none at all. */
 export class SourceTime implements Reached {
   time: number
   clock = -Infinity
@@ -92,9 +92,9 @@ export class SourceTime implements Reached {
   isIdle = true
   private isStale = true
   private isUnread = false
-  /** Whether it reads records that were there at the start. */
+  /** Whether it reads records that existed at the start. */
   private isCatchingUp = true
-  /** By then, each task that writes to the topic has told that it is at work, if it is. */
+  /** By then, each active task that writes to the topic has reported. */
   private heardAllAt = Infinity
   private held = Infinity
   private updatedAt = -Infinity
@@ -107,7 +107,7 @@ export class SourceTime implements Reached {
     const before = new Map(Object.entries(times).map(([task, reached]) => [partitionOf(task), reached]))
     // The clock was wrong if a time is so far ahead.
     const timeIn = (time: number | null): number => (time === null || time > now + MAX_AHEAD_MS ? -Infinity : time)
-    // A source whose time is known has heard of all of its tasks, but there may have been too many to store it. Each has some time to tell how far it is.
+    // A source with a known watermark has had markers from all of its tasks, but there may have been too many to store. Each gets some time to report again.
     const unknown: ChannelTime = [null, tasks !== null && before.has('') ? now + idleMs : null]
     const channel = (name: string): Channel => {
       const [last, since, next = Infinity] = before.get(partitionOf(name)) ?? unknown
@@ -117,7 +117,7 @@ export class SourceTime implements Reached {
         const idleFrom = time === -Infinity ? now : Math.min(since ?? Infinity, now + idleMs)
         return { ...common, idleFrom, awakeUntil: -Infinity }
       }
-      // A task says only once that it is idle, so this must be known after a restart, too.
+      // A task reports only once that it is idle, so this must be known after a restart, too.
       return { ...common, idleFrom: since ?? Infinity, awakeUntil: time === -Infinity ? -Infinity : now + idleMs }
     }
     this.channels = new Map((tasks ?? ['']).map((name) => [partitionOf(name), channel(name)]))
@@ -135,7 +135,7 @@ export class SourceTime implements Reached {
     channel.idleFrom = cameAt + this.idleMs
   }
 
-  /** Whether the topic has records that were not processed yet: then it is not silent. */
+  /** Whether the topic has records that were not processed yet: then it is not idle. */
   setUnread(isUnread: boolean, now: number): void {
     if (isUnread === this.isUnread) return
     this.isStale = true
@@ -143,12 +143,12 @@ export class SourceTime implements Reached {
     if (!isUnread) this.isCatchingUp = false
     if (this.channels.has('') || (isUnread && now >= this.heardAllAt)) return
     if (!isUnread) this.heardAllAt = Math.min(this.heardAllAt, now + this.idleMs)
-    // A task that was idle before may have records by now, and be about to start, too. What it tells may be among the unread records.
+    // A task that was idle may have records by now, and be about to start, too. Its marker may be among the unread records.
     for (const channel of this.channels.values())
       if (!channel.isHeard) channel.awakeUntil = isUnread ? Infinity : this.heardAllAt
   }
 
-  /** How far it is when a record of another topic with this time is processed: those with earlier times come first. */
+  /** Its progress when a record of another topic with this timestamp is processed: earlier timestamps come first. */
   at(passing: number): number {
     return this.isUnread && this.channels.has('') ? Math.max(this.time, passing) : this.time
   }
@@ -187,7 +187,7 @@ export class SourceTime implements Reached {
     return this.time > time || this.clock !== clock || this.isIdle !== isIdle || this.next !== next
   }
 
-  /** When the clock alone may bring event time to `time`. Infinity: it cannot. */
+  /** When the clock alone may advance event time to `time`. Infinity: it cannot. */
   reaches(time: number, now: number): number {
     if (time === Infinity || this.clock >= time || this.held < time) return Infinity
     let first = Infinity
@@ -212,16 +212,16 @@ export class SourceTime implements Reached {
 }
 
 /**
- * An idle input that will make results by the clock holds back the others until then, or these would come too late. But nobody waits for longer than this, such as for
+ * An idle input with results that the clock will emit holds back the others until then, or those results would be late. The wait is limited to this, such as for
  * a timer in a month.
  */
 const MAX_HELD_MS = 2 * 3_600_000
 
-/** Event time where several inputs come together. The idle ones count only if all are idle. */
+/** Merges the watermarks of several inputs. Idle inputs are considered only if all are idle. */
 class Merged {
   isIdle = true
   next = Infinity
-  /** Just before the next result that an idle input makes. */
+  /** Just before the next result that an idle input emits. */
   held = Infinity
   private least = Infinity
   private leastIdle = Infinity
@@ -250,28 +250,28 @@ class Merged {
 }
 
 export interface NodeTimeOptions {
-  /** Results leave up to so long after event time has passed them. */
+  /** Results are emitted up to this long after the watermark has passed them. */
   readonly delayMs: number
-  /** Moves the event time of a step, and returns when its next timer is due. */
+  /** Advances the event time of a step, and returns when its next timer is due. */
   readonly onTime: ((time: number, clock: number) => number) | null
   /** `reached` of an earlier run. */
   readonly reached: number
 }
 
-/** Event time at a step or sink, from that of its inputs. */
+/** The watermark of a step or sink, derived from those of its inputs. */
 export class NodeTime implements Reached {
-  /** These are for the nodes behind this one. */
+  /** These are for the downstream nodes. */
   time = -Infinity
   clock = -Infinity
   next = Infinity
   isIdle = true
   /** The watermark for this node. */
   reached: number
-  /** How much less event time is here than at the sources, at least. */
+  /** The minimum lag of this watermark behind that of the sources. */
   readonly behindMs: number
   private readonly inputs: readonly Reached[]
   private readonly options: NodeTimeOptions
-  /** The times at which rows came that are still in the node. */
+  /** The event times at the arrival of the rows that are still in the node. */
   private readonly held = new Set<{ readonly time: number }>()
 
   constructor(inputs: readonly Reached[], options: NodeTimeOptions) {
@@ -284,19 +284,19 @@ export class NodeTime implements Reached {
     )
   }
 
-  /** Whether the watermark is more than the inputs alone say now, because one of them was idle. */
+  /** Whether the watermark is ahead of what the inputs currently report, because one of them was idle. */
   get isAhead(): boolean {
     return this.reached > Math.min(...this.inputs.map(({ time }) => time))
   }
 
-  /** The nodes behind this one hear of the time after they have got all rows that its timers make. */
+  /** Downstream nodes receive the watermark after all rows that its timers emit. */
   update(): void {
     const { delayMs, onTime } = this.options
     const all = this.merged()
     if (all.time > this.reached) this.reached = all.time
     const clock = all.isIdle ? Math.max(this.reached, all.clock) : this.reached
     const due = onTime?.(this.reached, clock) ?? Infinity
-    // Other timers are due, and have to wait. Until then nothing changes for the nodes behind this one.
+    // Other timers are due, and have to wait. Until then nothing changes for the downstream nodes.
     if (due <= clock) return void (this.isIdle = false)
     this.isIdle = all.isIdle && this.held.size === 0
     this.time = this.behindHeld(this.reached) - delayMs
@@ -313,7 +313,7 @@ export class NodeTime implements Reached {
     return all
   }
 
-  /** What `reached` will be after a record with this time, if the nodes before this one make nothing else of it. */
+  /** What `reached` will be after a record with this timestamp, unless the upstream nodes change it. */
   coming(passing: number): number {
     return this.comingFrom(passing).time
   }
@@ -328,14 +328,14 @@ export class NodeTime implements Reached {
     return { time: this.behindHeld(Math.max(this.reached, all.time)), isIdle: all.isIdle }
   }
 
-  /** Event time does not pass the oldest row that is still in the node. */
+  /** The watermark does not pass the oldest row that is still in the node. */
   private behindHeld(time: number): number {
     if (this.held.size === 0) return time
     const [oldest] = this.held
     return Math.min(time, oldest?.time ?? Infinity)
   }
 
-  /** Event time stays here until the returned function was called, so that nothing that comes of the present row is late. */
+  /** Holds the watermark until the returned function is called, so that no result of the current row is late. */
   hold(): () => void {
     const row = { time: this.reached }
     this.held.add(row)

@@ -1,4 +1,4 @@
-/** Values in the order of their times; equal times in the order in which they were added. */
+/** A min-heap by timestamp. Equal timestamps keep their insertion order. */
 export class TimeHeap<T> {
   private readonly times: number[] = []
   private readonly order: number[] = []

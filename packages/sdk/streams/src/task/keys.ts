@@ -1,14 +1,14 @@
 import type { Format, FormatContext } from '@millrace/client'
 import { forState } from './state-format.ts'
 
-/** How the keys of a store become bytes, and by what they are found in memory. Two keys are equal if both `group` and `id` are. */
+/** How the keys of a store are encoded, and how they are looked up in memory. Two keys are equal if both `group` and `id` are. */
 export interface KeyCodec<K> {
-  /** The time of a window, for example. It is apart from `id`, because V8 hashes a text that it knows already much faster than a new one. */
+  /** The start of a window, for example. It is separate from `id`, because V8 hashes a known string much faster than a new one. */
   group(key: K): string | number
   id(key: K): string | number
   encode(key: K, context: FormatContext): Uint8Array
   decode(bytes: Uint8Array, context: FormatContext): K
-  /** The codec for which objects with the same fields in another order are the same key. */
+  /** The codec for which object keys are equal regardless of field order. */
   sorted(): KeyCodec<K>
 }
 
@@ -63,12 +63,12 @@ export function partKeys<K>(given: Format<K>): KeyCodec<PartKey<K>> {
   }
 }
 
-/** A text for comparing keys of one format. Keys can have bigints, which JSON has not. */
+/** A string for comparing keys of one format. Keys can contain bigints, which JSON lacks. */
 export function keyText(key: unknown): string {
   return JSON.stringify(key, (_, part: unknown) => (typeof part === 'bigint' ? `${part}n` : part))
 }
 
-/** The same key with the fields of its objects in the order of their names. Objects of classes stay, because their format may need their methods. */
+/** The same key with the fields of its objects sorted by name. Class instances are unchanged, because their format may need their methods. */
 export function withSortedFields<K>(key: K): K {
   if (typeof key !== 'object' || key === null) return key
   if (Array.isArray(key)) return key.map(withSortedFields) as K
@@ -87,7 +87,7 @@ export function sortedFormat<K>(format: Format<K>): Format<K> {
 
 const NO_TOPIC: FormatContext = { topic: '', part: 'key' }
 
-/** Text and numbers are their own id, everything else is found by its bytes. The first character keeps both kinds apart. */
+/** Strings and numbers are their own ID; other keys are identified by their bytes. The first character distinguishes the two kinds. */
 function idOf<K>(key: K, format: Format<K>): string | number {
   if (typeof key === 'number') return key
   if (typeof key === 'string') return key.charCodeAt(0) <= 1 ? `\u0001${key}` : key

@@ -12,12 +12,12 @@ export interface Source {
   readonly forward: (row: Row) => void
 }
 
-/** Event time by arrival waits so long for the next record before it goes on with the clock. */
+/** Processing time waits this long for the next record before it advances with the clock. */
 const ARRIVAL_IDLE_MS = 1000
 
 /**
- * Behind a repartition topic, event time of an idle source goes on with the clock. It must not overtake the next record, which waits there for a commit and takes a
- * moment to arrive, or else the record would be late.
+ * Downstream of a repartition topic, the event time of an idle source advances with the clock. It must not overtake the next record, which waits for a commit and
+ * takes a moment to arrive, or that record would be late.
  */
 export function sourceTime(
   { name, topic, role, at }: SourceNode,
@@ -33,7 +33,7 @@ export function sourceTime(
   })
 }
 
-/** At the end of the name of a step among the channels of a source. */
+/** The suffix of a step's name among the channels of a source. */
 export const OF_STEP = ' @'
 
 export function nodeTimes(

@@ -1,6 +1,6 @@
 import { TimeHeap } from './heap.ts'
 
-/** Rows in asynchronous steps, while which the task takes no more. */
+/** With this many rows in asynchronous steps, the task applies backpressure. */
 const MAX_ROWS = 1_000
 
 /** How long commits wait for a call without a timeout. It is far beyond what a slow call takes. */
@@ -41,13 +41,13 @@ export class Pending {
     if (this.count === 0) for (const { resolve } of this.waiting.splice(0)) resolve()
   }
 
-  /** The task has stopped while nobody was calling it. */
+  /** The task has failed outside of any call to it. */
   fail(error: unknown): void {
     this.failure = { error }
     for (const { reject } of this.waiting.splice(0)) reject(error)
   }
 
-  /** `run` begins what waits for more rows, when nobody will send any. */
+  /** `run` flushes a partial batch when no more rows will arrive. */
   onDrain(run: () => void): void {
     this.drains.push(run)
   }

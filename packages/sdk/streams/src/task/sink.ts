@@ -23,8 +23,8 @@ export interface Destination {
 }
 
 /**
- * Encodes rows, checks them against the rules of their topic, and hands them to the host. If a format has to load something first, such as a schema, the row waits, and so do all rows after it, so
- * that they stay in order.
+ * Encodes rows, checks them against the limits of their topic, and passes them to the host. If a format has to load something first, such as a schema, the
+ * row waits, and so do all later rows, to preserve the order.
  */
 export function sinkOperator(node: SinkNode, to: Destination, pending: PendingWork): Receive {
   const write = node.role === 'topic' ? resultWriter(node, to) : changeWriter(node, to)
@@ -63,8 +63,8 @@ function resultWriter(node: SinkNode, { send, rules, now }: Destination): (row: 
 }
 
 /**
- * For a repartition topic. The steps behind it take an old value back, so they must get it exactly if they got it when it was new: a value that cannot be written counts as
- * missing, whatever the other one is.
+ * For a repartition topic. Downstream steps subtract an old value, so they must receive it exactly if they received it when it was new: a value that cannot be
+ * written is treated as missing, whatever the other one is.
  */
 function changeWriter(node: SinkNode, { send, rules, now }: Destination): (row: Row) => void {
   const write = (row: Row): void => {

@@ -3,14 +3,14 @@ import { buildTopology, joinedTopics, type Topology } from '../graph/topology.ts
 import { sortedFormat } from './keys.ts'
 
 /**
- * Lets objects with the same fields in another order be the same key: in the state, and for the partitions of internal topics. The keys of records stay as they are.
+ * Makes object keys equal regardless of field order: in the state, and for partitioning internal topics. The keys of records are unchanged.
  *
- * Applications that began with an earlier version go on without it, because their keys are in other partitions, and have other bytes in the state.
+ * Applications first started by an earlier version continue without it, because their keys are in other partitions, and encoded differently in the state.
  */
 export function withSortedKeys(topology: Topology): Topology {
   const { name, nodes } = topology
   const own = new Set(nodes.flatMap((node) => (node.kind === 'sink' && node.role === 'repartition' ? node.topic : [])))
-  // Whoever writes the other topics has chosen the partitions for their bytes.
+  // The producers of the other topics have partitioned them by their own bytes.
   const fixed = new Set(
     joinedTopics(topology.parts)
       .filter((group) => group.some((topic) => !own.has(topic)))

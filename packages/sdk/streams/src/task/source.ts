@@ -5,10 +5,10 @@ import { isTime, Row } from '../row.ts'
 import { JSON_FORMAT } from './as-read.ts'
 import { ownTime } from './topic-rules.ts'
 
-/** Has the value before a change, in records of a table on their way through a repartition topic. */
+/** Holds the old value of a change, in the records of a table that pass through a repartition topic. */
 export const OLD_VALUE = 'millrace-old'
 
-/** Decodes a record. Returns null for one that a stream skips because it has no value. Throws what the formats throw. */
+/** Decodes a record. Returns null for a tombstone that a stream skips. Throws what the formats throw. */
 export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRecord, now: number): Row | null {
   const { topic, headers: all } = record
   if (record.value === null && role === 'stream') return null
@@ -72,7 +72,7 @@ export function prepareRecord({ role, key, value }: SourceNode, record: Consumed
 
 /**
  * The function that loads what the formats of these sources need for a record, or null if they need nothing. What does not exist fails when the record is decoded, and
- * `onError` decides. Rejects if nobody can tell yet, for example because a registry does not answer.
+ * `onError` decides. Rejects if that cannot be determined yet, for example because a registry does not respond.
  */
 export function preparation(sources: readonly SourceNode[]): ((record: ConsumedRecord) => Promise<void>) | null {
   const loading = sources.filter(

@@ -14,8 +14,8 @@ export function forState<T>(format: Format<T>): Format<T> {
 const JSON_MARK = Buffer.from('millrace-json ')
 
 /**
- * The format for values on their way through a repartition topic. A schema registry may have no schema for such a topic, because the program has not given one: it
- * reads with that of each record. The values are then written as JSON.
+ * The format for values in a repartition topic. A schema registry may have no schema for such a topic, because the application has not specified one: it
+ * reads with the schema of each record. The values are then written as JSON.
  */
 export function forRepartition<T>(format: Format<T>): Format<T> {
   if (forState(format) === format) return format
@@ -38,8 +38,8 @@ export function forRepartition<T>(format: Format<T>): Format<T> {
 }
 
 /**
- * The format for keys on their way through a repartition topic. If a schema registry has no schema for that topic, keys have the one of `source`, the topic that they
- * meet. JSON would not do: equal keys must have equal bytes, or they are in different partitions.
+ * The format for keys in a repartition topic. If a schema registry has no schema for that topic, keys use that of `source`, the topic that they are
+ * joined with. JSON would not do: equal keys must have equal bytes, or they are in different partitions.
  */
 export function keysOfTopic<T>(format: Format<T>, source: string): Format<T> {
   if (forState(format) === format) return format
@@ -61,18 +61,18 @@ export function keysOfTopic<T>(format: Format<T>, source: string): Format<T> {
   }
 }
 
-/** Objects with one field of these names stand for what JSON does not have. `$object` stands for an object that looks like one of them. */
+/** Objects with one field of these names represent types that JSON lacks. `$object` stands for an object that looks like one of them. */
 const BYTES = '$bytes'
 const BIGINT = '$bigint'
 const DATE = '$date'
 const OBJECT = '$object'
 
-/** On their way through `JSON`, numbers that are not finite and bytes that are no `Buffer` are texts that begin with these. */
+/** While they pass through `JSON`, non-finite numbers and bytes that are not a `Buffer` are strings with these prefixes. */
 const OWN = randomUUID()
 const NUMBER = `${OWN}n`
 const NO_BUFFER = `${OWN}b`
 
-/** How they are stored. Earlier versions read the same state, so it is told by white space, which they ignore. Keys have none: their bytes must stay what they were. */
+/** How they are stored. Earlier versions read the same state, so it is marked by white space, which they ignore. Keys have none: their bytes must not change. */
 const MARKS = [
   [`"${NUMBER}NaN"`, 'null\t'],
   [`"${NUMBER}Infinity"`, 'null\n'],
@@ -80,7 +80,7 @@ const MARKS = [
   [`"${NO_BUFFER}`, '\t"'],
 ] as const
 
-/** JSON that keeps bytes, dates, bigints and numbers that are not finite, which schemas have. */
+/** JSON that preserves bytes, dates, bigints and non-finite numbers, which schemas have. */
 export const extendedJson: PlainFormat<unknown> = {
   encode(value, context?: FormatContext) {
     let text = JSON.stringify(toJson(value, context?.part === 'key'))

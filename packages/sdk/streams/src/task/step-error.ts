@@ -3,17 +3,17 @@ import type { ConsumedRecord } from '@millrace/client'
 import type { Receive } from '../graph/node.ts'
 import type { StreamRecord } from '../row.ts'
 
-/** A record could not be decoded, processed or encoded. `cause` is the error of the program or of the format. */
+/** A record could not be decoded, processed or encoded. `cause` is the error of the user function or of the format. */
 export class StepError extends Error {
   override readonly name = 'StepError'
   readonly retriable = false
   readonly fix =
-    'Correct the step or the record. Or choose that such records are skipped or written to a dead letter queue.'
+    'Fix the step or the record. Or set onError to skip such records or write them to a dead letter queue.'
   /** The name of the step. */
   readonly step: string
-  /** The record as the step got it, or the key and time of a timer; null if its source could not decode it. */
+  /** The record as the step received it, or the key and time of a timer; null if its source could not decode it. */
   readonly record: StreamRecord | null
-  /** The record of the topic with which it began; null if a timer fired. */
+  /** The input record from which it originated; null if a timer fired. */
   readonly input: ConsumedRecord | null
 
   constructor(
@@ -35,7 +35,7 @@ function textOf(cause: unknown): string {
   return typeof cause === 'string' ? cause : inspect(cause)
 }
 
-/** Asks the host of a task about errors. What the host throws stops the task, also if a step or a function of the program catches it on its way. */
+/** Passes errors to the task's host. What the host throws stops the task, even if a step or a user function catches it. */
 export class StepErrors {
   /** The record that is being processed. */
   input: ConsumedRecord | null = null
@@ -57,7 +57,7 @@ export class StepErrors {
     throw this.stop.error
   }
 
-  /** An error belongs to the step that throws it. The steps before it go on as if it had taken the row. */
+  /** An error belongs to the step that throws it. The upstream steps continue as if it had accepted the row. */
   guarded(step: string, receive: Receive): Receive {
     return (row, input) => {
       try {
@@ -68,7 +68,7 @@ export class StepErrors {
     }
   }
 
-  /** Errors meanwhile are those of a record. */
+  /** Errors during the call are attributed to a record. */
   within(record: ConsumedRecord | null, run: () => void): void {
     const before = this.input
     this.input = record
@@ -79,7 +79,7 @@ export class StepErrors {
     }
   }
 
-  /** Makes a call of the task. */
+  /** Runs a call into the task. */
   call(run: () => void): void {
     this.stop = null
     run()

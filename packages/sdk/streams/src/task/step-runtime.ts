@@ -12,7 +12,7 @@ export interface StepEnvironment {
   readonly store: (name: string) => Store<unknown, unknown>
   readonly timerKeys: (store: string) => Iterable<Uint8Array>
   readonly mustPause: () => boolean
-  /** Whether no timer may fire now. */
+  /** Whether timers are paused. */
   readonly holdsTimers: () => boolean
   readonly wallClock: () => number
   readonly comingTime: StepContext['comingTime']
@@ -28,7 +28,7 @@ export interface StepEnvironment {
   readonly failed: StepContext['failed']
 }
 
-/** On a quiet topic, what late records still need stays for almost a day after the clock has ended it. */
+/** On an idle topic, state that late records still need is retained for almost a day after the clock has closed it. */
 const REMEMBERED_MS = 23 * 3_600_000
 
 /** One step of one task: its timers, its event time and its counters. */
@@ -51,9 +51,9 @@ export class StepRuntime implements StepContext {
   hasTimers = false
   private readonly environment: StepEnvironment
   private readonly queues: Readonly<Record<TimerClock, TimerQueue[]>> = { event: [], records: [], wall: [] }
-  /** What the records say. */
+  /** The watermark, as derived from records. */
   private time = -Infinity
-  /** No record that is still to come needs state of this time or before. */
+  /** No future record needs state at or before this time. */
   private past = -Infinity
   /** What `past` was when the last commit began. */
   private committing = -Infinity
@@ -117,8 +117,8 @@ export class StepRuntime implements StepContext {
   }
 
   /**
-   * Event time has come so far in all steps before this one, and they have handed on what their timers made of it. Only now does it pass here, so that a window does
-   * not close before the windows that feed it. Returns when the clock has something to do the next time.
+   * All upstream steps have reached this watermark, and have emitted the results of their timers. Only now does it advance here, so that a window does
+   * not close before the windows that feed it. Returns when the clock next has work due.
    */
   moveTime(time: number, clock: number): number {
     this.time = time
@@ -142,7 +142,7 @@ export class StepRuntime implements StepContext {
     return this.nextOf(clock) <= this.fired[clock]
   }
 
-  /** When the next timer may be due, or Infinity: by the clock of the machine, or in event time without another record. */
+  /** When the next timer may be due, or Infinity: by the wall clock, or in event time without another record. */
   next(clock: 'event' | 'wall'): number {
     if (clock === 'wall') return this.nextOf('wall')
     return Math.min(this.nextOf('event'), this.nextOf('records') + REMEMBERED_MS)

@@ -13,7 +13,7 @@ export interface Store<K, V> {
   /** `timestamp` is the event time of the value. The record in the changelog has it, too. */
   set(key: K, value: V, timestamp: number): void
   delete(key: K, timestamp: number): void
-  /** For values that a program may have changed in place all the same. Throws if `set` would now, and the key then has its value as it was set. */
+  /** For values that an application may have mutated anyway. Throws if `set` would now, and the key then keeps its value as it was set. */
   checkAgain?(key: K): void
 }
 
@@ -22,32 +22,32 @@ export interface StoreEntry<V> {
   readonly timestamp: number
 }
 
-/** A store as plain data. Its changelog has the same keys and values, so that other programs can read the state. */
+/** A store as plain data. Its changelog has the same keys and values, so that other applications can read the state. */
 // oxlint-disable-next-line typescript/no-explicit-any -- Stores of all types are in one list.
 export interface StoreSpec<K = any, V = any> {
   readonly name: string
   readonly keys: KeyCodec<K>
   readonly value: Format<V>
-  /** A global table needs no changelog: each worker reads this topic of the program. */
+  /** A global table needs no changelog: each worker reads this input topic. */
   readonly source?: string
-  /** The topic that a table was made from. */
+  /** The source topic of a table. */
   readonly topic?: string
   /**
    * The same topic if earlier versions restored the table from it, and had no changelog. That topic may lack values by now: compaction leaves only the
    * last one of a key, which the task may not have processed yet.
    */
   readonly seed?: string
-  /** What a query answers for a stored value; undefined if it does not exist for queries. Default: the value. */
+  /** What a query returns for a stored value; undefined to hide it from queries. Default: the value. */
   readonly shown?: (value: V) => unknown
   /** `internal` stores have lists and timers of a step. They are of no use to a query. */
   readonly role: 'table' | 'windows' | 'internal'
-  /** Earlier versions of this library do not have it. Their workers would take a description that names it for one whose state they lose. */
+  /** Unknown to earlier versions of this library. Their workers would treat a description that lists it as a loss of state. */
   readonly isAdded?: boolean
-  /** Its keys are asked for when a task starts. */
+  /** Its keys are loaded when a task starts. */
   readonly hasTimers?: boolean
   /**
-   * Whether its changes are written before or after those of the other stores. Without transactions, a crash can leave a part of a commit behind: a timer must be there
-   * before what it is for, and a row that waits must stay until its results are written.
+   * Whether its changes are written before or after those of the other stores. Without transactions, a crash can leave a partial commit: a timer must be written
+   * before the state that it serves, and a buffered row must remain until its results are written.
    */
   readonly writeOrder?: 'first' | 'last'
 }
@@ -60,7 +60,7 @@ export interface StoredValue {
 
 export type ReadCommitted = (key: Uint8Array) => StoredValue | undefined
 
-/** A change for the database and for the changelog. `value` is null for a deletion. */
+/** A change for the database and for the changelog. `value` is null for a tombstone. */
 export interface StoreChange {
   readonly store: string
   readonly key: Uint8Array
@@ -86,17 +86,17 @@ interface Entry<K, V> extends StoreEntry<V> {
 
 export interface StoreOptions {
   readonly read: ReadCommitted
-  /** How many unchanged entries stay in memory. */
+  /** How many clean entries are cached. */
   readonly capacity: number
-  /** Whether values cannot be changed in place. */
+  /** Whether values are frozen. */
   readonly freezes?: boolean
-  /** Those of the changelog. */
+  /** The limits of the changelog. */
   readonly rules?: () => TopicRules
   /** As `checksState` of the task. */
   readonly checks?: boolean
 }
 
-/** The commit has a value that cannot be stored. Nobody knows of which record. */
+/** The commit has a value that cannot be stored. It is unknown which record it came from. */
 export class UnstorableError extends Error {
   override readonly name = 'UnstorableError'
 
@@ -107,7 +107,7 @@ export class UnstorableError extends Error {
 
 /**
  * The state of one store in one task. Changes stay in memory until the task is committed, so an aborted transaction leaves nothing behind, and a key
- * that changes often is written once. Unchanged entries are kept for later reads: `recent` has those that were used since the last time it was full, and
+ * that changes often is written once. Clean entries are cached in two generations: `recent` has those used since it was last full, and
  * `older` those before.
  */
 export class TaskStore<K, V> implements Store<K, V> {
@@ -121,7 +121,7 @@ export class TaskStore<K, V> implements Store<K, V> {
   private recent = new Entries<K, V>()
   private older = new Entries<K, V>()
   private dirty: Entry<K, V>[] = []
-  /** Whether changes were taken that `readCommitted` may not know yet. */
+  /** Whether changes were taken that `readCommitted` may not return yet. */
   private isWriting = false
 
   constructor(spec: StoreSpec<K, V>, topic: string, options: StoreOptions) {
@@ -145,7 +145,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     let entry = this.recent.get(group, id)
     if (entry !== undefined) return entry
     entry = this.older.get(group, id) ?? this.committed(key)
-    // A global table is read by others for long without a commit.
+    // Others read a global table for a long time without a commit.
     if (this.capacity > 0 && !this.isWriting && this.recent.size >= this.capacity + 2 * this.dirty.length) this.trim()
     this.recent.add(group, id, entry)
     return entry
@@ -166,7 +166,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     if (entry.isDirty) this.check(entry, entry.value)
   }
 
-  /** The changes since the last call, each key once. They must be committed, or the task be given up. Throws `UnstorableError`. */
+  /** The changes since the last call, each key once. They must be committed, or the task be discarded. Throws `UnstorableError`. */
   takeChanges(): StoreChange[] {
     let changes: StoreChange[]
     try {
@@ -183,7 +183,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     return changes
   }
 
-  /** Called when `readCommitted` answers with all changes that were taken: only then may an entry leave the memory. */
+  /** Called when `readCommitted` returns all changes that were taken: only then may an entry be evicted. */
   trim(): void {
     this.isWriting = false
     if (this.recent.size < this.capacity || this.recent.size === 0) return
@@ -216,7 +216,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     try {
       entry.checked = this.encode(entry.key, value, entry.timestamp).value
     } catch (error) {
-      // A function may have changed the value in place before it has set it.
+      // A function may have mutated the value before setting it.
       if (!entry.isDirty) entry.value = this.committed(entry.key).value
       else if (entry.checked !== null) entry.value = this.spec.value.decode(entry.checked, this.context.value)
       throw error
@@ -228,7 +228,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     const key = keys.encode(given, this.context.key)
     const bytes = value === undefined ? null : asBytes(format.encode(value, this.context.value))
     const problem = sizeRefusal(this.rules(), key.length + (bytes?.length ?? 0) + INTERNAL_BYTES)
-    if (problem !== null) throw new RefusedError(`the value in the state ${store} ${problem}`)
+    if (problem !== null) throw new RefusedError(`the value in the state store ${store} ${problem}`)
     return { store, key, value: bytes, timestamp }
   }
 

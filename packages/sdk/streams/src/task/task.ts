@@ -17,11 +17,11 @@ import { type Source, sourceTime, OF_STEP, nodeTimes } from './part-times.ts'
 import { NO_RULES, type TopicRules } from './topic-rules.ts'
 
 /**
- * One part of the topology for one partition. It has no threads, promises or clocks of its own: records and the time come in through `process` and
+ * One sub-topology for one partition. It has no threads, promises or clocks of its own: records and the time come in through `process` and
  * `advance`, and outputs leave through the host before these return, apart from those of asynchronous steps.
  *
  * The cycle of a worker: `process` records; `await settled()`; `commit()`; write outputs, changelog and offsets in a transaction; write the changes to
- * the database; `written()`. After a failure the task is thrown away, and a new one begins with what is in the database.
+ * the database; `written()`. After a failure the task is discarded, and a new one starts from the database.
  */
 export class Task {
   readonly id: string
@@ -34,29 +34,29 @@ export class Task {
   /** The steps with timers. */
   private readonly timed: readonly StepRuntime[]
   private readonly sinks: readonly SinkNode[]
-  /** Event time at steps and sinks, in the order in which rows pass them. */
+  /** The watermarks of steps and sinks, in topological order. */
   private readonly times: ReadonlyMap<string, NodeTime>
   /** Whether there was an earlier run that has committed something. */
   private readonly hasRun: boolean
-  /** What the last marker for each topic has told. */
+  /** The last marker sent to each topic. */
   private readonly markers = new Map<string, string>()
   private readonly pending = new Pending()
   private readonly changes: Changes
   private readonly equalKey: StepContext['equalKey']
   private readonly keyId: StepContext['keyId']
-  /** A clock that never jumps, for all that has to do with event time. */
+  /** A monotonic clock, for everything related to event time. */
   private now: number
-  /** The clock of the machine, for the timers that the program has set by it. */
+  /** The wall clock, for the application's wall-clock timers. */
   private wallClock: number
-  /** The time up to which such timers fire. It stays while some are left, or records would never have their turn beside timers that set the next ones. */
+  /** The time up to which such timers fire. It is fixed while some are left, or timers that set further timers would starve the records. */
   private wallTimers = -Infinity
   private hasWallTimersLeft = false
   /** For errors: the records of rows that are in asynchronous steps. */
   private readonly inputs = new WeakMap<Row, ConsumedRecord>()
   private hasEnded = false
-  /** Before it has heard which records there are, the clock does not count, and timers that were due before the start still have to fire. */
+  /** Until it knows which topics have records, the clock is ignored, and timers that were due before the start still have to fire. */
   private isNew = true
-  /** Whether event time of a source has changed, and that of the steps not yet. */
+  /** Whether the watermark of a source has changed, and has not yet been propagated to the steps. */
   private hasMoved = false
 
   constructor(options: TaskOptions) {
@@ -99,7 +99,7 @@ export class Task {
     this.times = nodeTimes(part, { sources: this.sources, steps, times: options.times ?? {} })
   }
 
-  /** Processes a record of one of the part's topics. Until the first `advance` has said otherwise, no topic counts as having other records. */
+  /** Processes an input record. Until the first `advance` reports otherwise, no topic is assumed to have further records. */
   process(record: ConsumedRecord): void {
     if (this.isNew) {
       this.advance(this.now)
@@ -115,8 +115,8 @@ export class Task {
   }
 
   /**
-   * Moves the clock, by which silent inputs are recognised. The first call is for the timers that were due before the start: only from the next one on does the clock
-   * count. `unread` has the topics with records that this task has not processed yet. Timers of the program fire by `wallClock`, which can jump.
+   * Advances the clock that detects idle inputs. The first call only fires the timers that were due before the start: the clock applies from the second call
+   * on. `unread` has the topics with records that this task has not processed yet. The application's timers fire by `wallClock`, which can jump.
    */
   advance(now: number, unread: readonly string[] = [], wallClock: number = now): void {
     this.now = Math.max(this.now, now)
@@ -132,7 +132,7 @@ export class Task {
     this.hasWallTimersLeft = this.timed.some((step) => step.isDueBy('wall'))
   }
 
-  /** When `advance` may have something to do, if no record comes before: nobody needs to wake the task until then. Infinity: never. */
+  /** When `advance` may have something to do, if no record comes before: the task can sleep until then. Infinity: never. */
   wakeAt(): number {
     let wake = this.pending.next
     for (const step of this.steps) {
@@ -144,8 +144,8 @@ export class Task {
   }
 
   /**
-   * The markers that have to be written to all partitions of the repartition topics, after the records that were sent before. Ask often, such as every 200 ms:
-   * without records there are none, because event time goes on by itself behind an idle task.
+   * The markers that have to be written to all partitions of the repartition topics, after the records that were sent before. Poll often, such as every 200 ms:
+   * without records there are none, because event time advances by itself downstream of an idle task.
    */
   takeMarkers(): { readonly topic: string; readonly marker: Marker }[] {
     return this.sinks.flatMap(({ role, name, topic }) => {
@@ -154,7 +154,7 @@ export class Task {
       if (role === 'topic' || reached === undefined) return []
       const { isIdle, next } = reached
       const time = reached.time === -Infinity ? null : reached.time
-      // The tasks behind a new one expect records of it anyway. In an earlier run it may have told them that it is idle.
+      // Downstream tasks expect records from a new task anyway. In an earlier run it may have reported that it is idle.
       if (last === undefined && time === null && !isIdle && !this.hasRun) return []
       const told = { from: this.id, time, isIdle, ...(isIdle && next < Infinity ? { next } : {}) }
       if (JSON.stringify(told) === last) return []
@@ -185,12 +185,12 @@ export class Task {
     return this.pending.settled()
   }
 
-  /** A commit has waited so much longer for `settled`. Calls without a timeout fail when that is too long. */
+  /** A commit has waited this much longer for `settled`. Calls without a timeout fail when the total is too long. */
   waited(ms: number): void {
     this.pending.waited(ms)
   }
 
-  /** The task is given up. Asynchronous steps begin nothing more, because another task begins with the last commit. */
+  /** Abandons the task. Asynchronous steps start no more calls, because another task resumes from the last commit. */
   end(): void {
     this.hasEnded = true
   }
@@ -211,17 +211,17 @@ export class Task {
     for (const step of this.steps) step.written()
   }
 
-  /** The database was changed by somebody else. */
+  /** The database was changed externally. */
   forget(): void {
     for (const store of this.stores.values()) store.forget()
   }
 
-  /** The present state of a store, with the changes that are not committed yet. */
+  /** The current state of a store, with the changes that are not committed yet. */
   store(name: string): Store<unknown, unknown> | undefined {
     return this.stores.get(name)
   }
 
-  /** Event time of each topic that the task reads; -Infinity before the first record. */
+  /** The watermark of each topic that the task reads; -Infinity before the first record. */
   eventTimes(): ReadonlyMap<string, number> {
     return new Map(this.sources.map(({ node, time }) => [node.topic, time.time]))
   }
@@ -231,7 +231,7 @@ export class Task {
     return Object.fromEntries(this.steps.map(({ node, counters }) => [node.name, counters]))
   }
 
-  /** Creates the operators, the last ones first, because each needs the functions of those behind it. */
+  /** Creates the operators in reverse order, because each needs the functions of those downstream. */
   private operators(
     part: Part,
     { lates = {}, mayRepeat = false }: TaskOptions,
@@ -304,7 +304,7 @@ export class Task {
     if (isChanged) for (const time of this.times.values()) time.update()
   }
 
-  /** By source. The first one also has the times of steps that have gone on without an idle source. */
+  /** By source. The first one also has the times of steps that have advanced without an idle source. */
   private reachedTimes(): TaskCommit['times'] {
     const ahead = Array.from(this.times)
       .filter(([, time]) => time.isAhead)
@@ -342,7 +342,7 @@ export class Task {
     }
   }
 
-  /** Nobody calls the task when an asynchronous step has a result, so `settled` reports what the host throws. */
+  /** No call into the task is active when an asynchronous step has a result, so `settled` reports what the host throws. */
   private outsideOfCalls(run: () => void): void {
     try {
       this.errors.call(run)
@@ -354,7 +354,7 @@ export class Task {
 
 type Receivers = ReadonlyMap<string, Receive>
 
-/** The function that hands a row to all nodes behind an output. */
+/** The function that emits a row to all nodes downstream of an output. */
 function forwarder({ nodes }: Part, from: Input, receivers: Receivers): (row: Row) => void {
   const targets = nodes.flatMap((target) =>
     inputsOf(target).flatMap(({ node, output }, input) =>
@@ -366,7 +366,7 @@ function forwarder({ nodes }: Part, from: Input, receivers: Receivers): (row: Ro
   if (targets.length === 1) return (row) => first.receive(row, first.input)
   const last = targets.length - 1
   return (row) => {
-    // A function may change its value in place, and the other steps have the same one.
+    // A function may mutate its value, which the other steps share.
     for (const [at, { receive, input }] of targets.entries()) receive(at < last ? row.copy() : row, input)
   }
 }

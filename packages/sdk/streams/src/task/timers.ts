@@ -11,9 +11,9 @@ const BUCKET_MS = 1000
 /**
  * Keys of the lists. A step can have timers of all clocks in one store.
  *
- * - `event`: event time, which goes on with the clock while there are no records.
- * - `records`: event time as the records say it. For the end of what late records still need.
- * - `wall`: the clock of the machine.
+ * - `event`: event time, which advances with the clock while the inputs are idle.
+ * - `records`: the watermark, as derived from records. For expiring the state that late records still need.
+ * - `wall`: the wall clock.
  */
 export type TimerClock = 'event' | 'records' | 'wall'
 
@@ -94,9 +94,9 @@ export class TimerQueue implements Timers {
     this.lists.remove(this.clock, bucket, (item) => item.time === time && this.keyId(item.value) === id)
   }
 
-  /** Calls `onTimer` for all timers up to `now`, in the order of their times, and once for each time, key and mark. */
+  /** Calls `onTimer` for all timers up to `now`, in timestamp order, and once for each time, key and mark. */
   fire(now: number): void {
-    // A timer that was set since the last call is another one, also if its time is the same.
+    // A timer that was set since the last call is a new one, even if its time is the same.
     this.firing = -Infinity
     while (this.next <= now)
       if (this.far.next <= this.near.next) this.load(this.far.take())

@@ -1,24 +1,24 @@
 import type { RecordHeader } from '@millrace/client'
 
-/** What a topic takes. A task checks each record where it is made, because a commit that is refused cannot tell which input is to blame. */
+/** The limits of a topic. A task checks each record where it is created, because a rejected commit does not identify the input that caused it. */
 export interface TopicRules {
-  /** Of a batch. */
+  /** The maximum size of a batch. */
   readonly mostBytes: number
   readonly isCompacted: boolean
   /** How far a timestamp may be before the clock, and after it. */
   readonly beforeMs: number
   readonly afterMs: number
-  /** Timestamps that the broker has refused although the limits allow them. */
+  /** Timestamps that the broker has rejected although the limits allow them. */
   readonly refusedTimes?: ReadonlySet<number>
 }
 
-/** The size is what a request can have. */
+/** The size limit is that of a request. */
 export const NO_RULES: TopicRules = { mostBytes: 100e6, isCompacted: false, beforeMs: Infinity, afterMs: Infinity }
 
-/** A producer writes the differences between the timestamps of a batch, and larger ones would be rounded. */
+/** A producer writes the timestamps of a batch as deltas, and larger ones would be rounded. */
 const LAST_TIMESTAMP = 2 ** 52
 
-/** A topic would refuse a record. */
+/** A topic would reject a record. */
 export class RefusedError extends RangeError {}
 
 /** The content of a record. */
@@ -29,12 +29,12 @@ export interface Written {
   readonly timestamp: number
 }
 
-/** Timestamps of records have no fractions, and none is before 1970. */
+/** Record timestamps are integers, and not before 1970. */
 export function timestampOf(time: number): number {
   return Math.max(0, Math.floor(time))
 }
 
-/** Why a topic would refuse a record now; null if it takes it. */
+/** Why a topic would reject a record now; null if it accepts it. */
 export function refusal(rules: TopicRules, record: Written, now: number): string | null {
   if (rules.isCompacted && record.key === null) return 'has no key, and the topic is compacted (cleanup.policy)'
   return timeRefusal(rules, record.timestamp, now) ?? sizeRefusal(rules, batchBytes(record))
@@ -48,14 +48,14 @@ export function timeRefusal(rules: TopicRules, time: number, now: number): strin
   if (timestamp < now - rules.beforeMs)
     return `has the timestamp ${timestamp}, more than ${rules.beforeMs} ms before the clock of this machine (message.timestamp.before.max.ms)`
   if (rules.refusedTimes?.has(timestamp) !== true) return null
-  return `has the timestamp ${timestamp}, which the topic has refused (message.timestamp.before.max.ms or message.timestamp.after.max.ms)`
+  return `has the timestamp ${timestamp}, which the topic has rejected (message.timestamp.before.max.ms or message.timestamp.after.max.ms)`
 }
 
 export function sizeRefusal({ mostBytes }: TopicRules, bytes: number): string | null {
-  return bytes <= mostBytes ? null : `has ${bytes} bytes, and its topic takes ${mostBytes} (max.message.bytes)`
+  return bytes <= mostBytes ? null : `has ${bytes} bytes, and its topic accepts at most ${mostBytes} (max.message.bytes)`
 }
 
-/** What a record of an internal topic has beside its key and value, at most: the batch, and the headers for its time and its old value. */
+/** The maximum overhead of a record in an internal topic: the batch, and the headers for its event time and its old value. */
 export const INTERNAL_BYTES = 150
 
 const BATCH_HEADER_BYTES = 61
@@ -73,15 +73,15 @@ function withLength(bytes: number): number {
   return lengthBytes(bytes) + bytes
 }
 
-/** A length is a varint with a sign. */
+/** A length is a signed varint. */
 function lengthBytes(length: number): number {
   return Math.ceil((33 - Math.clz32(length)) / 7)
 }
 
-/** Has the event time of a record of an internal topic, if its timestamp cannot. It is the first header. */
+/** Holds the event time of a record in an internal topic, if its timestamp cannot. It is the first header. */
 const OWN_TIME = 'millrace-early'
 
-/** The record for an internal topic, which must keep any event time, whatever timestamps it takes. */
+/** The record for an internal topic, which must preserve any event time, whatever timestamps it accepts. */
 export function withAnyTime<R extends Written>(record: R, rules: TopicRules, now: number): R {
   const { timestamp: time, headers } = record
   const isRefused = timeRefusal(rules, time, now) !== null
@@ -97,7 +97,7 @@ export function ownTime(record: Pick<Written, 'timestamp' | 'headers'>): Pick<Wr
   return { timestamp: Number(Buffer.from(first.value ?? '0').toString()), headers: record.headers.slice(1) }
 }
 
-/** The result of a format, which a program may have written. */
+/** Validates the output of a format, which may be user-defined. */
 export function asBytes(encoded: unknown): Uint8Array {
   if (encoded instanceof Uint8Array) return encoded
   if (typeof encoded === 'string') return Buffer.from(encoded)
