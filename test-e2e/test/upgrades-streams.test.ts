@@ -215,6 +215,6 @@ describe.each(releases.filter((release) => release !== FIRST_RELEASE))('streams 
     await send('saved', AFTER)
     const { logged } = await runManual('saved', join(folder, 'empty'), [/^await app\.run/])
     await expectAllResults('saved')
-    expect(logged).toContain('saved/saved-events-0: state is downloaded from a snapshot')
+    expect(logged).toContain('saved/saved-events-0: downloading state from a snapshot')
   })
 })

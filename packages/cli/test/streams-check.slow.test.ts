@@ -33,7 +33,7 @@ it('says whether a program can go on with the state of its application', async (
   expect((await check(EXAMPLE)).stdout).toContain('set dropState to ["totals"]')
   expect(await check(EXAMPLE, '--drop-state', 'totals')).toMatchObject({
     code: 0,
-    stdout: expect.stringContaining('- hourly is new and begins without state') as string,
+    stdout: expect.stringContaining('- hourly is new and starts without state') as string,
   })
 
   await writeFile(file, '{}')

@@ -76,9 +76,13 @@ export class Builder {
   /** Stores are named after their step, so a name can collide with that of another step's store. */
   private addStore(name: string, { name: step }: Node): void {
     if (this.stores.has(name))
-      throw new MillraceError('CONFIG_INVALID', `step ${step} needs the state store ${name}, which belongs to another step`, {
-        fix: 'Rename one of the two steps.',
-      })
+      throw new MillraceError(
+        'CONFIG_INVALID',
+        `step ${step} needs the state store ${name}, which belongs to another step`,
+        {
+          fix: 'Rename one of the two steps.',
+        },
+      )
     this.stores.add(name)
   }
 

@@ -158,7 +158,10 @@ function kindOf(name: string, options: WindowOptions): Kind {
       "Specify one of tumbling, hopping, sliding and session, as in { tumbling: '1h' }.",
     )
   if ('zone' in options && ('sliding' in options || 'session' in options))
-    throw invalid(`step ${name}: ${found[0]} windows do not support zone`, 'Remove it: the records determine their bounds.')
+    throw invalid(
+      `step ${name}: ${found[0]} windows do not support zone`,
+      'Remove it: the records determine their bounds.',
+    )
   if ('sliding' in options) {
     const sizeMs = durationMs(options.sliding, 'sliding')
     return {

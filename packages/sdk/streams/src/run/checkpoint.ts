@@ -4,7 +4,7 @@ import { join } from 'node:path'
 
 /** SSTables are immutable: once written, they are only deleted. */
 const TABLE = /\.ldb$/
-/** The database as of the last start, its info log, and its lock file. */
+/** The info logs of the current and the previous run, and the lock file. */
 const LEFT_OUT = /^(LOG|LOG\.old|LOCK)$/
 
 /** Copies a closed database into a new directory. SSTables are hard-linked, so gigabytes take milliseconds. */

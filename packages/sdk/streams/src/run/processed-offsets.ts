@@ -148,7 +148,7 @@ export class ProcessedOffsets {
     return this.idsOf(own.length > 0 ? own : fed).some((id) => states.includes(id))
   }
 
-  /** The changelogs of the steps whose current state includes the records. */
+  /** The names of the steps whose current state includes the records. */
   private containing(last: Processed, steps: readonly NodeDescription[]): string[] {
     const { version = 0 } = aboutIn(last)
     const has = (step: string): boolean =>

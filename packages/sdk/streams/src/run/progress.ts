@@ -23,7 +23,7 @@ export interface Progress extends CommittedLives {
   readonly committed: Committed
   /** Whether the group lacks a commit of the task for one of its inputs, or `ProcessedOffsets` lacks its copy. */
   readonly lacksCommit?: boolean
-  /** The time of that commit, in milliseconds since 1970; null if an earlier version made it. */
+  /** The time of the last commit, in milliseconds since 1970; null if an earlier version made it. */
   readonly committedAt: number | null
   /**
    * Topics that may have lost tombstones which their tables have not seen, such as recreated topics. Each commit records this until the tables have been

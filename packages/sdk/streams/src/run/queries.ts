@@ -158,8 +158,12 @@ function keyElsewhere(store: string, place: string): MillraceError {
 }
 
 function movedAway(store: string, place: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', `A partition of ${store} moved to ${place} while its entries were being read.`, {
-    retriable: true,
-    fix: 'Read the entries again.',
-  })
+  return new MillraceError(
+    'REQUEST_REFUSED',
+    `A partition of ${store} moved to ${place} while its entries were being read.`,
+    {
+      retriable: true,
+      fix: 'Read the entries again.',
+    },
+  )
 }

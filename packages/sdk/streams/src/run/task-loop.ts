@@ -281,7 +281,10 @@ export class TaskLoop {
           answered = { rows, at: now, isEnding: ending.aborted }
         if (!dropped.aborted && now - answered.at < settings.closeTimeoutMs) continue
         if (ending.aborted) throw unanswered(rows)
-        settings.log.warn({ task: task.id, rows }, 'the commit is waiting for calls that do not complete: set a timeout for them')
+        settings.log.warn(
+          { task: task.id, rows },
+          'the commit is waiting for calls that do not complete: set a timeout for them',
+        )
         answered.at = now
       }
     } finally {
@@ -364,9 +367,13 @@ export class TaskLoop {
 }
 
 function unusable(topic: string, problem: string): MillraceError {
-  return new MillraceError('CONFIG_INVALID', `The internal topic ${topic} rejects watermark markers: the record ${problem}.`, {
-    fix: 'Remove that setting from the topic.',
-  })
+  return new MillraceError(
+    'CONFIG_INVALID',
+    `The internal topic ${topic} rejects watermark markers: the record ${problem}.`,
+    {
+      fix: 'Remove that setting from the topic.',
+    },
+  )
 }
 
 function unanswered(rows: number): MillraceError {

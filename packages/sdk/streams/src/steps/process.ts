@@ -76,7 +76,7 @@ class ProcessOperator implements ProcessContext {
   key: unknown = null
   timestamp = 0
   headers: readonly RecordHeader[] = NO_HEADERS
-  /** The headers of the record, which the functions may forward. */
+  /** The value and bytes of the record, which the functions may forward. */
   value: unknown = undefined
   bytes: Uint8Array | null = null
   readonly state: Record<string, KeyState<unknown>> = {}
@@ -88,7 +88,7 @@ class ProcessOperator implements ProcessContext {
   private fired = -Infinity
   /** The states whose entries expire. */
   private readonly stores: ExpiringStore<unknown, unknown>[] = []
-  /** Those of `state`. */
+  /** The stores of `state`. */
   private readonly all: Store<unknown, unknown>[] = []
   private readonly times: Store<unknown, TimerTimes>
   private readonly emit: (row: Row) => void
@@ -122,7 +122,8 @@ class ProcessOperator implements ProcessContext {
       set: (name, given, { clock = 'event' } = {}) => {
         // This is how applications express "never".
         const time = given === Number.MAX_SAFE_INTEGER ? LAST_TIME : given
-        if (!isTime(time)) throw new TypeError(`a timer needs a timestamp in milliseconds since 1970, not ${String(time)}`)
+        if (!isTime(time))
+          throw new TypeError(`a timer needs a timestamp in milliseconds since 1970, not ${String(time)}`)
         const at = Math.ceil(time)
         const { [name]: before, ...others } = this.times.get(this.key) ?? {}
         if (before?.at === at && before.clock === clock) return

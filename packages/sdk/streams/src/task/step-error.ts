@@ -7,8 +7,7 @@ import type { StreamRecord } from '../row.ts'
 export class StepError extends Error {
   override readonly name = 'StepError'
   readonly retriable = false
-  readonly fix =
-    'Fix the step or the record. Or set onError to skip such records or write them to a dead letter queue.'
+  readonly fix = 'Fix the step or the record. Or set onError to skip such records or write them to a dead letter queue.'
   /** The name of the step. */
   readonly step: string
   /** The record as the step received it, or the key and time of a timer; null if its source could not decode it. */

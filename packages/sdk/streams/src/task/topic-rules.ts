@@ -52,7 +52,9 @@ export function timeRefusal(rules: TopicRules, time: number, now: number): strin
 }
 
 export function sizeRefusal({ mostBytes }: TopicRules, bytes: number): string | null {
-  return bytes <= mostBytes ? null : `has ${bytes} bytes, and its topic accepts at most ${mostBytes} (max.message.bytes)`
+  return bytes <= mostBytes
+    ? null
+    : `has ${bytes} bytes, and its topic accepts at most ${mostBytes} (max.message.bytes)`
 }
 
 /** The maximum overhead of a record in an internal topic: the batch, and the headers for its event time and its old value. */

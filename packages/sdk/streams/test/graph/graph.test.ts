@@ -66,11 +66,11 @@ it('tells which steps would lose their state', () => {
   const difference = (after: App): string =>
     differenceAsText(compareTopologies(JSON.parse(JSON.stringify(before)) as typeof before, after.describe('json')))
   expect(difference(revenue())).toBe('')
-  expect(difference(revenue({ late: '1h' }))).toBe('hourly keeps its state and has other settings')
+  expect(difference(revenue({ late: '1h' }))).toBe('hourly keeps its state and has different settings')
   expect(difference(revenue({ size: '2h' }))).toBe('hourly loses its state: tumbling was 1h and is 2h now')
   expect(difference(revenue({ name: 'income' }))).toBe('hourly loses its state: the application was named revenue')
   expect(difference(revenue({ step: 'per-hour' }))).toBe(
-    'hourly loses its state: there is no step of this name any more\nper-hour is new and begins without state',
+    'hourly loses its state: the step no longer exists\nper-hour is new and starts without state',
   )
 })
 
@@ -90,17 +90,17 @@ it.each([
   [
     'a step without a name',
     (app: App) => (app.stream('a') as Stream<string, Uint8Array>).aggregate('', { n: count() }),
-    'must be text',
+    'must be a string',
   ],
   [
     'two steps with one name',
     (app: App) => [1, 2].map(() => (app.stream('a') as Stream<string, Uint8Array>).aggregate('n', { n: count() })),
-    'two steps with the name n',
+    'two steps are named n',
   ],
   [
     'windows that leave records out',
     (app: App) => app.stream('a').window({ hopping: '1m', every: '2m' }).aggregate('n', {}, { emit: 'onClose' }),
-    'leave records out',
+    'would skip records',
   ],
   [
     'a missing choice of emit',
@@ -127,7 +127,7 @@ it.each([
         .stream('a')
         .window({ tumbling: '1m', session: '1m' } as never)
         .aggregate('n', {}, { emit: 'onClose' }),
-    'one kind, not tumbling and session',
+    'exactly one type, not tumbling and session',
   ],
   [
     'a taken name for an aggregate',
@@ -141,7 +141,7 @@ it.each([
       input.aggregate('a-left', { n: count() })
       return input.join('a', input, { within: '1m' }, (l) => l)
     },
-    'step a needs a store a-left, which another step has',
+    'step a needs the state store a-left, which belongs to another step',
   ],
   ['a branch named rest', (app: App) => app.stream('a').branch({ rest: () => true }), 'cannot be named rest'],
 ])('refuses %s, with what to do', (_, declare, message) => {

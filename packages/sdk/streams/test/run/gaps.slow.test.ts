@@ -76,7 +76,7 @@ it('notices on another disk that the topic of a table was created again', async 
   await using cluster = await startCluster(WITH_ADA)
   const app = await withoutUsers(cluster)
   await using refused = await startWorker(cluster, app, { stateDir: await stateFolder() })
-  await expect(results(cluster, refused, 2)).rejects.toThrow('the topic was deleted and created again')
+  await expect(results(cluster, refused, 2)).rejects.toThrow('the topic was deleted and recreated')
   await using next = await startWorker(cluster, app, { stateDir: await stateFolder(), onOutOfRange: 'earliest' })
   expect(await results(cluster, next, 2)).toEqual(['"Ada"', '"nobody"'])
 })

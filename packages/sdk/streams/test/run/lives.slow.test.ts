@@ -122,7 +122,7 @@ it('a table whose topic was created again loses the values of the old one, if it
   await cluster.client.admin.createTopic({ name: 'users' })
   await cluster.send('users', [{ key: 'bob', value: { city: 'Chur' } }])
   await using second = await startWorker(cluster, cities(), { stateDir })
-  await expect(second.finished).rejects.toThrow('the topic was deleted and created again')
+  await expect(second.finished).rejects.toThrow('the topic was deleted and recreated')
   await using _ = await startWorker(cluster, cities(), { stateDir, onOutOfRange: 'earliest' })
   await expect.poll(() => counts(cluster)).toEqual({ Bern: 0, Chur: 1 })
 })

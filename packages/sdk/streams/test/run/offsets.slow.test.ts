@@ -117,7 +117,7 @@ it('goes on with its state on another disk if its only input was created again, 
   await cluster.client.admin.createTopic({ name: 'orders' })
   await cluster.send('orders', [order])
   const stateDir = await stateFolder()
-  expect(await outcomeOf(cluster, stateDir, 2)).toContain('the topic was deleted and created again')
+  expect(await outcomeOf(cluster, stateDir, 2)).toContain('the topic was deleted and recreated')
   await using _ = await startWorker(cluster, totals(), { stateDir, onOutOfRange: 'earliest' })
   expect((await results(cluster, 3)).at(-1)).toBe('{"n":3}')
 })

@@ -52,7 +52,7 @@ it('answers queries by key and range, also for windows, and tells which worker h
     expect(await owner.store('hourly').get(key)).toEqual({ n: 1 })
     expect(await owner.store('hourly').get(key, HOUR)).toEqual({ n: 1 })
     expect(await owner.store('hourly').get(key, 5 * HOUR)).toBeUndefined()
-    await expect(other.store('totals').get(key)).rejects.toThrow(`that ${address} has`)
+    await expect(other.store('totals').get(key)).rejects.toThrow(`that ${address} owns`)
     const windows = await all(owner.store('hourly').entries({ from: key, to: key, since: HOUR }))
     expect(windows).toEqual([
       { key, start: HOUR, value: { n: 1 } },
@@ -160,7 +160,7 @@ it('entries go on when their task starts again, and reject when it has moved awa
   await using second = await startWorker(cluster, counts(), { stateDir: await stateFolder() })
   await expect.poll(() => second.tasks.length).toBe(1)
   await expect(all(entries)).rejects.toMatchObject({
-    message: expect.stringContaining('has moved to another worker'),
+    message: expect.stringContaining('moved to another worker'),
     retriable: true,
   })
 })
@@ -171,7 +171,7 @@ it('a query for a task that cannot start ends after its timeout, or with the wor
   await using _lock = await State.open(join(stateDir, 'counts', 'events-0'))
   await using hasty = await startWorker(cluster, counts(), { stateDir, queryTimeout: '40ms' })
   await expect.poll(() => hasty.tasks[0]?.error ?? null).not.toBeNull()
-  const late = { message: expect.stringMatching(/events-0 .* is being started.* 40ms.* in use/), retriable: true }
+  const late = { message: expect.stringMatching(/events-0 .* is starting.* 40ms.* in use/), retriable: true }
   await expect(hasty.store('counts').get('a')).rejects.toMatchObject(late)
   await expect(all(hasty.store('counts').entries())).rejects.toMatchObject(late)
   await hasty.close()
@@ -189,6 +189,6 @@ it('a query that waits for a task gets the error with which it stops the worker'
   await cluster.client.admin.groups.delete('counts')
   await using worker = await startWorker(cluster, counts(), { stateDir: await stateFolder(), ...PATIENT })
   const stopped = worker.finished.catch(String)
-  await expect(all(worker.store('counts').entries())).rejects.toThrow(/the worker has stopped: .* count twice/)
-  expect(await stopped).toContain('count twice')
+  await expect(all(worker.store('counts').entries())).rejects.toThrow(/the worker has stopped: .* counted twice/)
+  expect(await stopped).toContain('counted twice')
 })

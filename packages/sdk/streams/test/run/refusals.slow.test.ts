@@ -65,7 +65,7 @@ it('names the record that a topic refuses, and does not stop for a limit that wa
   await cluster.send('in', [{ value: '20000' }])
   await cluster.records('out', { count: 2, ...PATIENT })
   await cluster.send('in', [{ value: '40000' }])
-  expect(await stopped).toMatch(/offset 2: the record for out has \d+ bytes, and its topic takes 30000/)
+  expect(await stopped).toMatch(/offset 2: the record for out has \d+ bytes, and its topic accepts at most 30000/)
 })
 
 it('restores a time that the changelog does not take as a timestamp', async () => {

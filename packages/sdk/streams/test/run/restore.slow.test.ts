@@ -49,7 +49,7 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
     await second.close()
     await cluster.client.admin.groups.delete('counts')
     const third = await startWorker(cluster, counts(), { stateDir: await stateFolder(), guarantee })
-    await expect(third.finished).rejects.toThrow('They would count twice.')
+    await expect(third.finished).rejects.toThrow('They would be counted twice.')
   },
 )
 

@@ -76,7 +76,7 @@ it('a worker that lost its disk reads only the changes after the last snapshot',
       return running(last).length
     })
     .toBe(1)
-  expect(made.join('\n')).toContain('state is downloaded from a snapshot')
+  expect(made.join('\n')).toContain('downloading state from a snapshot')
   expect(mostToRestore).toBeLessThan(100)
   await cluster.send('events', [{ key: 'key 7', value: '1' }])
   const totals = await cluster.records('totals', { count: KEYS + 1, timeoutMs: 60_000 })

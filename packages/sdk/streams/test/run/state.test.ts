@@ -36,6 +36,6 @@ it('a query that goes on after the task has ended here can be repeated', async (
   await state.close()
   await expect(pages.next()).rejects.toMatchObject({
     retriable: true,
-    message: 'The task task has ended on this worker.',
+    message: 'The task task has stopped on this worker.',
   })
 })

@@ -124,7 +124,7 @@ it('stops when records were deleted before they were processed, unless it may go
   await cluster.client.admin.deleteRecords('lines', 0, 2)
   await using second = await startWorker(cluster, words(), { stateDir })
   await expect(second.finished).rejects.toThrow(
-    'must continue at offset 1 of topic lines partition 0, which begins at offset 2 now',
+    'must resume at offset 1 of topic lines partition 0, which begins at offset 2 now',
   )
   await using _ = await startWorker(cluster, words(), { stateDir, onOutOfRange: 'earliest' })
   expect(await totals(cluster, 2)).toEqual({ a: 1, c: 1 })
@@ -163,7 +163,7 @@ it('refuses a version that would lose state', async () => {
   await first.close()
   const renamed = version('totals', total)
   await expect(startWorker(cluster, renamed, { stateDir })).rejects.toThrow(
-    'sums loses its state: there is no step of this name any more',
+    'sums loses its state: the step no longer exists',
   )
   await using _ = await startWorker(cluster, renamed, { stateDir, dropState: ['sums'] })
 })
@@ -230,7 +230,7 @@ it('refuses a group that has consumers', async () => {
   const reading = consumer.run(() => undefined)
   await cluster.stable('words')
   await expect(startWorker(cluster, words(), { stateDir: await stateFolder() })).rejects.toThrow(
-    'The group words has members that are no workers of this library.',
+    'The group words has members that are not workers of this library.',
   )
   await consumer.close()
   await reading

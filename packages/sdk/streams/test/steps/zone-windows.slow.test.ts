@@ -115,9 +115,9 @@ it('hopping windows of days overlap', () => {
 })
 
 it.each([
-  [{ tumbling: '1d', zone: 'Europe/Berlni' }, /no time zone "Europe\/Berlni"/],
-  [{ tumbling: '1h', zone: 'Europe/Berlin' }, /must have whole days/],
-  [{ session: '1h', zone: 'Europe/Berlin' } as unknown as WindowOptions, /session windows have no zone/],
+  [{ tumbling: '1d', zone: 'Europe/Berlni' }, /unknown time zone "Europe\/Berlni"/],
+  [{ tumbling: '1h', zone: 'Europe/Berlin' }, /must span whole days/],
+  [{ session: '1h', zone: 'Europe/Berlin' } as unknown as WindowOptions, /session windows do not support zone/],
 ] satisfies [WindowOptions, RegExp][])('refuses %o', (options, message) => {
   const input = streams('zones').stream('in', { value: json<number>() }) as Stream<string, number>
   expect(() => input.window(options).aggregate('days', { n: count() }, { emit: 'onClose' })).toThrow(message)

@@ -59,5 +59,5 @@ it('changes a dead letter only as far as its topic needs it', () => {
     'millrace-offset': '7',
     'millrace-missing': expect.stringContaining('max.message.bytes') as string,
   })
-  expect(() => letter({ mostBytes: 100 })).toThrow('The dead letter topic failed takes no record')
+  expect(() => letter({ mostBytes: 100 })).toThrow('The dead letter topic failed accepts no records')
 })

@@ -21,7 +21,7 @@ export interface Report {
 const EVENTS = 3
 const FIRST_TIME = 6_000_000
 const BETWEEN_BATCHES_MS = 600_000
-const REFUSAL = /would lose state|would count twice/
+const REFUSAL = /would lose state|would be counted twice/
 
 /** A cluster for any number of seeds, one after the other. Their records are of 1970, so retention would delete them. */
 export function clusterForChanges(): Promise<TestCluster> {
