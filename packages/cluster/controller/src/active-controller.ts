@@ -24,7 +24,7 @@ export interface ActiveParts {
   readonly clusterId: string
   readonly term: number
   readonly previousLeader: number | null
-  /** The quorum refused an entry, so this node must stop deciding in this term. */
+  /** The quorum rejected an entry, so this node must stop making decisions in this term. */
   readonly rejected: Rejected
 }
 
@@ -97,7 +97,7 @@ export class ActiveController {
     })
   }
 
-  /** Another node is the leader, or this one stops. All brokers are told who the leader is. */
+  /** Another node is the leader, or this one stops. All brokers are notified of the leader. */
   end(leader: number | null, term: number): void {
     if (this.over) return
     this.over = true

@@ -128,7 +128,7 @@ export class BrokerSession implements PeerHandler {
   }
 }
 
-/** The response to a refused registration. The broker tries again if the reason may pass. */
+/** The response to a rejected registration. The broker retries if the error is retriable. */
 export function refusal(error: ErrorCode, message: string | null): ControllerFrame {
   return {
     kind: 'registrationRefused',

@@ -26,7 +26,7 @@ export interface BrokerSessionsParts {
   readonly clusterId: string
 }
 
-/** All connections of brokers to the active controller. Messages count only while their connection is open. */
+/** All connections of brokers to the active controller. Messages are handled only while their connection is open. */
 export class BrokerSessions implements SessionHandler {
   private readonly parts: BrokerSessionsParts
   private readonly sessions = new Set<BrokerSession>()
@@ -88,7 +88,7 @@ export class BrokerSessions implements SessionHandler {
     if ((frame.nextProducerId ?? 0) > machine.image.nextProducerId)
       world.log.warn(
         { broker: frame.brokerId, remembered: frame.nextProducerId, known: machine.image.nextProducerId },
-        `broker ${frame.brokerId} remembers producer ids that the controllers lack, as after the restore of a backup: these ids are skipped`,
+        `broker ${frame.brokerId} knows producer ids that the controllers lack, for example after a restore from backup: these ids are skipped`,
       )
     proposals.submit(
       {
@@ -115,7 +115,7 @@ export class BrokerSessions implements SessionHandler {
         const fields = { broker: session.brokerId, leaderships: answer.handedOver }
         this.parts.world.log.warn(
           fields,
-          'a disk of a broker is full or does not answer: other in-sync replicas now lead its partitions',
+          'a disk of a broker is full or does not respond: other in-sync replicas now lead its partitions',
         )
       }
       if (answer.shuttingDown && !answer.fenced) session.leavingSince ??= index
@@ -185,7 +185,7 @@ export class BrokerSessions implements SessionHandler {
     const { clusterId, liveness, term, world } = this.parts
     if (answer === null || !session.isOpen) return
     if (answer.error !== ErrorCode.NONE) {
-      const event = `the registration of broker ${session.brokerId} was refused: ${answer.message ?? errorName(answer.error)}`
+      const event = `the registration of broker ${session.brokerId} was rejected: ${answer.message ?? errorName(answer.error)}`
       world.log.warn({ broker: session.brokerId, error: answer.error }, event)
       session.send(refusal(answer.error, answer.message))
       session.close(answer.message ?? 'refused')
@@ -200,12 +200,12 @@ export class BrokerSessions implements SessionHandler {
     session.feed.start(frame.appliedIndex)
   }
 
-  /** The image of a running broker cannot go back: leader epochs would fall. So it is not registered, and stops. */
+  /** The image of a running broker cannot be rolled back: leader epochs would decrease. So it is not registered, and stops. */
   private refuseDiverged(session: BrokerSession, { brokerId, appliedIndex }: Register): void {
     const { proposals, world } = this.parts
     proposals.confirm((leads) => {
       if (!leads || !session.isOpen) return
-      const message = `broker ${brokerId} has metadata that the controllers lack, as after the restore of a backup, and must be restarted`
+      const message = `broker ${brokerId} has metadata that the controllers lack, for example after a restore from backup, and must be restarted`
       world.log.error({ broker: brokerId, appliedIndex }, message)
       session.send(refusal(ErrorCode.INCONSISTENT_CLUSTER_ID, message))
       session.close(message)
@@ -214,7 +214,7 @@ export class BrokerSessions implements SessionHandler {
   }
 
   /**
-   * Tells brokers which other brokers may be dead, because not every broker has a connection to them that would break. Committed entries
+   * Notifies brokers which other brokers may be dead, because not every broker has a connection to them that would break. Committed entries
    * are sent first, so that decisions about these brokers arrive before.
    */
   private sendLostBrokers(sessions: Iterable<BrokerSession>): void {
@@ -228,7 +228,7 @@ export class BrokerSessions implements SessionHandler {
     }
   }
 
-  /** Only the newest connection of an incarnation counts. An older one that is still open has broken without notice. */
+  /** Only the newest connection of an incarnation is used. An older one that is still open has broken without notice. */
   private replace(session: BrokerSession): void {
     const old = this.byBroker.get(session.brokerId)
     this.byBroker.set(session.brokerId, session)
@@ -237,7 +237,7 @@ export class BrokerSessions implements SessionHandler {
     this.sessions.delete(old)
   }
 
-  /** A broker that shuts down may stop when it leads nothing, is in no ISR, and all other brokers were sent the entry that says so. */
+  /** A broker that shuts down may stop when it leads nothing, is in no ISR, and all other brokers were sent the entry that records this. */
   private finishShutdown(session: BrokerSession): void {
     const since = session.leavingSince
     if (since === null || session.brokerEpoch === null) return

@@ -3,7 +3,7 @@ import { createImage } from '@millrace/metadata'
 import type { ClusterImage, FollowedImage } from '@millrace/metadata'
 import { History } from './history.ts'
 
-/** The committed metadata: the image, and the last entries for brokers that were away for a short time. */
+/** The committed metadata: the image, and the last entries for brokers that were disconnected for a short time. */
 export class Committed {
   readonly history = new History(LIMITS.metadataHistoryBytes)
   term = 0

@@ -25,7 +25,7 @@ export interface ControllerConfig {
   readonly properties: Properties
   /** `broker.session.timeout.ms`: a broker that is silent for this long is fenced. */
   readonly sessionTimeoutMs: number
-  /** How long a broker may take to connect again after its connection broke; 300 by default. */
+  /** How long a broker may take to reconnect after its connection broke; 300 by default. */
   readonly graceMs?: number
   /** How long a new active controller waits for the brokers to connect; 1000 by default. */
   readonly takeoverMs?: number
@@ -36,8 +36,8 @@ export interface ControllerConfig {
 export type QuorumFactory = (world: World, config: QuorumConfig, listener: QuorumListener) => Quorum
 
 /**
- * The controller role of a node: a member of the controller quorum. The quorum's leader is the active controller; the others tell brokers
- * who it is.
+ * The controller role of a node: a member of the controller quorum. The quorum's leader is the active controller; the others redirect brokers
+ * to it.
  */
 export interface Controller {
   start(): void
@@ -46,7 +46,7 @@ export interface Controller {
   /** The committed metadata on this node. Read-only. */
   readonly image: ClusterImage
   readonly status: QuorumStatus
-  /** All nodes that shall be voters, as the metadata log says; empty as long as the configuration of the nodes decides. */
+  /** All intended voters according to the metadata log; empty as long as the static configuration of the nodes applies. */
   readonly controllers: readonly VoterAddress[]
   /** The state of this node's Raft machine, for checks; null before the node belongs to a cluster. */
   readonly raft: RaftView | null
@@ -56,22 +56,21 @@ export interface Controller {
   stop(done: Done<void>): void
 }
 
-/** After a refused proposal, how long to wait before this node decides again if it is still the leader. */
+/** After a rejected proposal, how long to wait before this node decides again if it is still the leader. */
 const RETRY_US = 100_000
-/** The answer to brokers of older releases once the controllers were changed. */
+/** The response to brokers of older releases once the controllers were changed. */
 const OUTDATED: ControllerFrame = {
   kind: 'registrationRefused',
   error: ErrorCode.UNSUPPORTED_VERSION,
   message:
-    'the controllers of this cluster were changed while it ran, and this release of the broker cannot find them: upgrade it',
+    'the controllers of this cluster were changed dynamically, and this release of the broker cannot find them: upgrade it',
   retriable: false,
 }
-/** The answer to brokers of older releases once the metadata log has records that they cannot read. */
+/** The response to brokers of older releases once the metadata log has records that they cannot read. */
 const CANNOT_READ: ControllerFrame = {
   kind: 'registrationRefused',
   error: ErrorCode.UNSUPPORTED_VERSION,
-  message:
-    'this release of the broker cannot read the metadata log, which has access rules, credentials or quotas: upgrade it',
+  message: 'this release of the broker cannot read the metadata log, which has ACLs, credentials or quotas: upgrade it',
   retriable: false,
 }
 
@@ -239,7 +238,7 @@ class ControllerNode implements Controller, QuorumListener {
   }
 
   /**
-   * The quorum refused an entry. Usually this node is no longer the leader, and learns it next. If it still is, it discards its decisions
+   * The quorum rejected an entry. Usually this node is no longer the leader, and learns it next. If it still is, it discards its decisions
    * and starts again from the committed metadata when that includes all of its entries.
    */
   private rejected(term: number, proposedIndex: number): void {

@@ -10,7 +10,7 @@ const CHECK_INTERVAL_US = 2000
 
 /**
  * Sends the committed metadata to one broker: a snapshot if the entries that it needs were removed, and then entries in order, as fast as
- * the connection takes them.
+ * the connection accepts them.
  */
 export class Feed {
   private readonly stream: PeerStream
@@ -43,7 +43,7 @@ export class Feed {
     this.pump()
   }
 
-  /** Sends all that the connection takes now. */
+  /** Sends all that the connection accepts now. */
   pump(): void {
     if (this.sent === null) return
     while (this.stream.queuedBytes < LIMITS.metadataQueuedBytes) if (!this.step()) return
@@ -53,7 +53,7 @@ export class Feed {
     })
   }
 
-  /** The connection ended. */
+  /** The connection closed. */
   stop(): void {
     this.sent = null
     this.snapshot = null

@@ -7,7 +7,7 @@ export interface CommittedEntry {
   readonly payload: Uint8Array
 }
 
-/** The newest committed entries. With them a broker that was away for a short time does not need a snapshot. */
+/** The newest committed entries. With them a broker that was disconnected for a short time does not need a snapshot. */
 export class History {
   private readonly maxBytes: number
   private entries: CommittedEntry[] = []

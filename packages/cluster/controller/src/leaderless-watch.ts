@@ -1,7 +1,7 @@
 import type { Timer, World } from '@millrace/base'
 import { type ClusterImage, leaderlessPartitions, LeaderlessReport } from '@millrace/metadata'
 
-/** Elections end within this time, unless no replica can be elected. */
+/** Elections complete within this time, unless no replica can be elected. */
 const CHECK_INTERVAL_US = 5_000_000
 
 /** Logs which partitions have no leader and why, and when they have one again. */

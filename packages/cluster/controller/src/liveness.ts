@@ -3,7 +3,7 @@ import { type BrokerImage, type ClusterImage, peerEndpointOf } from '@millrace/m
 
 export interface LivenessConfig {
   readonly sessionTimeoutMs: number
-  /** How long a broker may take to connect again. It is probed several times during this time. */
+  /** How long a broker may take to reconnect. It is probed several times during this time. */
   readonly graceMs: number
   /** How long a new controller waits for the brokers to connect. */
   readonly takeoverMs: number
@@ -24,7 +24,7 @@ interface Watched {
   readonly incarnationId: string
   connected: boolean
   silentUs: number
-  /** How long it has had no connection and answered no probe. */
+  /** How long it has had no connection and responded to no probe. */
   lostUs: number
   probing: boolean
   grace: Timer | null
@@ -32,19 +32,19 @@ interface Watched {
 
 const TICKS_PER_SESSION = 18
 /**
- * The delay before the next probe, which doubles each time. A process that is ending may still accept connections when its own ones are
+ * The delay before the next probe, which doubles each time. A process that is exiting may still accept connections when its own ones are
  * already broken.
  */
 const PROBE_AGAIN_MS = 10
-/** A broker that answers no probe for this long is dead; one whose process is only paused still answers. */
+/** A broker that responds to no probe for this long is dead; one whose process is only paused still responds. */
 const LOST_US = 2_500_000
 /** Messages that arrived while this node was blocked are handled within this time. */
 const PENDING_INPUT_US = 10_000
 
 /**
  * Decides which brokers are alive. A broker is fenced if nothing listens at its address any more (its process is dead), if it has no
- * connection and answers no probe for a while (its container or machine is gone, so nothing can refuse the connection), or if it was silent
- * for a whole session. A broken connection alone is no reason: the same incarnation may connect again, and is probed in the meantime.
+ * connection and responds to no probe for a while (its container or machine is gone, so nothing can refuse the connection), or if it was silent
+ * for a whole session. A broken connection alone is no reason: the same incarnation may reconnect, and is probed in the meantime.
  * Fencing a broker is always safe.
  *
  * Time is counted in ticks. A late tick, after a pause of this node, counts once. Before a silent broker is fenced, its waiting messages
@@ -55,7 +55,7 @@ export class Liveness {
   private readonly config: LivenessConfig
   private readonly actions: LivenessActions
   private readonly brokers = new Map<number, Watched>()
-  /** The brokers that lost their connection, and have neither connected again nor been fenced. */
+  /** The brokers that lost their connection, and have neither reconnected nor been fenced. */
   private readonly disconnectedBrokers = new Set<number>()
   private readonly tickUs: number
   private tick: Timer | null = null
@@ -116,7 +116,7 @@ export class Liveness {
     if (broker !== undefined) broker.silentUs = 0
   }
 
-  /** The connection of an incarnation ended, and no other one replaced it. */
+  /** The connection of an incarnation closed, and no other one replaced it. */
   disconnected(brokerId: number, incarnationId: string): void {
     const broker = this.brokers.get(brokerId)
     if (broker?.incarnationId !== incarnationId) return
@@ -128,7 +128,7 @@ export class Liveness {
   }
 
   /**
-   * Whether a new incarnation must wait because the registered one may still be alive. Without a connection the old one counts as dead only
+   * Whether a new incarnation must wait because the registered one may still be alive. Without a connection the old one is treated as dead only
    * if the new one listens at the same address.
    */
   mayBeAlive(registered: BrokerImage, newAddress: Address | undefined): boolean {
@@ -180,7 +180,7 @@ export class Liveness {
     })
   }
 
-  /** Probes the address of an incarnation without a connection. If the address refuses, the incarnation is dead. */
+  /** Probes the address of an incarnation without a connection. If the connection is refused, the incarnation is dead. */
   private probe(id: number): void {
     const broker = this.brokers.get(id)
     const address = peerEndpointOf(this.actions.image.brokers.get(id)?.endpoints ?? [])
@@ -194,7 +194,7 @@ export class Liveness {
       if (!gone) return
       this.brokers.delete(id)
       broker.grace?.cancel()
-      const how = seen === 'refused' ? 'nothing listens' : 'nothing answers'
+      const how = seen === 'refused' ? 'nothing listens' : 'nothing responds'
       this.declareDead(id, broker, `${how} at ${addressText(address)}`)
     })
   }

@@ -9,13 +9,13 @@ import type { Quorum } from './quorum/types.ts'
  */
 export type ResponseCallback<R> = (response: R | null, index: number) => void
 
-/** The index of a null response when nothing was written, so that the request can be sent again. */
+/** The index of a null response when nothing was written, so that the request can be retried. */
 export const NOT_CARRIED_OUT = -1
 
-/** Called when the quorum refuses an entry although this node was the leader. `proposedIndex` is that of the last accepted one. */
+/** Called when the quorum rejects an entry although this node was the leader. `proposedIndex` is that of the last accepted one. */
 export type Rejected = (proposedIndex: number) => void
 
-/** The most bytes of one decision. The failure of a broker in the largest allowed cluster needs less. */
+/** The maximum size of one decision. The failure of a broker in the largest allowed cluster needs less. */
 const DECISION_BYTES = 14 * 1024 * 1024
 
 /** The records of a decision are too large for one entry. Nothing was decided. */
@@ -34,8 +34,8 @@ interface Waiting {
  * Gives requests to the machine, proposes the records of one turn together in as few entries as possible, and sends each response when the
  * last record on which it depends is committed. The records of one decision are never split.
  *
- * No response leaves before a majority has confirmed this leadership after the request came: by the commit of an entry that was proposed
- * after it, or else by a round of heartbeats. Otherwise a controller that was replaced while it stood still would answer from old metadata.
+ * No response is sent before a majority has confirmed this leadership after the request came: by the commit of an entry that was proposed
+ * after it, or else by a round of heartbeats. Otherwise a controller that was replaced during a process pause would respond from stale metadata.
  */
 export class Proposals {
   private readonly world: World
@@ -189,7 +189,7 @@ export class Proposals {
     return queued
   }
 
-  /** Responses leave in the order of their requests. */
+  /** Responses are sent in the order of their requests. */
   private respond(): void {
     const next = this.waiting.findIndex(({ index, isConfirmed }) => index > this.committedIndex || !isConfirmed)
     for (const { run } of this.waiting.splice(0, next === -1 ? this.waiting.length : next)) run(true)

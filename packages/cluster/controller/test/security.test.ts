@@ -37,7 +37,7 @@ function credential(name: string, mechanism = 1) {
   return { deletions: [], upsertions: [{ name, mechanism, iterations: 4096, salt: SALT, saltedPassword }] }
 }
 
-test('rules are created, each with its own error, and removed with the filters of clients', () => {
+test('ACLs are created, each with its own error, and removed with the filters of clients', () => {
   const { broker } = upgraded()
   const creations = [{ ...ACL, resourceType: 1 }, ACL, { ...ACL, operation: 99 }, { ...ACL, resourceName: '' }]
   const created = broker.forward(CreateAclsApi, 3, { creations }).response?.results

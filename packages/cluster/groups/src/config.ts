@@ -34,7 +34,7 @@ export interface GroupsConfig {
 export interface ConsumerTimes {
   readonly sessionTimeoutMs: number
   readonly heartbeatIntervalMs: number
-  /** The shortest time between two assignments of a group. */
+  /** The minimum interval between two assignments of a group. */
   readonly assignmentIntervalMs: number
 }
 
@@ -46,7 +46,7 @@ export type MigrationPolicy = 'bidirectional' | 'upgrade' | 'downgrade' | 'disab
 
 /** The topics of the cluster, as of the broker's current metadata. */
 export interface TopicsView {
-  /** Rises with every change of the topics, their partitions or the racks of their replicas. */
+  /** Increases with every change of the topics, their partitions or the racks of their replicas. */
   readonly version: number
   byName(name: string): TopicFacts | null
   byId(id: Uuid): TopicFacts | null

@@ -7,7 +7,7 @@ import type { GroupDecision, Rebalance } from './shard-interface.ts'
 export class GroupDecisionBuilder extends DecisionBuilder<GroupRecord> implements GroupDecision {
   readonly rebalances: Rebalance[] = []
   /**
-   * The time for what is written to the log: the later of the two clocks. Offsets expire by the earlier one. So a clock that is wrong for a while makes nothing look
+   * The timestamp for new records: the later of the two clocks. Offsets expire by the earlier one. So a clock that is wrong for a while makes nothing look
    * old.
    */
   readonly dateMs: number

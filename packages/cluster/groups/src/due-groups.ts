@@ -8,8 +8,8 @@ const SPARE = 100
 
 /**
  * The groups ordered by the time at which they are due: a binary heap. A group that becomes due earlier gets a second
- * entry; an entry that does not match the last noted time is skipped when it reaches the top. When most entries are like
- * that, the heap is built anew: clients can let groups come and go much faster than these would be due.
+ * entry; an entry that does not match the last recorded time is skipped when it reaches the top. When most entries are like
+ * that, the heap is rebuilt: clients can create and abandon groups much faster than they become due.
  */
 export class DueGroups {
   private heap: Entry[] = []
@@ -22,7 +22,7 @@ export class DueGroups {
   }
 
   /**
-   * Notes an earlier time. A later time is ignored: the group is then woken at the noted time and finds nothing to do.
+   * Records an earlier time. A later time is ignored: the group is then woken at the recorded time and finds nothing to do.
    */
   note(groupId: string, dueMs: number): void {
     if (dueMs >= (this.noted.get(groupId) ?? Number.POSITIVE_INFINITY)) return

@@ -11,7 +11,7 @@ import type { Registry } from './registry.ts'
 import type { ConsumerHeartbeat, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './requests.ts'
 import type { Turn } from './decision.ts'
 
-/** The most protocols of a member, which clients call assignors. They have a few, and those of all members are compared. */
+/** The maximum number of protocols (assignors) of a member. Clients have a few, and those of all members are compared. */
 const MAX_PROTOCOLS = 100
 
 /**

@@ -1,7 +1,7 @@
 import { beginningOf } from '@millrace/base'
 import type { Rebalance, RebalanceCause } from './shard-interface.ts'
 
-/** A rebalance that never completes must not remember everything that happens during it. */
+/** A rebalance that never completes must not accumulate causes without limit. */
 const MAX_CAUSES = 100
 const MAX_COMPLETED = 20
 /** A client may send a reason of any length. */
@@ -21,7 +21,7 @@ export interface SavedRebalances {
 
 /**
  * The last rebalances of a group, and the causes of the current one. It is kept in memory only: a new coordinator starts with an empty history.
- * Each group type has a subclass that finds out which partitions moved.
+ * Each group type has a subclass that determines which partitions moved.
  */
 export class RebalanceHistory {
   private current: RebalanceInProgress | null = null

@@ -118,13 +118,13 @@ export class Registry {
     created.replay(record)
   }
 
-  /** Keeps an offset until the transaction of its producer ends. */
+  /** Keeps an offset until the transaction of its producer completes. */
   addPending(producerId: number, record: RecordNamed<'offsetCommit'>): void {
     this.pending.add(producerId, record)
     this.ensure(record.key.groupId)
   }
 
-  /** The transaction of a producer has ended. Returns the groups whose offsets it could change. */
+  /** The transaction of a producer has completed. Returns the groups whose offsets it could change. */
   endTransaction(producerId: number, commit: boolean): readonly string[] {
     const groupIds = [...this.pending.groupsOf(producerId)]
     for (const record of this.pending.end(producerId, commit)) this.storeOffset(record)

@@ -31,7 +31,7 @@ export interface JoinGroup extends ClientFacts {
   readonly protocolType: string
   readonly protocols: readonly { readonly name: string; readonly metadata: Uint8Array }[]
   readonly reason: string | null
-  /** From version 4: a member without an id first receives one and joins again with it. */
+  /** From version 4: a member without an id first receives one and rejoins with it. */
   readonly requireKnownMemberId: boolean
   /** From version 9. */
   readonly supportsSkippingAssignment: boolean
@@ -120,7 +120,7 @@ export interface OffsetCommit {
   readonly knowsMemberEpochs: boolean
   /** Sent by versions 2 to 4 only; -1 stands for the broker's setting. */
   readonly retentionMs: number
-  /** Existing topics only; the caller has already answered for the others. */
+  /** Existing topics only; the caller has already responded for the others. */
   readonly topics: readonly {
     readonly name: string
     readonly id: Uuid
@@ -239,7 +239,7 @@ export interface ConsumerHeartbeat extends ClientFacts {
   readonly topicRegex: string | null
   readonly serverAssignor: string | null
   readonly owned: readonly TopicPartitions[] | null
-  /** Whether the member may know of a topic. It gets only such topics by its regular expression. Absent: all. */
+  /** Whether the member may describe a topic. It gets only such topics by its regular expression. Absent: all. */
   readonly mayDescribe?: (topic: string) => boolean
   readonly reply: Reply<ConsumerHeartbeatResponse>
 }

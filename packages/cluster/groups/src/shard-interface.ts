@@ -58,7 +58,7 @@ export interface RebalanceCause {
 export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   loaded(nowMs: number, wallMs?: number): GroupDecision
   handle(request: GroupRequest, nowMs: number, wallMs?: number): GroupDecision
-  /** Ends sessions and rebalances, removes expired offsets, and reacts to changed topics. */
+  /** Times out sessions and rebalances, removes expired offsets, and reacts to changed topics. */
   tick(nowMs: number, wallMs?: number): GroupDecision
   /** Removes the committed offsets of these partitions. */
   partitionsDeleted(gone: readonly MissingPartitions[]): GroupDecision

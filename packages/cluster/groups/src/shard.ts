@@ -12,14 +12,14 @@ import type { GroupsConfig, TopicsView } from './config.ts'
 import type { GroupRequest } from './requests.ts'
 import type { GroupDecision, GroupShard, GroupView, MissingPartitions } from './shard-interface.ts'
 
-/** A tick that is later than this means that the process was suspended, or that the log accepted no records. */
+/** A tick that is later than this indicates a process pause, or that the log accepted no records. */
 const LATE_MS = 1000
 /** Requests that arrived during the pause are read within this time. */
 const MAX_GRACE_MS = 5000
 
 /**
  * Creates the state machine of one partition of `__consumer_offsets`. `topics` may change between calls; its version
- * then rises. `random` generates member ids.
+ * then increases. `random` generates member ids.
  */
 export function createGroupShard(config: GroupsConfig, topics: TopicsView, random: Random): GroupShard {
   return new Shard(config, topics, random)
@@ -42,7 +42,7 @@ class Shard implements GroupShard {
   private readonly expiry: OffsetExpiry
   private topicsVersion: number
   private isLoaded = false
-  /** No session ends before this time, so that waiting heartbeats are processed first. */
+  /** No session expires before this time, so that waiting heartbeats are processed first. */
   private graceUntilMs: number | null = null
 
   constructor(config: GroupsConfig, topics: TopicsView, random: Random) {
@@ -141,7 +141,7 @@ class Shard implements GroupShard {
     this.note(groupId)
   }
 
-  /** Removes a group that is no longer needed, or notes when it is due next. */
+  /** Removes a group that is no longer needed, or records when it is due next. */
   private note(groupId: string): void {
     const group = this.registry.prune(groupId) ? this.registry.get(groupId) : null
     if (group === null) this.due.forget(groupId)
@@ -149,8 +149,8 @@ class Shard implements GroupShard {
   }
 
   /**
-   * After a pause all sessions seem to have ended, although their heartbeats may be waiting in the sockets. So the
-   * first tick after a pause only starts a grace period. The next tick counts, however late it is.
+   * After a pause all sessions seem to have expired, although their heartbeats may be waiting in the sockets. So the
+   * first tick after a pause only starts a grace period. The next tick expires sessions, however late it is.
    */
   private isInGracePeriod(nowMs: number): boolean {
     if (this.graceUntilMs !== null) {

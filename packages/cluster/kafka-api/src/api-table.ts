@@ -137,12 +137,12 @@ export interface ServedApi {
 }
 
 /**
- * All APIs that brokers serve, ordered by key, with the versions that ApiVersions lists and the check of what a client
- * may ask for. `served` APIs have a handler in `apis/`. `forwarded` ones are decided by the active controller; their
- * function builds the response for the case that no controller could decide.
+ * All APIs that brokers serve, ordered by key, with the versions that ApiVersions lists and their authorization check.
+ * `served` APIs have a handler in `apis/`. `forwarded` ones are handled by the active controller; their
+ * function builds the error response for when no controller could handle the request.
  */
 export const API_TABLE: readonly ServedApi[] = [
-  // Versions 0 to 2 are refused, but librdkafka up to 2.11.0 does not compress unless they are listed (KAFKA-18659).
+  // Versions 0 to 2 are rejected, but librdkafka up to 2.11.0 does not compress unless they are listed (KAFKA-18659).
   served(ProduceApi, [0, 13], produceAccess, produce),
   served(FetchApi, [4, 18], fetchAccess, fetch),
   served(ListOffsetsApi, [1, 11], listOffsetsAccess, listOffsets),

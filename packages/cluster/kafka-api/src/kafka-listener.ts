@@ -27,7 +27,7 @@ const USUAL_MAX_REQUEST_BYTES = 100 * 1024 * 1024
 const MAINTENANCE_INTERVAL_US = 1_000_000
 /** A request that has waited for others this long is not part of a burst that ends by itself. */
 const LONG_WAIT_US = 2_000_000
-/** What is idle is removed in every tenth maintenance. */
+/** Idle entries are removed in every tenth maintenance run. */
 const IDLE_INTERVAL = 10
 
 /** One of the node's `listeners`, to which Kafka clients connect. */
@@ -41,7 +41,7 @@ export interface KafkaListener {
 export interface ListenerParts {
   readonly config: BrokerListenerConfig
   readonly security: ListenerSecurity
-  /** Its clients may do everything. */
+  /** Its clients are not subject to authorization. */
   readonly isForNodes?: boolean
 }
 
@@ -142,7 +142,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       this.services.connectionQuotas?.closed(this.config.name, connection.caller.host)
   }
 
-  /** The client is who its certificate says, unless it logs in with SASL. */
+  /** The principal comes from the client's certificate, unless the client authenticates with SASL. */
   opened(connection: Connection, subject: string | undefined): void {
     const { authenticator, certificates, refusedLogins } = this.security
     if (authenticator !== null || subject === undefined) return
@@ -157,7 +157,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     connection.close()
   }
 
-  /** Counts the connection at once, so that a client cannot open many without ever completing the handshake of TLS. */
+  /** Counts the connection at once, so that a client cannot open many without ever completing the TLS handshake. */
   private connect(stream: ByteStream): Connection {
     const connection = new Connection(stream, this)
     this.admit(connection)
@@ -225,7 +225,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     }
   }
 
-  /** If requests that have waited long take more than all memory for waiting, closes the connections with most until a quarter of it is free. */
+  /** If requests that have waited long take more than all memory for waiting, closes the connections that hold the most until a quarter of it is free. */
   private closeWaiting(sinceUs: number): void {
     const { waitingLimit } = this.requestBudget
     const waiting = Array.from(this.connections, (one) => ({ connection: one, bytes: one.bytesWaitingSince(sinceUs) }))
@@ -263,7 +263,7 @@ function accessControl({ world, image, config }: BrokerContext): AccessControl {
 function requestBudgetOf({ config }: BrokerContext, settings: EffectiveSettings): number {
   const configured = Number(settings.broker('queued.max.request.bytes'))
   if (configured > 0) return configured
-  // Whoever allows larger requests expects them, and gets room for two. A smaller budget serves them one at a time.
+  // If larger requests are allowed, they are expected, so the budget has room for two. A smaller budget serves them one at a time.
   const { maxRequestBytes } = config
   return Math.max(BUDGETS.requestBytes, maxRequestBytes > USUAL_MAX_REQUEST_BYTES ? 2 * maxRequestBytes : 0)
 }

@@ -19,7 +19,7 @@ export class KafkaServer {
   readonly clientQuotas: ClientQuotas
   readonly connectionQuotas: ConnectionQuotas
   readonly traffic: Traffic
-  /** Tells the id of the cluster from which topics are copied, if the node knows it. */
+  /** Returns the id of the source cluster of mirror topics, if the node knows it. */
   sourceClusterId: () => string | null = () => null
   private readonly broker: BrokerContext
   private readonly shared: SharedServices
@@ -44,7 +44,7 @@ export class KafkaServer {
   createListener(config: BrokerListenerConfig, security?: ListenerSecurity): KafkaListener {
     assert(
       security !== undefined || config.securityProtocol === 'PLAINTEXT',
-      `listener ${config.name} needs its security`,
+      `listener ${config.name} needs a security configuration`,
     )
     return new ServingListener(this.broker, this.shared, {
       config,
@@ -52,15 +52,15 @@ export class KafkaServer {
     })
   }
 
-  /** Creates the listener for clients inside of nodes, which may do everything without quotas, as nodes may. It tells them the addresses for other nodes. */
+  /** Creates the listener for internal clients, which, like nodes, are exempt from authorization and quotas. It advertises the addresses for other nodes. */
   createNodeListener(streams: Pick<ByteStreams, 'listen'>): KafkaListener {
     const shared = { ...this.shared, clientQuotas: null, connectionQuotas: null }
     return new ServingListener(this.broker, shared, { ...this.nodeListener(streams), isForNodes: true })
   }
 
   /**
-   * Creates the listener for clients that nodes have for their users. These have the rights and quotas that they have elsewhere. The node that connects has
-   * checked who they are, and names them as a certificate would.
+   * Creates the listener for clients that nodes run on behalf of their users, with those users' ACLs and quotas. The connecting node has
+   * authenticated the user, and passes the principal as a certificate would.
    */
   createUserListener(streams: Pick<ByteStreams, 'listen'>): KafkaListener {
     const { config, security } = this.nodeListener(streams)

@@ -31,21 +31,21 @@ export interface FetchResources {
 }
 
 export interface AccessControl {
-  /** Decides who may do what; null: everybody may do everything. */
+  /** Null: every request is allowed. */
   readonly authorizer: Authorizer | null
-  /** Whether this node has read the metadata log since its start, so that the authorizer knows all rules. */
+  /** Whether this node has read the metadata log since its start, so that the authorizer knows all ACLs. */
   hasCurrentRules(): boolean
   readonly audit: AuditLog
 }
 
-/** What all listeners of a node share. Quotas are null for clients inside of nodes. */
+/** What all listeners of a node share. Quotas are null for internal clients. */
 export interface SharedServices extends FetchResources {
   readonly clientQuotas: ClientQuotas | null
   readonly connectionQuotas: ConnectionQuotas | null
   readonly traffic: Traffic
-  /** Null if nobody wants to know what changes. */
+  /** Null if changes are not observed. */
   readonly changes: ChangeObserver | null
-  /** The id of the cluster from which topics are copied; null if it is not known. */
+  /** The id of the source cluster of mirror topics; null if it is not known. */
   readonly sourceClusterId: () => string | null
 }
 

@@ -4,7 +4,7 @@ import type { Clock, Timer, Timers } from '@millrace/base'
 const TICK_US = 10_000
 /** One revolution takes 10.24 s. A later deadline stays in its slot for several revolutions. */
 const SLOTS = 1024
-/** The timer skips empty slots, because most deadlines are cancelled long before they are due. It looks so many slots ahead. */
+/** The timer skips empty slots, because most deadlines are cancelled long before they are due. It looks this many slots ahead. */
 const MAX_SKIPPED_TICKS = 10
 
 /**
@@ -42,7 +42,7 @@ export class TimingWheel {
   private tick = 0
   private count = 0
   private timer: Timer | null = null
-  /** The tick at which the timer ends. No deadline is due before it. */
+  /** The tick at which the timer fires. No deadline is due before it. */
   private timerTick = 0
   private readonly onTimer = (): void => this.advance()
 

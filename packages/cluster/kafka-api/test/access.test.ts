@@ -95,7 +95,7 @@ test('a member with a regular expression gets only topics that it may describe',
   expect(['open', 'secret'].map((topic) => mayDescribe?.(topic))).toEqual([true, false])
 })
 
-test('a fetch session loses the topics that a new rule denies', () => {
+test('a fetch session loses the topics that a new ACL denies', () => {
   const { broker, connect } = controlled([['allow', Operation.READ, 'open']])
   const client = connect()
   const errorOf = (sessionId: number, sessionEpoch: number): readonly (number | undefined)[] => {

@@ -211,7 +211,7 @@ test('the log has the beginnings of long names only', () => {
   }
   connect().send(WriteTxnMarkersApi, 1, { markers: [marker] })
   world.time.turn()
-  expect(JSON.stringify(world.log.lines)).toContain('a client ends a transaction by hand')
+  expect(JSON.stringify(world.log.lines)).toContain('a client is writing a transaction marker manually')
   expect(JSON.stringify(world.log.lines).length).toBeLessThan(200_000)
 })
 

@@ -227,7 +227,7 @@ test('a regular expression over all transactional ids is refused if it would tak
   expect(list('\\pL{1000}')).toEqual([ErrorCode.INVALID_REGULAR_EXPRESSION, 0])
 })
 
-test('DeleteAcls refuses to compare many filters with many rules', () => {
+test('DeleteAcls refuses to compare many filters with many ACLs', () => {
   const properties = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
@@ -258,7 +258,7 @@ test('DeleteAcls refuses to compare many filters with many rules', () => {
   connect().send(DeleteAclsApi, 3, { filters: [filter] })
   connect().receive()
   expect(broker.controller.requests).toHaveLength(1)
-  // Programs that manage rules name the resource of each one, which is found without a comparison with all others.
+  // Tools that manage ACLs name the resource of each one, which is found without a comparison with all others.
   const ofTopics = Array.from({ length: 10_000 }, (_, at) => ({
     ...filter,
     resourceTypeFilter: 2,

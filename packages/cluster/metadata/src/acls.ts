@@ -7,7 +7,7 @@ import type { Decision, Outcome, RequestOf, ResponseOf } from './requests.ts'
 import { withSecurityLevel } from './security-level.ts'
 import { aclRecord } from './security-state.ts'
 
-/** The most characters of a principal, host or resource name. */
+/** The maximum length of a principal, host or resource name. */
 const MAX_LENGTH = 10_000
 
 export function createAcls(
@@ -32,7 +32,7 @@ function problemOf({ resourceType, resourceName, principal, host }: Acl): string
     return `${JSON.stringify(principal.slice(0, 100))} is not a principal; it must have the form User:NAME`
   if (host === '') return 'the host is empty; use * for all hosts'
   return [resourceName, principal, host].some((text) => text.length > MAX_LENGTH)
-    ? `a name in the rule is longer than ${MAX_LENGTH} characters`
+    ? `a name in the ACL is longer than ${MAX_LENGTH} characters`
     : null
 }
 

@@ -11,7 +11,7 @@ import type { ImageState } from './state.ts'
 
 /**
  * Reassigns partitions to other brokers, as an operator requests (KIP-455). New replicas begin empty and copy the records from the leader.
- * The reassignment ends later, with the ISR change that makes the whole target in sync.
+ * The reassignment completes later, with the ISR change that makes the whole target in sync.
  *
  * A replica is removed only if another one with all acknowledged records stays, whether or not unclean elections are enabled. Kafka would
  * allow a cancellation that removes the only complete copy.
@@ -89,7 +89,7 @@ function reassign(decider: PartitionDecider, partition: PartitionImage, assignme
   return record
 }
 
-/** Refuses to remove a replica that may be the last complete one. A replica without a directory never had records. */
+/** Rejects the removal of a replica that may be the last complete one. A replica without a directory never had records. */
 function checkDropped(partition: PartitionImage, assignment: Assignment): void {
   const next = assigned(partition, assignment)
   if (next.isr.length > 0 || next.elr.length > 0) return

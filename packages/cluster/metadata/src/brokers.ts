@@ -16,10 +16,10 @@ export const OLDEST_PROTOCOL = 1
 /** The listener name under which a broker registers its address for other nodes. */
 export const PEER_LISTENER = 'PEER'
 
-/** Far more than a cluster gives out while a broker is away. */
+/** Far more than a cluster allocates while a broker is away. */
 const UNSEEN_PRODUCER_IDS = 1_000_000_000
 
-/** The endpoint of a broker for other nodes. A listener for clients can have the same name. It comes before. */
+/** The endpoint of a broker for other nodes. A listener for clients can have the same name. That one comes first in the list. */
 export function peerEndpointOf<E extends { readonly name: string }>(endpoints: readonly E[]): E | undefined {
   return endpoints.findLast(({ name }) => name === PEER_LISTENER)
 }
@@ -50,7 +50,7 @@ export function registerBroker(
   return { records, response: { ...succeeded, brokerEpoch: null } }
 }
 
-/** A broker that remembers more producer ids than the metadata proves that these were lost, as after the restore of a backup. */
+/** A broker that knows of more producer ids than the metadata proves that these were lost, for example after a restore from backup. */
 function skippedProducerIds({ state }: MachineContext, request: RegisterBroker): MetadataRecord[] {
   const nextProducerId = (request.nextProducerId ?? 0) + UNSEEN_PRODUCER_IDS
   if ((request.nextProducerId ?? 0) <= state.nextProducerId || !Number.isSafeInteger(nextProducerId)) return []
@@ -277,7 +277,7 @@ export function fenceBroker(
 }
 
 /**
- * Removes a broker that will not come back. Its replicas stay in the assignments, but they do not count as complete any more. If it comes back
+ * Removes a broker that will not come back. Its replicas stay in the assignments, but they are no longer treated as complete. If it comes back
  * after all, it leads again where it was the last leader and nobody else could be elected.
  */
 export function unregisterBroker(

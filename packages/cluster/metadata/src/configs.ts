@@ -34,12 +34,12 @@ import { configKind, configRecord } from './snapshot.ts'
 const MIN_ISR = 'min.insync.replicas'
 const UNCLEAN = 'unclean.leader.election.enable'
 /**
- * The most that a record can hold, as in Kafka. A replication throttle names every replica of a topic that moves, so values can be long.
+ * The maximum value size in a record, as in Kafka. A replication throttle names every replica of a topic that is being reassigned, so values can be long.
  */
 const MAX_VALUE_BYTES = 0x7fff
-/** Texts up to this length fit, whatever characters they have. */
+/** Strings up to this length fit, whatever characters they have. */
 const SHORT_LENGTH = 8192
-/** The longest group id in the older versions of the protocol. */
+/** The maximum length of a group id in the older versions of the protocol. */
 const MAX_GROUP_ID_LENGTH = 32767
 const KEYS = { topic: TOPIC_KEYS, broker: BROKER_KEYS, group: GROUP_KEYS } as const
 const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
@@ -131,12 +131,12 @@ function alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
   return { records: validateOnly ? [] : recordsFor(context, altered), response }
 }
 
-/** A copy deletes what its source has deleted, and would do so to the records that clients have written at these offsets. */
+/** A mirror topic deletes what its source has deleted, and would do so to the records that clients have written at these offsets. */
 function checkBecomesNoCopy(old: Properties, next: Properties): void {
   if (mirrorSource(old) === null && mirrorSource(next) !== null)
     throw new Refused(
       ErrorCode.INVALID_CONFIG,
-      'only a new topic can be a copy of another one, and a promotion cannot be undone: delete the topic and copy it again',
+      'only a new topic can be a mirror topic, and a promotion cannot be undone: delete the topic and mirror it again',
     )
 }
 
@@ -238,7 +238,7 @@ function edited(
   if (key?.type !== 'list')
     throw new Refused(
       ErrorCode.INVALID_CONFIG,
-      `${name} is not a list, so nothing can be appended or subtracted: set the whole value`,
+      `${name} is not a list, so nothing can be appended or subtracted: set the full value`,
     )
   const old = parseList(settings.get(name) ?? inherited(context, resource, key))
   const given = new Set(parseList(value))
@@ -299,14 +299,14 @@ function valueProblem(
     case 'group':
       return groupConfigProblem(name, value, brokerProperties(context))
     case 'broker':
-      // A plugin of Kafka can have settings of its own, but a misspelled limit or login must not seem to be set.
+      // A plugin of Kafka can have settings of its own, but a misspelled limit or authentication setting must not seem to be set.
       return isMeantForSecurity(name) && !isBrokerKey(name) ? unknownBrokerKey(name) : brokerConfigProblem(name, value)
     default:
       return unreachable(kind, 'kind of resource')
   }
 }
 
-/** The length of a text in UTF-8. */
+/** The length of a string in UTF-8 bytes. */
 function bytesOf(text: string): number {
   let bytes = 0
   for (const character of text) {

@@ -1,7 +1,7 @@
 import type { Uuid } from '@millrace/base'
 import { type PartitionImage, UNASSIGNED } from './image.ts'
 
-/** What a partition remembers about replicas outside the ISR, until they are in sync again. */
+/** What a partition tracks about replicas outside the ISR, until they are in sync again. */
 export type Copies = Pick<PartitionImage, 'uncompared' | 'rebuilding'>
 
 /** What a change of a partition means for its replicas. */
@@ -9,9 +9,9 @@ export interface CopiesChange {
   readonly isr: readonly number[]
   /** The directory of each replica after the change. */
   readonly directories: readonly Uuid[]
-  /** The brokers whose replicas turn out to be older copies. */
+  /** The brokers whose replicas turn out to be stale copies. */
   readonly older: readonly number[]
-  /** The change elects a leader that may be an older copy. */
+  /** The change elects a leader that may be a stale copy. */
   readonly beginsDoubt: boolean
   /** The partition is in doubt after the change. */
   readonly isInDoubt: boolean

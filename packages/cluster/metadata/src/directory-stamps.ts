@@ -7,7 +7,7 @@ type Registering = Pick<RegisterBroker, 'brokerId' | 'directories' | 'stamps'>
 /**
  * The log directories whose stamp is smaller than the last one that the broker reported: they were restored from older copies. A directory
  * without a stamp may be complete, because it was never stamped or its broker could not read the stamp. An outdated directory stays
- * outdated until it gets a new stamp, also if the broker restarts in between.
+ * outdated until it gets a new stamp, even if the broker restarts in between.
  */
 export function outdatedDirectories({ stamps }: Registering, old: BrokerImage | undefined): readonly Uuid[] {
   if (old === undefined) return []

@@ -66,7 +66,7 @@ function refused(error: ErrorCode, message: string): Elected {
   return { outcome: { error, message }, record: null }
 }
 
-/** Makes preferred leaders the leaders again. The controller does this at an interval, a limited number at a time. */
+/** Moves leadership back to the preferred leaders. The controller does this periodically, for a limited number at a time. */
 export function balanceLeaders(
   { state, config }: MachineContext,
   { limit }: RequestOf<'balanceLeaders'>,

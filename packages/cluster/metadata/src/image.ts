@@ -28,20 +28,20 @@ export interface PartitionImage {
   readonly leaderRecovery: 'recovered' | 'recovering'
   /**
    * The leader epoch of the last leader that was elected from outside the ISR. Every leader since then was in sync with the one before. So
-   * if that leader's copy was outdated, the present leader may lack records of earlier epochs as well.
+   * if that leader's copy was outdated, the current leader may lack records of earlier epochs as well.
    */
   readonly lineEpoch: number
   /** Records of the leader epochs [from, to) may be lost: an election accepted their loss. */
   readonly lostFromEpoch: number
   readonly lostToEpoch: number
-  /** The exceptions: epochs between two such elections, which neither of them gave up. */
+  /** The exceptions: epochs between two such elections, which neither of them discarded. */
   readonly keptEpochs: readonly EpochRange[]
   /**
-   * From this leader epoch on the leaders descend from an older copy, and other replicas may have more. 0 if they don't, and once all
+   * From this leader epoch on the leaders descend from a stale copy, and other replicas may have more. 0 if they don't, and once all
    * replicas are in sync. It is the next epoch while such a copy waits for its election.
    */
   readonly doubtEpoch: number
-  /** While the partition is in doubt: the replicas that may have more than the leader, because they have not been in sync with it yet. */
+  /** While the partition is in doubt: the replicas that may have more records than the leader, because they have not been in sync with it yet. */
   readonly uncompared: readonly number[]
   /** The replicas that were restored from older copies or lost their directory, and have not been in sync since. */
   readonly rebuilding: readonly number[]
@@ -102,7 +102,7 @@ export interface BrokerImage {
 }
 
 /**
- * A number that a broker raises and writes into a log directory before it reports it. So a directory with a smaller number than the last
+ * A number that a broker increments and writes into a log directory before it reports it. So a directory with a smaller number than the last
  * reported one was restored from an older copy.
  */
 export interface DirectoryStamp {
@@ -139,7 +139,7 @@ export interface ClusterImage extends ScramCredentials {
   readonly features: ReadonlyMap<string, number>
   /** The first producer id that is not allocated yet. */
   readonly nextProducerId: number
-  /** The rules of access control. */
+  /** The ACLs. */
   readonly acls: Acls
   /** The SCRAM credentials of all users, by name. */
   readonly scramUsers: ReadonlyMap<string, ReadonlyMap<ScramMechanism, ScramCredential>>
@@ -159,7 +159,7 @@ export interface ClusterImage extends ScramCredentials {
 export interface FollowedImage extends ClusterImage {
   /**
    * Applies the payload of one entry, a batch of metadata records. Throws `MetadataDecodeError` and changes nothing if the bytes are
-   * invalid. Indexes rise, with gaps for entries that are not metadata.
+   * invalid. Indexes increase, with gaps for entries that are not metadata.
    */
   apply(index: number, payload: Uint8Array): ImageChanges
   /**

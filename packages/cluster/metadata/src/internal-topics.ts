@@ -24,7 +24,7 @@ export function checkMayGrow(topic: string): void {
 
 /**
  * The settings of a topic, where internal topics are always compacted: retention would delete state that is still in use. Throws `Refused` if
- * a request says otherwise. `before` are the stored settings: earlier releases accepted any policy.
+ * a request specifies otherwise. `before` are the stored settings: earlier releases accepted any policy.
  */
 export function withCompaction(topic: string, settings: Properties, before?: Properties): Properties {
   if (!INTERNAL_TOPICS.has(topic)) return settings

@@ -1,7 +1,7 @@
 import type { EpochRange, PartitionImage } from './image.ts'
 import type { RecordValue } from './records.ts'
 
-/** A partition remembers this many stretches of kept epochs. Older ones count as lost. */
+/** A partition tracks this many ranges of kept epochs. Older ones are treated as lost. */
 const MAX_KEPT = 8
 
 /** What a change of a partition means for the records of earlier leaders. */
@@ -9,12 +9,12 @@ export interface Succession {
   /** The leader after the change, or -1, and its epoch. */
   readonly leader: number
   readonly leaderEpoch: number
-  /** Where the leader comes from. `doubt`: it is the best replica known, and nothing is given up for it. */
+  /** Where the leader comes from. `doubt`: it is the best replica known, and no records are discarded for it. */
   readonly source: 'isr' | 'elr' | 'doubt' | 'unclean'
-  /** The replica that leads if no complete one comes back is an older copy. */
+  /** The replica that leads if no complete one comes back is a stale copy. */
   readonly hasOlderCopy: boolean
   readonly allInSync: boolean
-  /** An outdated leader is replaced: what its line wrote from this epoch on is given up. */
+  /** An outdated leader is replaced: what it and its lineage of leaders wrote from this epoch on is discarded. */
   readonly lostFromEpoch: number | null
 }
 
@@ -23,7 +23,7 @@ type Line = Pick<
   'lineEpoch' | 'lostFromEpoch' | 'lostToEpoch' | 'keptEpochs' | 'doubtEpoch'
 >
 
-/** The epochs by which replicas tell whose records count when their logs differ, as a `partitionChange` has them. */
+/** The epochs by which replicas determine whose records win when their logs diverge, as stored in a `partitionChange`. */
 export function lineAfter(partition: PartitionImage, succession: Succession): Line {
   const { leader, leaderEpoch, source } = succession
   return {
@@ -55,7 +55,7 @@ function lossAfter(
   return { lostFromEpoch: Math.min(lostFromEpoch, from), lostToEpoch: leaderEpoch, keptEpochs: kept.slice(-MAX_KEPT) }
 }
 
-/** Whether an election has given up the records of this leader epoch. An empty log knows none: -1. */
+/** Whether an election has discarded the records of this leader epoch. The epoch of an empty log is -1. */
 export function isLost(partition: PartitionImage, epoch: number): boolean {
   const { lostFromEpoch, lostToEpoch, keptEpochs, leaderRecovery } = partition
   if (epoch === -1) return leaderRecovery === 'recovering'

@@ -21,7 +21,7 @@ export function leaderlessPartitions(image: ClusterImage): readonly PartitionIma
 }
 
 /**
- * Makes the log messages about partitions without a leader: one for all partitions that wait for the same broker or directory, and one when
+ * Builds the log messages about partitions without a leader: one for all partitions that wait for the same broker or directory, and one when
  * they no longer wait. Elections take a moment, so only partitions that had no leader at the last check either are reported.
  */
 export class LeaderlessReport {

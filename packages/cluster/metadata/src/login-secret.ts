@@ -9,7 +9,7 @@ const RESOURCE = { kind: 'broker', name: 'logins' } as const
 const SETTING = 'login.secret'
 
 /**
- * A secret that only nodes know, the same on all of them. From it they derive the salts of SCRAM users who do not exist, so that a client cannot tell these
+ * A secret that only nodes know, the same on all of them. From it they derive the salts of SCRAM users who do not exist, so that a client cannot distinguish these
  * from real ones. Null in a cluster that has had no controller of this release yet.
  */
 export function loginSecret(image: Pick<ClusterImage, 'configs'>): string | null {

@@ -27,9 +27,9 @@ export interface MachineConfig {
   readonly random: Random
   /** The controller's server.properties as text: the defaults for settings that are not in the metadata. */
   readonly properties: Properties
-  /** The most new partitions in one request; 10,000 by default. */
+  /** The maximum number of new partitions in one request; 10,000 by default. */
   readonly maxPartitionsPerRequest?: number
-  /** The most partitions in the cluster; 100,000 by default. All changes after the failure of one broker must fit into one log entry. */
+  /** The maximum number of partitions in the cluster; 100,000 by default. All changes after the failure of one broker must fit into one log entry. */
   readonly maxPartitions?: number
 }
 
@@ -136,7 +136,7 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
   }
 }
 
-/** Writes the cluster id and what must be the same on all nodes from the first entry on. Clusters of older releases get a secret for logins later. */
+/** Writes the cluster id and what must be the same on all nodes from the first entry on. Clusters of older releases get the SCRAM salt secret later. */
 function formCluster(
   { state, config }: MachineContext,
   { clusterId }: RequestOf<'formCluster'>,

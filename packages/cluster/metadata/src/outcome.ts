@@ -4,10 +4,10 @@ import type { Outcome } from './requests.ts'
 /** The outcome of a successful request. */
 export const succeeded: Outcome = Object.freeze({ error: ErrorCode.NONE, message: null })
 
-/** A response cannot carry a text of more than 32,767 bytes, and a message may repeat names from the request that are as long. */
+/** A response cannot carry a string of more than 32,767 bytes, and a message may repeat names from the request that are as long. */
 const MAX_MESSAGE_LENGTH = 8000
 
-/** Thrown to refuse one part of a request; it never leaves this package. */
+/** Thrown to reject one part of a request; it never leaves this package. */
 export class Refused extends Error {
   override readonly name = 'Refused'
   readonly code: ErrorCode
@@ -17,7 +17,7 @@ export class Refused extends Error {
     this.code = code
   }
 
-  /** The outcome to return for a caught error. Errors of other classes are bugs and are thrown again. */
+  /** The outcome to return for a caught error. Errors of other classes are bugs and are rethrown. */
   static outcome(error: unknown): Outcome {
     if (error instanceof Refused) return { error: error.code, message: error.message }
     throw error

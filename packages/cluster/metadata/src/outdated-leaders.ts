@@ -25,9 +25,9 @@ export function replaceLeaders(
   for (const report of missing) {
     const partition = state.partition(report.topicId, report.partition)
     if (partition === null || replaced.has(partition) || !isOutdated(partition, report, brokerId)) continue
-    // A broker that cannot lead yet repeats its report.
+    // A broker that cannot lead yet resends its report.
     if (!decider.eligible(brokerId, partition.directories[partition.replicas.indexOf(brokerId)] as string)) continue
-    // The outdated copy may have led before its present line, if its broker has restarted. An empty log cannot tell since when.
+    // The outdated copy may have led before its current lineage began, if its broker has restarted. An empty log does not show since when.
     const nextEpoch = report.writtenEpoch === -1 ? null : report.nextEpoch
     const firstEpoch = Math.min(partition.lineEpoch, nextEpoch ?? Infinity)
     const lostFromEpoch = Math.max(firstEpoch, report.writtenEpoch + 1)

@@ -16,13 +16,13 @@ import type { MetadataRecord } from './records.ts'
  * The ISR has only eligible replicas and may become empty. Then the partition has no leader, and only a member of the ELR can become leader
  * without loss. If all replicas are known to be blank, nothing was ever committed, and any of them may lead.
  *
- * A reassignment ends with the change that makes the whole target in sync, in the same record: the replicas to remove leave, and if one of
+ * A reassignment completes with the change that makes the whole target in sync, in the same record: the replicas to remove leave, and if one of
  * them was the leader another one is elected.
  */
 export interface RequestedChange {
-  /** The requested ISR, from which ineligible replicas are removed; by default the present ISR. */
+  /** The requested ISR, from which ineligible replicas are removed; by default the current ISR. */
   readonly isr?: readonly number[]
-  /** The requested replicas; by default the present ones. The caller checks that no replica with the only copy is removed. */
+  /** The requested replicas; by default the current ones. The caller checks that no replica with the only copy is removed. */
   readonly assignment?: Assignment
   /** Brokers whose replicas may lack acknowledged records. They leave the ELR and cannot enter it. */
   readonly untrusted?: ReadonlySet<number>
@@ -34,11 +34,11 @@ export interface RequestedChange {
   readonly blank?: ReadonlySet<number>
   /** Those of the untrusted brokers whose replicas were restored from older copies. */
   readonly restored?: ReadonlySet<number>
-  /** A new leader epoch begins even if the leader stays, so that no earlier acknowledgement or proposal counts. */
+  /** A new leader epoch begins even if the leader stays, so that no earlier acknowledgement or proposal is valid. */
   readonly revokesAcks?: boolean
   /** The leader is replaced because it lacks acknowledged records. */
   readonly outdated?: OutdatedLeader
-  /** The leader does not reach these replicas. One that is in the ELR takes over, if enough of them can be in sync without the leader. */
+  /** The leader cannot reach these replicas. One that is in the ELR takes over, if enough of them can be in sync without the leader. */
   readonly resignsTo?: readonly number[]
   /** `preferred`: the first replica leads if it is in sync. `unclean`: any replica on an active broker may lead. */
   readonly election?: 'preferred' | 'unclean'
@@ -47,7 +47,7 @@ export interface RequestedChange {
 export interface OutdatedLeader {
   /** A broker that has these records. It becomes leader if no replica is known to be complete. */
   readonly successor: number
-  /** Records of this and later leader epochs may conflict with these records, and are given up. */
+  /** Records of this and later leader epochs may conflict with these records, and are discarded. */
   readonly lostFromEpoch: number
 }
 
@@ -59,7 +59,7 @@ export interface Rules {
   outdated(broker: number, directory: Uuid): boolean
   /** The broker is registered and still has this directory, online or not. */
   hasDirectory(broker: number, directory: Uuid): boolean
-  /** The disk of this directory has room. */
+  /** The disk of this directory has free space. */
   hasRoom(broker: number, directory: Uuid): boolean
   /** The directory of a replica that was in `directory`: the same one, or another one if it no longer exists. */
   currentDirectory(broker: number, directory: Uuid, partition: number): Uuid
@@ -149,7 +149,7 @@ function successionOf(
 }
 
 /**
- * Makes the requested change, and ends the reassignment if its whole target is in sync now. It does not end with the election of a leader
+ * Makes the requested change, and completes the reassignment if its whole target is in sync now. It does not complete with the election of a leader
  * that is not known to be complete, because the other replicas may have records that it lacks, nor while it would remove such a replica.
  */
 function applyChange(
@@ -226,7 +226,7 @@ function elrOf(
 interface Candidates {
   readonly complete: readonly number[]
   alive(broker: number): boolean
-  /** Those of these brokers that have room; all of them if none has. */
+  /** Those of these brokers that have free space; all of them if none has. */
   withRoom(brokers: readonly number[]): readonly number[]
 }
 
@@ -254,11 +254,11 @@ function withoutCleanLeader(
   const mayLose = forced || rules.uncleanElection
   const running = oldestFirst(partition).filter((one) => alive(one) && !untrusted.has(one))
   const any = mayLose ? withRoom(running)[0] : undefined
-  // The records that an older copy lacks are not given up as long as other replicas may have them, see `replaceLeaders`.
+  // The records that a stale copy lacks are not discarded as long as other replicas may have them, see `replaceLeaders`.
   const isBackup = last !== undefined && last !== successor && isRestored(partition, last, rules)
   const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.doubtEpoch > 0)
   const holders = partition.replicas.filter((broker, at) => rules.hasDirectory(broker, directories[at] as Uuid))
-  // What a leader takes is lost if another replica turns out to have more. So all must run, and one that was not restored comes first.
+  // What a leader accepts is lost if another replica turns out to have more. So all must be running, and one that was not restored is preferred.
   const isWaiting = isBackup && !mayLose && !holders.every(alive)
   const intact = running.find((broker) => holders.includes(broker) && isIntact(partition, broker, rules))
   const newLeader =
@@ -286,7 +286,7 @@ function isRestored(partition: PartitionImage, broker: number, rules: Rules): bo
   return rules.outdated(broker, directories[replicas.indexOf(broker)] as Uuid)
 }
 
-/** Whether nothing speaks against a replica outside ISR and ELR, except that it may be behind. */
+/** Whether a replica outside ISR and ELR has no known defect, except that it may be behind. */
 function isIntact(partition: PartitionImage, broker: number, rules: Rules): boolean {
   const { rebuilding, addingReplicas } = partition
   return !rebuilding.includes(broker) && !addingReplicas.includes(broker) && !isRestored(partition, broker, rules)

@@ -54,7 +54,7 @@ export class PartitionDecider {
     return broker !== undefined && isActive(broker) && broker.directories.includes(directory)
   }
 
-  /** Whether the disk of this directory has room. */
+  /** Whether the disk of this directory has free space. */
   hasRoom(id: number, directory: Uuid): boolean {
     return this.broker(id)?.fullDirectories.includes(directory) !== true
   }

@@ -78,7 +78,7 @@ function assignmentProblem(state: ImageState, replicas: readonly number[], facto
  * - Active brokers with room on their disks come first, then active ones with full disks, then inactive ones, which never lead.
  * - Replicas of a partition are in different racks if possible. A broker without a rack counts as a rack of its own.
  * - The topic's leaders, and then its replicas, are distributed evenly over the brokers.
- * - Then the broker with the fewest leaders or replicas in the whole cluster is chosen, and at last a random one.
+ * - Then the broker with the fewest leaders or replicas in the whole cluster is chosen, and finally a random one.
  */
 class Placement {
   private readonly random: Random

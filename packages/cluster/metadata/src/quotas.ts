@@ -8,7 +8,7 @@ import { withSecurityLevel } from './security-level.ts'
 import { quotaRecord } from './security-state.ts'
 import type { ImageState } from './state.ts'
 
-/** The limits with their largest value. Those up to a whole number must be whole. */
+/** The quota keys with their maximum value, and whether the value must be an integer. */
 type Limits = ReadonlyMap<string, { readonly max: number; readonly whole: boolean }>
 const LONG = { max: 2 ** 63, whole: true }
 const CLIENT_LIMITS: Limits = new Map([
@@ -55,7 +55,7 @@ function entityOf({ entity: parts }: QuotaChange): QuotaEntity {
       throw refused(`the name of the ${entityType} must have 1 to ${MAX_NAME_LENGTH} characters`)
   }
   const [twice] = duplicates(parts.map(({ entityType }) => entityType))
-  if (twice !== undefined) throw refused(`the entity type ${twice} is given twice`)
+  if (twice !== undefined) throw refused(`the entity type ${twice} is specified twice`)
   const entity = quotaEntityOf(parts)
   if (entity.ip === undefined) return entity
   if (parts.length > 1) throw refused('an ip quota cannot be combined with a user or a client-id')
@@ -64,7 +64,7 @@ function entityOf({ entity: parts }: QuotaChange): QuotaEntity {
   return entity
 }
 
-/** The quotas of addresses, by the address as the system writes it. */
+/** The IP quotas, keyed by the normalized address. */
 function storedAddresses({ quotas }: ImageState): ReadonlyMap<string, QuotaEntity> {
   const known = new Map<string, QuotaEntity>()
   for (const { entity } of quotas.values())
@@ -94,7 +94,7 @@ function recordsFor(state: ImageState, entity: QuotaEntity, { ops }: QuotaChange
     if (limit === undefined) throw refused(`unknown quota ${quoted(key)}; use ${[...limits.keys()].join(', ')}`)
     const next = remove ? null : value
     if (next !== null && !(next > 0 && next <= limit.max && (!limit.whole || Number.isInteger(next))))
-      throw refused(`${key} must be a ${limit.whole ? 'whole ' : ''}number above 0, not ${next}`)
+      throw refused(`${key} must be ${limit.whole ? 'an integer' : 'a number'} above 0, not ${next}`)
     const name = key as QuotaName
     return (old?.get(name) ?? null) === next ? [] : [quotaRecord(entity, name, next)]
   })

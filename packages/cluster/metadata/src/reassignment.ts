@@ -2,7 +2,7 @@ import { type PartitionImage, UNASSIGNED } from './image.ts'
 
 /**
  * The replicas of a partition, also during a reassignment (KIP-455). Then `replicas` has the target in its order, followed by the replicas
- * to remove, so the first one is the future preferred leader. The reassignment ends when the whole target is in sync.
+ * to remove, so the first one is the future preferred leader. The reassignment completes when the whole target is in sync.
  */
 export interface Assignment {
   readonly replicas: readonly number[]
@@ -15,7 +15,7 @@ export function isReassigning({ addingReplicas, removingReplicas }: PartitionIma
   return addingReplicas.length > 0 || removingReplicas.length > 0
 }
 
-/** The replicas after the reassignment; without one, the present replicas. */
+/** The replicas after the reassignment; without one, the current replicas. */
 export function targetOf({ replicas, removingReplicas }: PartitionImage): readonly number[] {
   return without(replicas, removingReplicas)
 }

@@ -77,7 +77,7 @@ export const PartitionChangeRecord = record({
     lineEpoch: tagged(7, 0, int32, -1),
     lostFromEpoch: tagged(8, 0, int32, -1),
     lostToEpoch: tagged(9, 0, int32, -1),
-    /** Every change repeats these four, so a controller of an earlier release, which cannot keep them right, ends them. */
+    /** Every change repeats these four, so a controller of an earlier release, which cannot maintain them, clears them. */
     keptEpochs: tagged(10, 0, array(epochRange), []),
     doubtEpoch: tagged(11, 0, int32, 0),
     uncompared: tagged(12, 0, array(int32), []),
@@ -136,7 +136,7 @@ export const BrokerChangeRecord = record({
     shuttingDown: tagged(1, 0, int8, -1),
     directories: tagged(2, 0, nullableArray(uuid), null),
     offlineDirectories: tagged(3, 0, nullableArray(struct({ directoryId: uuid, path: string })), null),
-    /** A new stamp also ends the outdated state of its directory. */
+    /** A new stamp also clears the outdated state of its directory. */
     stamps: tagged(4, 0, nullableArray(directoryStamp), null),
     fullDirectories: tagged(5, 0, nullableArray(uuid), null),
   },
@@ -181,7 +181,7 @@ export const ProducerIdsRecord = record({
 /** Changes nothing; it shows that entries are still committed. */
 export const NoOpRecord = record({ type: 12, name: 'noOp', versions: [0, 0], flexible: 0, fields: {} })
 
-/** A rule of access control, with Kafka's numbers. Releases before inter-node protocol 3 cannot read this record and the next two. */
+/** An ACL, with Kafka's numbers. Releases before inter-node protocol 3 cannot read this record and the next two. */
 export const AclRecord = record({
   type: 13,
   name: 'acl',
@@ -201,7 +201,7 @@ export const AclRecord = record({
   },
 })
 
-/** What the brokers have of a user's password for one mechanism. */
+/** A user's SCRAM credential for one mechanism. */
 export const ScramCredentialRecord = record({
   type: 14,
   name: 'scramCredential',
@@ -262,7 +262,7 @@ export type RecordValue<N extends RecordName> = Extract<MetadataRecord, { readon
 
 const BY_NAME: ReadonlyMap<string, AnySchema> = new Map(REGISTRY.schemas.map((schema) => [schema.name, schema]))
 
-/** The version of the batch format. Readers refuse other versions. */
+/** The version of the batch format. Readers reject other versions. */
 const BATCH_FORMAT = 1
 
 /** The bytes are not a batch of metadata records, or were written by a newer release. */
@@ -270,7 +270,7 @@ export class MetadataDecodeError extends Error {
   override readonly name = 'MetadataDecodeError'
 }
 
-/** Encodes the payload of an entry, or a snapshot. The records are applied all or not at all. */
+/** Encodes the payload of an entry, or a snapshot. The records are applied atomically. */
 export function encodeBatch(records: readonly MetadataRecord[]): Uint8Array {
   return joinBatch([encodeRecords(records)], records.length)
 }
@@ -314,9 +314,7 @@ function readBatch(bytes: Uint8Array): readonly MetadataRecord[] {
   if (format !== BATCH_FORMAT) throw new MetadataDecodeError(`this release cannot read batch format ${format}`)
   const count = reader.uvarint()
   if (count > reader.remaining)
-    throw new MetadataDecodeError(
-      `the batch says that it has ${count} records, but only ${reader.remaining} bytes follow`,
-    )
+    throw new MetadataDecodeError(`the batch declares ${count} records, but only ${reader.remaining} bytes follow`)
   const records: MetadataRecord[] = []
   for (let i = 0; i < count; i++) records.push(readRecord(reader))
   if (reader.remaining > 0) throw new MetadataDecodeError(`${reader.remaining} bytes follow the last record`)

@@ -3,20 +3,20 @@ import type { ClusterImage } from './image.ts'
 import type { MetadataRecord } from './records.ts'
 import { configRecord } from './snapshot.ts'
 
-/** Like that of the login secret, no client can read or change the settings of this resource. Nodes of all releases keep them in their snapshots. */
+/** Like that of the SCRAM salt secret, no client can read or change the settings of this resource. Nodes of all releases keep them in their snapshots. */
 const RESOURCE = { kind: 'broker', name: 'removed users' } as const
-/** Programs may create and remove users all day, so only the last ones are remembered, besides the super users. */
+/** Applications may create and remove users all day, so only the most recent ones are tracked, besides the super users. */
 const MAX_OTHERS = 1000
 
 /**
- * Whether the user had a password in the cluster and was removed. The password in the files of the nodes, which that one replaced, must not become valid
+ * Whether the user had a password in the cluster and was removed. The password in the properties files of the nodes, which that one replaced, must not become valid
  * again.
  */
 export function wasRemoved(image: Pick<ClusterImage, 'configs'>, user: string): boolean {
   return image.configs(RESOURCE).has(user)
 }
 
-/** The records that remember users who are being removed. Those who are remembered already count as the last ones again. */
+/** The records that track users who are being removed. Users who are already tracked become the most recent ones again. */
 export function removalRecords(
   image: Pick<ClusterImage, 'configs'>,
   users: readonly string[],

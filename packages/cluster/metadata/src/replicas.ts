@@ -8,7 +8,7 @@ import type { ResponseOf, RequestOf, Decision, IsrAnswer, IsrProposal } from './
 import { type RequestedChange, triedUntil } from './partition-change.ts'
 import { PartitionDecider } from './partition-decider.ts'
 
-/** Handles the ISR proposals of leaders, each separately. A proposal that equals the present ISR succeeds. */
+/** Handles the ISR proposals of leaders, each separately. A proposal that equals the current ISR succeeds. */
 export function alterPartitions(
   context: MachineContext,
   { brokerId, brokerEpoch, items }: RequestOf<'alterPartitions'>,
@@ -36,7 +36,7 @@ export function alterPartitions(
   return { records, response }
 }
 
-/** Null if there is nothing to change. An offer to resign counts only for the state in which it was made. */
+/** Null if there is nothing to change. An offer to resign applies only to the state in which it was made. */
 function requestedBy(item: IsrProposal, partition: PartitionImage): RequestedChange | null {
   const { isr, resignsTo = [], partitionEpoch } = item
   if (!equals(partition, item)) return { isr: isr.map((member) => member.brokerId) }
@@ -79,7 +79,7 @@ function proposalProblem(
   const members = new Set(item.isr.map(({ brokerId }) => brokerId))
   if (members.size !== item.isr.length || !members.has(sender)) return ErrorCode.INVALID_REQUEST
   if (item.isr.some(({ brokerId }) => !partition.replicas.includes(brokerId))) return ErrorCode.INVALID_REQUEST
-  // The proposal may be a repetition whose first answer was lost.
+  // The proposal may be a retry whose first response was lost.
   if (equals(partition, item)) return ErrorCode.NONE
   if (item.partitionEpoch < partition.partitionEpoch) return ErrorCode.INVALID_UPDATE_VERSION
   const directoryOf = (broker: number): Uuid => partition.directories[partition.replicas.indexOf(broker)] as Uuid
@@ -95,10 +95,10 @@ function proposalProblem(
 
 /**
  * Quarantined replicas leave the ISR and the ELR, even if they are the last members. They copy the records from a leader again, or wait for
- * a replica that has them. A report counts only if the partition epoch is still the same: an older one is about a log that may have been
+ * a replica that has them. A report applies only if the partition epoch is still the same: an older one is about a log that may have been
  * replaced since.
  *
- * If an unclean election chose such a replica, it goes on with the next one: whoever requested it accepted the loss of records.
+ * If an unclean election chose such a replica, it continues with the next one: whoever requested it accepted the loss of records.
  */
 export function quarantine(
   { state, config }: MachineContext,
@@ -135,7 +135,7 @@ export function quarantine(
   return { records, response: succeeded }
 }
 
-/** Whether the present leader epoch began with an unclean election. */
+/** Whether the current leader epoch began with an unclean election. */
 export function isElectedUncleanly({ leaderRecovery, lostToEpoch, leaderEpoch }: PartitionImage): boolean {
   return leaderRecovery === 'recovering' && lostToEpoch === leaderEpoch
 }

@@ -3,7 +3,7 @@ import type { Acl, AclFilter, ScramCredential, ScramMechanism } from '@millrace/
 import type { DirectoryStamp, EndpointImage, PartitionImage } from './image.ts'
 import type { MetadataRecord } from './records.ts'
 
-/** The outcome of one part of a request. `message` is for people; null if the error code says everything. */
+/** The outcome of one part of a request. `message` is human-readable; null if the error code is sufficient. */
 export interface Outcome {
   readonly error: ErrorCode
   readonly message: string | null
@@ -50,7 +50,7 @@ export interface ConfigOperation {
 }
 
 export interface ConfigTarget {
-  /** Kafka's number of the resource type: 2 topic, 4 broker, 32 group. Others are refused. */
+  /** Kafka's number of the resource type: 2 topic, 4 broker, 32 group. Others are rejected. */
   readonly kind: number
   readonly name: string
 }
@@ -72,9 +72,9 @@ export interface RegisterBroker {
   readonly damaged: readonly ReplicaName[]
   /** The stamps of the online directories. A directory without one is not checked. */
   readonly stamps: readonly DirectoryStamp[]
-  /** As far as the broker remembers, all lower producer ids were given out. */
+  /** As far as the broker knows, all lower producer ids were allocated. */
   readonly nextProducerId?: number | null
-  /** The registered incarnation is known to be alive, so this registration is refused. */
+  /** The registered incarnation is known to be alive, so this registration is rejected. */
   readonly previousIsLive: boolean
 }
 
@@ -84,15 +84,15 @@ export interface ReplicaName {
 }
 
 export interface QuarantineReport extends ReplicaName {
-  /** The partition epoch that the broker knew. A report with another epoch is ignored; the broker repeats it if it is still true. */
+  /** The partition epoch that the broker knew. A report with another epoch is ignored; the broker resends it if it is still true. */
   readonly partitionEpoch: number
   /**
-   * The replica has no log, or an empty one that does not count as complete: as far as the broker can see nothing was ever written to it.
+   * The replica has no log, or an empty one that is not treated as complete: as far as the broker can see nothing was ever written to it.
    */
   readonly blank: boolean
-  /** The replica was in quarantine before the present leader epoch began, so it has not led in it. */
+  /** The replica was in quarantine before the current leader epoch began, so it has not led in it. */
   readonly hasNotLed: boolean
-  /** The replica may have acknowledged records in the present leader epoch, and asks for a new one, in which these do not count. */
+  /** The replica may have acknowledged records in the current leader epoch, and asks for a new one, in which these do not count. */
   readonly revokesAcks?: boolean
 }
 
@@ -122,7 +122,7 @@ export interface IsrProposal extends ReplicaName {
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
-  /** The leader offers the partition to these followers, which it does not reach. `isr` is the present ISR. */
+  /** The leader offers the partition to these followers, which it cannot reach. `isr` is the current ISR. */
   readonly resignsTo?: readonly number[]
 }
 
@@ -271,9 +271,9 @@ export interface Requests {
   }
   /** Makes preferred replicas that are in sync the leaders again, at most `limit` of them. The response is their number. */
   balanceLeaders: { request: { readonly limit: number }; response: number }
-  /** Each rule is decided separately. A rule that exists already is no error. */
+  /** Each ACL is decided separately. An ACL that already exists is not an error. */
   createAcls: { request: { readonly acls: readonly Acl[] }; response: readonly Outcome[] }
-  /** The response has the removed rules of each filter. */
+  /** The response has the deleted ACLs of each filter. */
   deleteAcls: { request: { readonly filters: readonly AclFilter[] }; response: readonly (readonly Acl[])[] }
   /** All changes of a user are made or none. The response has each user once. */
   alterScramCredentials: {

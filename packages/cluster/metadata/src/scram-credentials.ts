@@ -9,7 +9,7 @@ import { withSecurityLevel } from './security-level.ts'
 import { scramRecord } from './security-state.ts'
 import type { ImageState } from './state.ts'
 
-/** The limits of Kafka. Fewer make passwords easy to guess, more make logins slow. */
+/** The limits of Kafka. Fewer make passwords easy to guess, more make authentication slow. */
 const MIN_ITERATIONS = 4096
 const MAX_ITERATIONS = 16_384
 const MAX_NAME_LENGTH = 10_000

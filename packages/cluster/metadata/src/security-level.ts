@@ -1,12 +1,12 @@
 import type { ClusterImage } from './image.ts'
 import type { MetadataRecord } from './records.ts'
 
-/** The feature whose level says which records the log can have. It is not the one that Kafka's tools show. */
+/** The feature whose level determines which records the log can have. It is not the one that Kafka's tools show. */
 export const METADATA_FEATURE = 'metadata.version'
 /** From this level on the log can have ACLs, SCRAM credentials and client quotas, which older releases cannot read. */
 const SECURITY_LEVEL = 2
 
-/** Whether nodes must be able to read the records of security, because the log has or had some. */
+/** Whether nodes must be able to read the security records, because the log has or had some. */
 export function hasSecurityRecords({ features }: ClusterImage): boolean {
   return (features.get(METADATA_FEATURE) ?? 0) >= SECURITY_LEVEL
 }

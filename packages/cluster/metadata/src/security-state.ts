@@ -22,12 +22,12 @@ import type { MetadataRecord, RecordValue } from './records.ts'
 const MECHANISMS = { 'SCRAM-SHA-256': 1, 'SCRAM-SHA-512': 2 } as const
 const NO_BYTES = new Uint8Array(0)
 
-/** The part of the cluster's state that says who may connect, what they may do, and how much. Only records change it. */
+/** The part of the cluster's state with credentials, ACLs and quotas. Only records change it. */
 export class SecurityState {
   acls = new AclTable()
   readonly scramUsers = new Map<string, ReadonlyMap<ScramMechanism, ScramCredential>>()
   private quotaMap = new Map<string, ClientQuota>()
-  /** Somebody has seen the map, so the next change must replace it. A snapshot with thousands of quotas copies nothing. */
+  /** The map was returned to a caller, so the next change must replace it. A snapshot with thousands of quotas copies nothing. */
   private isQuotaMapShared = false
 
   get quotas(): ReadonlyMap<string, ClientQuota> {
@@ -96,7 +96,7 @@ function credentialOf({ iterations, salt, storedKey, serverKey }: RecordValue<'s
   }
 }
 
-/** The record that adds or removes a rule. */
+/** The record that adds or removes an ACL. */
 export function aclRecord(acl: Acl, removed = false): MetadataRecord {
   const value = {
     ...acl,

@@ -26,7 +26,7 @@ export function uncleanElectionOf(topic: Properties, clusterWide: Properties, pr
   return parseBoolean(value)
 }
 
-/** Whether an operator has closed a broker to new partitions (KIP-1066). Only `*`, all its log directories, counts. */
+/** Whether an operator has cordoned a broker, closing it to new partitions (KIP-1066). Only `*`, all its log directories, has this effect. */
 export function isCordoned(image: ClusterImage, brokerId: number): boolean {
   return (
     image

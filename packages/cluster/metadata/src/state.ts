@@ -43,7 +43,7 @@ export class ImageState implements FollowedImage {
     group: new Map(),
   }
   /**
-   * The partition lists that the present batch has already copied and may modify in place. So the cost of a batch depends only on what it
+   * The partition lists that the current batch has already copied and may modify in place. So the cost of a batch depends only on what it
    * changes.
    */
   private readonly owned = new Map<Uuid, PartitionImage[]>()
@@ -235,8 +235,11 @@ export class ImageState implements FollowedImage {
     const topic = this.topics.get(value.topicId)
     const old = topic?.partitions[value.partition]
     assert(topic !== undefined && old !== undefined, `partition ${value.topicId}-${value.partition} does not exist`)
-    assert(value.partitionEpoch > old.partitionEpoch, `${old.topic}-${old.partition}: the partition epoch must rise`)
-    assert(value.leaderEpoch >= old.leaderEpoch, `${old.topic}-${old.partition}: the leader epoch must not fall`)
+    assert(
+      value.partitionEpoch > old.partitionEpoch,
+      `${old.topic}-${old.partition}: the partition epoch must increase`,
+    )
+    assert(value.leaderEpoch >= old.leaderEpoch, `${old.topic}-${old.partition}: the leader epoch must not decrease`)
     if (value.replicas !== null) {
       this.replicas.remove(old.topicId, old.partition, old.replicas)
       this.replicas.add(old.topicId, old.partition, value.replicas)

@@ -207,10 +207,11 @@ export function deleteTopics(
   return { records, response }
 }
 
-/** What is wrong with how the request names a topic; null if it gives either the name or the id. */
+/** What is wrong with how the request names a topic; null if it specifies either the name or the id. */
 function namingProblem({ name, topicId }: TopicToDelete): string | null {
-  if (name === null) return topicId === ZERO_UUID ? 'the request gives neither the name nor the id of a topic' : null
-  return topicId === ZERO_UUID ? null : 'the request gives both the name and the id of a topic; give only one'
+  if (name === null)
+    return topicId === ZERO_UUID ? 'the request specifies neither the name nor the id of a topic' : null
+  return topicId === ZERO_UUID ? null : 'the request specifies both the name and the id of a topic; use only one'
 }
 
 function deletion(

@@ -30,7 +30,7 @@ const CREDENTIAL: ScramCredential = {
   iterations: 4096,
 }
 
-describe('access rules', () => {
+describe('ACLs', () => {
   test('are stored once, and found by each filter that matches them', () => {
     const harness = new Harness()
     const deny: Acl = { ...READ_ORDERS, resourceName: 'or', pattern: 'prefixed', permission: 'deny' }
@@ -246,7 +246,7 @@ describe('client quotas', () => {
   })
 })
 
-test('a snapshot has all rules, credentials and quotas, and says that old releases cannot read it', () => {
+test('a snapshot has all ACLs, credentials and quotas, and says that old releases cannot read it', () => {
   const harness = new Harness()
   expect(hasSecurityRecords(harness.committed)).toBe(false)
   harness.ask({ kind: 'createAcls', acls: [READ_ORDERS, { ...READ_ORDERS, pattern: 'prefixed', host: '1.2.3.4' }] })

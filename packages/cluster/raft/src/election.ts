@@ -8,7 +8,7 @@ type Message<K extends RaftMessage['kind']> = Extract<RaftMessage, { kind: K }>
 
 /** A voter with a stalled disk leaves this many election timeouts to the others. It may be the only one that can win. */
 const STALLED_TIMEOUTS = 5
-/** The most election timeouts for which a candidate waits for slow disks. */
+/** The maximum number of election timeouts for which a candidate waits for slow disks. */
 const LONGEST_TIMEOUTS = 20
 
 /** A tick of a node that is not the leader. */
@@ -89,11 +89,11 @@ export function handlePreVote(node: RaftNode, from: VoterId, message: Message<'p
     !node.hearsLeader &&
     upToDate(node, message.lastIndex, message.lastTerm) &&
     !hasPriority
-  // A node that would vote for another one gives up its own pre-vote. Otherwise both would campaign and split the
+  // A node that would vote for another one abandons its own pre-vote. Otherwise both would campaign and split the
   // votes.
   if (granted && node.role === 'precandidate') node.becomeFollower(node.term, null)
   node.outbox.send(from, { kind: 'preVoteReply', term: granted ? message.term : node.term, granted })
-  // The other voter refused while it still heard the leader. It is asked again, or both would wait for an election
+  // The other voter rejected it while it still heard from the leader. It is asked again, or both would wait for an election
   // timeout.
   if (hasPriority && node.votes.delete(voterKey(from)))
     requestVote(node, from, { kind: 'preVote', term: exact(node.term + 1), transfer: false })

@@ -22,7 +22,7 @@ export function handleAppend(node: RaftNode, from: VoterId, message: Append): vo
   const last = Math.max(prevIndex + entries.length, node.knownCommit)
   node.knownCommit = Math.max(node.knownCommit, Math.min(message.commitIndex, last))
   node.advanceCommit()
-  // The answer to new entries waits until they are on disk. Any other one is sent at once, with the index that is on
+  // The response to new entries waits until they are on disk. Any other one is sent at once, with the index that is on
   // disk so far: otherwise a node with a slow disk would look dead.
   const index = isNews ? last : Math.min(last, node.log.durableIndex)
   node.outbox.send(from, reply(node, message.round, { success: true, index }), index)
@@ -39,7 +39,7 @@ export function handleSnapshotOffer(node: RaftNode, from: VoterId, message: Offe
   else node.outbox.send(from, reply(node, round, { index: node.commitIndex }))
 }
 
-/** The sender is the leader of an older term. Without an answer it would not learn of the newer term. */
+/** The sender is the leader of an older term. Without a response it would not learn of the newer term. */
 export function answerStaleLeader(node: RaftNode, to: VoterId, message: Append | Offer): void {
   node.outbox.send(to, reply(node, message.round, {}))
 }
@@ -117,7 +117,7 @@ function refuse(node: RaftNode, from: VoterId, message: Append): void {
   node.outbox.send(from, reply(node, message.round, { index, hintTerm, refusedIndex: message.prevIndex }))
 }
 
-/** Whether the entries are consecutive, their terms do not fall, and none is of a later term than the message. */
+/** Whether the entries are consecutive, their terms do not decrease, and none is of a later term than the message. */
 function wellFormed(message: Append): boolean {
   let { prevIndex: index, prevTerm: term } = message
   for (const entry of message.entries) {

@@ -4,11 +4,11 @@ import type { Progress } from './progress.ts'
 import type { VoterId } from './types.ts'
 import { majority, sameVoter, voterKey } from './voters.ts'
 
-/** A leader with a stalled disk waits for this many heartbeats, in which the others say whether theirs have stalled, too. */
+/** A leader with a stalled disk waits for this many heartbeats, in which the others report whether theirs have stalled, too. */
 const HANDOVER_HEARTBEATS = 5
 
 /**
- * Starts a leadership transfer: the leader takes no more proposals, sends `to` the whole log, and then asks it to start
+ * Starts a leadership transfer: the leader accepts no more proposals, sends `to` the whole log, and then asks it to start
  * an election.
  */
 export function startTransfer(node: RaftNode, to: VoterId | null): void {
@@ -21,7 +21,7 @@ export function startTransfer(node: RaftNode, to: VoterId | null): void {
 }
 
 /**
- * Ends a transfer if the target does not take over within an election timeout, and starts one if the disk has stalled:
+ * Aborts a transfer if the target does not take over within an election timeout, and starts one if the disk has stalled:
  * a leader applies only what is on its own disk, so it can decide nothing.
  */
 export function tickTransfer(node: RaftNode, leadership: Leadership): void {
@@ -35,7 +35,7 @@ export function tickTransfer(node: RaftNode, leadership: Leadership): void {
   if (leadership.replaceableTicks >= HANDOVER_HEARTBEATS * node.config.heartbeatTicks) startTransfer(node, null)
 }
 
-/** The voter with the longest matching log among those that answer; one with a stalled disk only if there is no other. */
+/** The voter with the longest matching log among those that respond; one with a stalled disk only if there is no other. */
 export function bestSuccessor(node: RaftNode, leadership: Leadership): Progress | null {
   const ranked = answering(node, leadership).toSorted(
     (a, b) => Number(a.stalled) - Number(b.stalled) || b.match - a.match,

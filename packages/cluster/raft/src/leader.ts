@@ -84,7 +84,7 @@ export function startRound(node: RaftNode): void {
 }
 
 /**
- * Whether a majority of `voters` has answered within the election timeout. Without it the leader steps down. A leader
+ * Whether a majority of `voters` has responded within the election timeout. Without it the leader steps down. A leader
  * that is being removed does not count itself.
  */
 function hasQuorum(node: RaftNode, leadership: Leadership, voters: readonly VoterId[]): boolean {
@@ -152,11 +152,11 @@ function nextVoters(node: RaftNode, leadership: Leadership, change: VoterChange)
   }
   if (!includesVoter(voters, change.remove) || voters.length === 1) return 'no-change'
   const left = voters.filter((voter) => !sameVoter(voter, change.remove))
-  // A voter whose connection broke counts only when it has answered again: it may have lost its disk.
+  // A voter whose connection broke counts only when it has responded again: it may have lost its disk.
   const hasAnswered = (voter: VoterId): boolean => (leadership.progress.get(voterKey(voter))?.match ?? 0) > 0
   const answered = left.filter((voter) => node.isSelf(voter) || hasAnswered(voter))
   if (answered.length < majority(left.length) || !hasQuorum(node, leadership, left)) return 'quorum-would-be-lost'
-  // The removed peer stays a learner until its connection ends, so that it receives the entry of its removal.
+  // The removed peer stays a learner until its connection closes, so that it receives the entry of its removal.
   if (!node.isSelf(change.remove)) node.learners.set(voterKey(change.remove), change.remove)
   return left
 }

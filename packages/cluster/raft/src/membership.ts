@@ -64,7 +64,7 @@ export class Membership {
     while (this.#sets.length > 1 && this.#newest.index >= from) this.#sets.pop()
   }
 
-  /** Forgets the sets that a truncation can no longer restore. */
+  /** Drops the sets that a truncation can no longer restore. */
   committed(index: number): void {
     while (this.#sets.length > 1 && (this.#sets[1] as LoggedSet).index <= index) this.#sets.shift()
   }

@@ -10,7 +10,7 @@ import { voterKey } from './voters.ts'
  * The state of one member, shared by the files for the roles. The roles:
  *
  *   follower ──timeout──▶ precandidate ──majority would vote──▶ candidate ──majority voted──▶ leader
- *      ▲                      │ refused                             │ refused                   │ higher term, lost
+ *      ▲                      │ rejected                            │ rejected                  │ higher term, lost
  *      └──────────────────────┴─────────────────────────────────────┴───────────────────────────┘ quorum, removed
  *
  * A message of a higher term, other than a pre-vote, makes any node a follower in that term. A learner is a follower
@@ -120,7 +120,7 @@ export class RaftNode {
     this.electionDeadline = this.config.electionTicks + this.config.random(this.config.electionTicks)
   }
 
-  /** Raises the commit index to what is committed and on this node's disk. */
+  /** Advances the commit index to what is committed and on this node's disk. */
   advanceCommit(): void {
     const commit = Math.min(this.knownCommit, this.log.durableIndex)
     if (commit <= this.commitIndex) return

@@ -9,23 +9,23 @@ import type { VoterId } from '@millrace/base'
  */
 export class Progress {
   readonly peer: VoterId
-  /** The peer has said on this connection that its log matches up to here and is on disk. */
+  /** The peer has confirmed on this connection that its log matches up to here and is on disk. */
   match = 0
   next: number
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
-  /** Ticks since its last answer. */
+  /** Ticks since its last response. */
   silentTicks = 0
   /** It had all entries of the log at the last heartbeat. */
   caughtUp = false
   ackedRound = 0
   /** Its store lost durable state, so it counts toward no commit and no quorum. */
   forgetful = false
-  /** It says that its disk has stalled. */
+  /** It reports that its disk has stalled. */
   stalled = false
   /** The last commit index that was sent to it. */
   sentCommit = 0
   heartbeatDue = true
-  /** A probe was sent. The next one waits for the answer or for a heartbeat. */
+  /** A probe was sent. The next one waits for the response or for a heartbeat. */
   probed = false
   /** The number of the read in progress for this peer; 0 without one. */
   reading = 0

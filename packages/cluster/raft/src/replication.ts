@@ -8,7 +8,7 @@ import { sameVoter } from './voters.ts'
 
 type Reply = Extract<RaftMessage, { kind: 'appendReply' }>
 
-/** Updates the peer's progress after its answer to an append. */
+/** Updates the peer's progress after its response to an append. */
 export function peerAnswered(node: RaftNode, progress: Progress, reply: Reply): void {
   if (reply.success) {
     if (reply.index > node.log.lastIndex) return // Invalid: this log has never had that entry.
@@ -18,7 +18,7 @@ export function peerAnswered(node: RaftNode, progress: Progress, reply: Reply): 
   } else if (progress.state !== 'snapshot') refused(node, progress, reply)
 }
 
-/** Goes back to where the logs may match, unless the refusal is older than the latest known state. */
+/** Goes back to where the logs may match, unless the rejection is older than the latest known state. */
 function refused(node: RaftNode, progress: Progress, reply: Reply): void {
   const stale =
     progress.state === 'replicate' ? reply.refusedIndex <= progress.match : reply.refusedIndex !== progress.next - 1
@@ -27,8 +27,8 @@ function refused(node: RaftNode, progress: Progress, reply: Reply): void {
   const next = Math.min(hint.index + 1, reply.refusedIndex)
   const futile = progress.state === 'probe' && Math.max(next, progress.match + 1) === progress.next
   progress.becomeProbe(next)
-  // If the peer refuses an entry that it acknowledged before, the next probe waits for a heartbeat. Otherwise the two
-  // would exchange messages without end.
+  // If the peer rejects an entry that it acknowledged before, the next probe waits for a heartbeat. Otherwise the two
+  // would exchange messages endlessly.
   progress.probed = futile
 }
 
@@ -107,7 +107,7 @@ function sendEntries(node: RaftNode, leadership: Leadership, progress: Progress,
 }
 
 /**
- * An append without entries at the position that the peer should have reached. If messages were lost, the peer refuses
+ * An append without entries at the position that the peer should have reached. If messages were lost, the peer rejects
  * it.
  */
 function heartbeat(node: RaftNode, leadership: Leadership, progress: Progress): void {

@@ -6,7 +6,7 @@ export type { Entry, HardState, RaftWrite, VoterId }
 export type RaftMessage =
   /** `term` is the one in which the sender would campaign. A pre-vote changes nobody's term. */
   | { readonly kind: 'preVote'; readonly term: number; readonly lastIndex: number; readonly lastTerm: number }
-  /** If granted, the term of the pre-vote; otherwise the term of the node that refuses. */
+  /** If granted, the term of the pre-vote; otherwise the term of the node that rejects it. */
   | { readonly kind: 'preVoteReply'; readonly term: number; readonly granted: boolean }
   | {
       readonly kind: 'vote'
@@ -25,7 +25,7 @@ export type RaftMessage =
       /** Empty in a heartbeat. */
       readonly entries: readonly Entry[]
       readonly commitIndex: number
-      /** The leader's current round; the reply repeats it. See `confirmedRound`. */
+      /** The leader's current round; the reply echoes it. See `confirmedRound`. */
       readonly round: number
     }
   | {
@@ -33,16 +33,16 @@ export type RaftMessage =
       readonly term: number
       readonly success: boolean
       /**
-       * On success: the last index that matches the leader's log and is on disk. On refusal: an index where the logs
+       * On success: the last index that matches the leader's log and is on disk. On rejection: an index where the logs
        * may match.
        */
       readonly index: number
-      /** On refusal: the term at `index`. */
+      /** On rejection: the term at `index`. */
       readonly hintTerm: number
-      /** On refusal: the refused `prevIndex`, so that the leader can ignore refusals that arrive late. */
+      /** On rejection: the rejected `prevIndex`, so that the leader can ignore rejections that arrive late. */
       readonly refusedIndex: number
       readonly round: number
-      /** The sender lost durable state (`mayVote` is false): its answers count toward no commit and no quorum. */
+      /** The sender lost durable state (`mayVote` is false): its responses count toward no commit and no quorum. */
       readonly forgetful: boolean
       /** The sender's disk has stalled, so it would be no better as the leader. */
       readonly stalled: boolean
@@ -68,8 +68,8 @@ export interface VoterAddress {
 export interface VoterSet {
   readonly voters: readonly VoterId[]
   /**
-   * The addresses of all nodes that shall be voters. A node without a voter has lost its disk and joins again. Empty as
-   * long as the configuration of the nodes decides who shall be a voter. The machine only stores them.
+   * The addresses of all intended voters. A node without a voter has lost its disk and is rejoining. Empty as
+   * long as the static configuration of the nodes defines the voters. The machine only stores them.
    */
   readonly addresses: readonly VoterAddress[]
 }
@@ -95,14 +95,14 @@ export interface RaftConfig {
    * When the connection to the leader breaks, a voter starts a pre-vote within this many ticks (0: at the next tick).
    */
   readonly brokenTicks: number
-  /** The most payload bytes in one append. A larger entry is sent alone. */
+  /** The maximum payload bytes in one append. A larger entry is sent alone. */
   readonly maxBytesPerAppend: number
   readonly maxInflightAppends: number
-  /** The most payload bytes that may wait for their commit. A larger proposal is accepted if nothing else waits. */
+  /** The maximum payload bytes that may wait for their commit. A larger proposal is accepted if nothing else waits. */
   readonly maxUncommittedBytes: number
-  /** The most payload bytes of durable entries that stay in memory; older entries are requested with `read`. */
+  /** The maximum payload bytes of durable entries that stay in memory; older entries are requested with `read`. */
   readonly maxTailBytes: number
-  /** Returns a random whole number in [0, n), for election timeouts. */
+  /** Returns a random integer in [0, n), for election timeouts. */
   readonly random: (n: number) => number
   readonly voters: VotersCodec
 }
@@ -144,7 +144,7 @@ export interface RaftStart {
 export type RaftRole = 'follower' | 'precandidate' | 'candidate' | 'leader' | 'learner'
 
 export type RaftInput =
-  /** Time passes only by ticks. After a pause of the process the node sends one tick, however long the pause was. */
+  /** Time passes only by ticks. After a process pause the node sends one tick, however long the pause was. */
   | { readonly kind: 'tick' }
   | { readonly kind: 'message'; readonly from: VoterId; readonly message: RaftMessage }
   /**
@@ -154,11 +154,11 @@ export type RaftInput =
   /** All writes up to this token are on disk. */
   | { readonly kind: 'persisted'; readonly token: number }
   /**
-   * The disk hangs, crawls or is full, or it is well again. With a stalled disk a leader hands over if the others can do
+   * The disk hangs, is very slow or is full, or it has recovered. With a stalled disk a leader transfers leadership if the others can do
    * without it, and a voter starts an election only after the others have failed to elect a leader.
    */
   | { readonly kind: 'disk'; readonly stalled: boolean }
-  /** The answer to a `read`: consecutive entries beginning at its `from`; empty if they were removed from the log. */
+  /** The result of a `read`: consecutive entries beginning at its `from`; empty if they were removed from the log. */
   | { readonly kind: 'entries'; readonly request: number; readonly entries: readonly Entry[] }
   /** The node has written a snapshot of its state at this committed index. Entries up to `trimTo` may be removed. */
   | { readonly kind: 'snapshotReady'; readonly index: number; readonly term: number; readonly trimTo: number }
@@ -186,7 +186,7 @@ export interface LogPosition {
   readonly term: number
 }
 
-/** Why a proposal or a change of voters is refused. */
+/** Why a proposal or a change of voters is rejected. */
 export type RaftRefusal =
   | 'not-leader'
   /** A leadership transfer is in progress. */
@@ -197,7 +197,7 @@ export type RaftRefusal =
   | 'change-in-flight'
   /** The node to add does not have the whole log yet, or is not connected. */
   | 'not-caught-up'
-  /** Too few of the remaining voters have answered lately to commit anything. */
+  /** Too few of the remaining voters have responded recently to commit anything. */
   | 'quorum-would-be-lost'
   /** The voter set is already like that, or it would be empty. */
   | 'no-change'
@@ -232,7 +232,7 @@ export interface PeerProgress {
   readonly match: number
   readonly next: number
   readonly state: 'probe' | 'replicate' | 'snapshot'
-  /** It has answered within the last election timeout. */
+  /** It has responded within the last election timeout. */
   readonly active: boolean
   /** It has all entries that the leader had at the last heartbeat. */
   readonly caughtUp: boolean
@@ -259,7 +259,7 @@ export interface RaftStatus {
   readonly peers: readonly PeerProgress[]
   readonly uncommittedBytes: number
   readonly round: number
-  /** A majority has answered this round: nobody else had committed anything when the round began. */
+  /** A majority has acknowledged this round: nobody else had committed anything when the round began. */
   readonly confirmedRound: number
   /** The target of the leadership transfer in progress. */
   readonly transferringTo: VoterId | null

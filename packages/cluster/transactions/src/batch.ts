@@ -27,7 +27,7 @@ export interface AppendedBatch extends ProducerBatch {
 
 /**
  * Batches of a coordinator have no sequence numbers. Those of a `transaction` begin with 0 in each transaction, because its producer has a new epoch
- * each time (KIP-890). A `serial` client sends a batch only after the answer to the one before.
+ * each time (KIP-890). A `serial` client sends a batch only after the response to the previous one.
  */
 export type BatchOrigin = 'client' | 'serial' | 'transaction' | 'coordinator'
 
@@ -36,11 +36,11 @@ export interface MarkerBatch {
   readonly producerId: number
   readonly producerEpoch: number
   readonly coordinatorEpoch: number
-  /** The end of the transaction has raised the epoch, so that the marker has a higher one than the records. */
+  /** The end of the transaction has bumped the epoch, so that the marker has a higher one than the records. */
   readonly raisedEpoch: boolean
 }
 
-/** Readers of committed records skip the producer's records from `firstOffset` to the marker at `lastOffset`. */
+/** `read_committed` consumers skip the producer's records from `firstOffset` to the marker at `lastOffset`. */
 export interface AbortedTransaction {
   readonly producerId: number
   readonly firstOffset: number
@@ -56,7 +56,7 @@ export type ProducerVerdict =
   /** The same batch was already accepted but is not appended yet. Both share its result. */
   | { readonly outcome: 'staged' }
   /**
-   * The batch is already in the log. Answer with the values of the first append once the high watermark has passed
+   * The batch is already in the log. Respond with the values of the first append once the high watermark has passed
    * `lastOffset`.
    */
   | {

@@ -11,13 +11,13 @@ const PAGE_ENTRIES = 1024
 
 interface Page {
   values: Float64Array
-  /** The lowest first offset of its entries, including those that are forgotten. */
+  /** The lowest first offset of its entries, including those that are removed. */
   lowest: number
 }
 
 /**
- * Transactions that have ended, in the order of their markers. An old log can have millions, so they are in pages of numbers: the garbage collector
- * does not visit them, and no change copies them all. An entry keeps its number when earlier ones are forgotten.
+ * Completed transactions, in the order of their markers. An old log can have millions, so they are in pages of numbers: the garbage collector
+ * does not visit them, and no change copies them all. An entry keeps its number when earlier ones are removed.
  */
 export class EndedTransactions {
   /** The number of the first entry, and of the next one. */

@@ -7,7 +7,7 @@ const MAX_EXPIRED = 100
 
 /**
  * What a replica has been sent by producers that its log does not know: the lowest sequence number of each. A producer retries its oldest batch first, so this
- * tells which batch must be written first.
+ * shows which batch must be written first.
  */
 export class FirstBatches {
   private readonly lowest = new Map<number, { readonly epoch: number; readonly sequence: number }>()
@@ -38,7 +38,7 @@ export class FirstBatches {
     if (this.lowest.size > 0) this.lowest.delete(producerId)
   }
 
-  /** The replica has forgotten the producer. */
+  /** The replica has removed the state of the producer. */
   expired(producerId: number): void {
     const { forgotten } = this
     forgotten.add(producerId)

@@ -1,10 +1,10 @@
 import { LAST_WRITE_MS, LOG_TIME_MS, type ProducerRows } from './producer-rows.ts'
 
-/** The time of a write until the next expiry dates it by its own clock. The wall clock can be wrong at any moment. */
+/** The time of a write until the next expiry pass timestamps it by its own clock. The wall clock can be wrong at any moment. */
 export const NOT_DATED = Number.POSITIVE_INFINITY
 /** Up to this number of producers each one is kept for the full time, because that costs little. */
 export const FEW_PRODUCERS = 1000
-/** How long a producer is kept that only the log shows to be old. Clients give a batch up after a few minutes. */
+/** How long a producer is kept that only the log shows to be old. Clients time out a batch after a few minutes. */
 const GRACE_MS = 30 * 60_000
 
 /** One pass over the producers. */
@@ -18,12 +18,12 @@ export interface Expiry {
   readonly areMany: boolean
   /** The largest timestamp of the producers' batches so far. */
   readonly logTimeMs: number
-  /** The lowest `recentOffset` of the pass before. */
+  /** The lowest `recentOffset` of the previous pass. */
   readonly recentFrom: number
 }
 
 /**
- * The offset of a producer's last batch if the log has not gone on for the expiration time since; else Infinity. All later batches are recent, too. A
+ * The offset of a producer's last batch if the log has not advanced by the expiration time since; else Infinity. All later batches are recent, too. A
  * snapshot has only their own timestamps, which do not show that.
  */
 export function recentOffset(rows: ProducerRows, row: number, expiry: Expiry): number {
@@ -35,12 +35,12 @@ function seemsOld(rows: ProducerRows, row: number, { logTimeMs, expirationMs }: 
 }
 
 /**
- * Whether a producer has written nothing for the expiration time. Dates its last write if that is not done yet.
+ * Whether a producer has written nothing for the expiration time. Timestamps its last write if that is not done yet.
  *
- * The timestamps of batches can be wrong, because a producer chose them or a clock was wrong. So a time in the future counts as now, and a producer that
+ * The timestamps of batches can be wrong, because a producer chose them or a clock was wrong. So a time in the future is treated as now, and a producer that
  * seems to have expired before a restart has the full time once more. But a replica that copies or reads an old log would then keep all producers of
- * that log. So among many producers, one is also old if the log went on for the expiration time after its last batch, and it has been silent here
- * for the grace time.
+ * that log. So among many producers, one is also old if the log advanced by the expiration time after its last batch, and it has been silent here
+ * for the grace period.
  */
 export function hasExpired(rows: ProducerRows, row: number, expiry: Expiry): boolean {
   const { nowMs, expirationMs, isRestored, areMany, recentFrom } = expiry

@@ -16,7 +16,7 @@ export const LAST_EPOCH = 0x7ffe
 const REQUEST_BELOW = 100
 
 /**
- * The producer ids of one broker. The controller assigns blocks of ids; each id is given out only once in the cluster.
+ * The producer ids of one broker. The controller assigns blocks of ids; each id is allocated only once in the cluster.
  * The rest of a block is lost when the process ends.
  */
 export class ProducerIds {
@@ -47,7 +47,7 @@ export class ProducerIds {
     }
   }
 
-  /** The request failed and can be repeated. */
+  /** The request failed and can be retried. */
   failed(): void {
     this.asked = false
   }
@@ -71,7 +71,7 @@ export class ProducerIds {
 
 /**
  * InitProducerId without a transactional id. It always returns a new id with epoch 0, even when the producer sends its
- * current id; Apache Kafka does the same. Such producers raise their epoch themselves (KIP-360) and only ask when it is
+ * current id; Apache Kafka does the same. Such producers bump their epoch themselves (KIP-360) and only ask when it is
  * exhausted, and the broker could not check that the id belongs to them. While there is no block, the error is
  * COORDINATOR_LOAD_IN_PROGRESS, which clients retry.
  */

@@ -36,7 +36,7 @@ export interface SnapshotSource {
 }
 
 const VERSION = 1
-/** Far from Kafka's versions, so that no program takes an increment for a whole state. */
+/** Far from Kafka's versions, so that no program mistakes an increment for a full snapshot. */
 const INCREMENT_VERSION = 1001
 // Header: int16 version, uint32 checksum of the bytes after it, int32 number of entries.
 const CHECKSUM_AT = 2
@@ -94,7 +94,7 @@ export function minSnapshotBytes({ table, aborted }: SnapshotTables): number {
  */
 export class SnapshotEncoder {
   private readonly tables: SnapshotTables
-  /** -1 for the whole state. */
+  /** -1 for a full snapshot. */
   private readonly since: number
   /** For each row that existed at the beginning: 1 once it is encoded. */
   private readonly saved: Uint8Array

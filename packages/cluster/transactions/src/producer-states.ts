@@ -72,7 +72,7 @@ export class ProducerStates {
   private logTimeMs = -1
   /** Since the last `expire` producers were read from a snapshot or from the log, or have lost their latest batches. */
   private isRestored = false
-  /** As far as the last `expire` could tell, the batches from this offset on are recent. */
+  /** As far as the last `expire` could determine, the batches from this offset on are recent. */
   private recentFrom = 0
 
   /** Starts without producers; the log begins at `startOffset`. */
@@ -111,13 +111,13 @@ export class ProducerStates {
     return this.table.bytes + this.stagedTable.bytes + this.undoLog.bytes + this.aborted.bytes
   }
 
-  /** The first offset of the oldest open transaction; Infinity when there is none. Readers of committed records stop there. */
+  /** The first offset of the oldest open transaction; Infinity when there is none. `read_committed` consumers stop there. */
   get firstOpenOffset(): number {
     return this.open.firstOffset
   }
 
   /**
-   * Checks a batch on the leader. An accepted batch counts for the following checks. Allocates no memory for accepted
+   * Checks a batch on the leader. An accepted batch is taken into account by the following checks. Allocates no memory for accepted
    * batches. `first` decides where an unknown producer may begin.
    */
   check(batch: ProducerBatch, origin: BatchOrigin, first: FirstBatches | null = null): ProducerVerdict {
@@ -141,7 +141,7 @@ export class ProducerStates {
     return ACCEPTED
   }
 
-  /** Whether the log has a batch of the producer that is not forgotten. A marker does not count. */
+  /** Whether the log has a batch of the producer whose state is still kept. A marker does not count. */
   knows(producerId: number): boolean {
     return this.lastOffset(producerId) !== null
   }
@@ -151,7 +151,7 @@ export class ProducerStates {
     return this.aborted.within(from, below)
   }
 
-  /** The log begins at `offset` now, so earlier aborted transactions are not needed. Nor is a copied transaction without records: no coordinator here ends it, and its source may have deleted the marker. */
+  /** The log begins at `offset` now, so earlier aborted transactions are not needed. Nor is a mirrored transaction without records: no coordinator here ends it, and its source may have deleted the marker. */
   logStartMoved(offset: number): void {
     this.aborted.forgetBelow(offset)
     if (this.firstOpenOffset >= offset) return
@@ -170,7 +170,7 @@ export class ProducerStates {
     return checkKnownMarker(this.table, this.table.rowOf(marker.producerId), marker)
   }
 
-  /** Whether the producer has an open transaction in this epoch, so that a further batch needs no question to the coordinator. */
+  /** Whether the producer has an open transaction in this epoch, so that a further batch needs no verification by the coordinator. */
   isInTransaction({ producerId, producerEpoch }: Pick<ProducerBatch, 'producerId' | 'producerEpoch'>): boolean {
     const table = this.stagedTable.rowOf(producerId) >= 0 ? this.stagedTable : this.table
     const row = table.rowOf(producerId)
@@ -179,7 +179,7 @@ export class ProducerStates {
 
   /**
    * Records a batch that was appended to the log. Followers call it without `check`. `writtenMs` is the time of the
-   * write; without it the next `expire` dates it.
+   * write; without it the next `expire` timestamps it.
    */
   appended(batch: AppendedBatch, writtenMs = NOT_DATED): void {
     const { producerId } = batch
@@ -232,7 +232,7 @@ export class ProducerStates {
    * from there.
    */
   truncate(endOffset: number): boolean {
-    assert(this.encoder === null, 'a snapshot must be given up before a truncation')
+    assert(this.encoder === null, 'a snapshot must be abandoned before a truncation')
     this.dropStaged()
     const undoesAbort = this.aborted.entryFrom(endOffset) < this.aborted.end
     this.aborted.truncate(endOffset)
@@ -320,7 +320,7 @@ export class ProducerStates {
   }
 
   /**
-   * Encodes the state as it is at the first step: all of it, or the changes since the snapshot at `since`. Only one can be under way, and it must be
+   * Encodes the state as it is at the first step: all of it, or the changes since the snapshot at `since`. Only one can be in progress, and it must be
    * ended with `return` before a truncation.
    */
   *snapshotInSteps(since: number | null, checksum: RunningChecksum): Steps<Uint8Array[]> {

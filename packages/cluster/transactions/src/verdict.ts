@@ -16,7 +16,7 @@ export function hasValidProducer({ producerId, producerEpoch, lastOffsetDelta }:
   return Number.isSafeInteger(producerId) && producerId >= 0 && producerEpoch >= 0 && lastOffsetDelta >= 0
 }
 
-/** Refuses a header with invalid producer fields; null when they are valid. */
+/** Rejects a header with invalid producer fields; null when they are valid. */
 export function invalidHeader(batch: ProducerBatch, origin: BatchOrigin): ProducerVerdict | null {
   if (hasValidProducer(batch) && (batch.baseSequence >= 0 || origin === 'coordinator')) return null
   const { producerId, producerEpoch, baseSequence } = batch
@@ -51,7 +51,7 @@ export function checkKnownProducer(
       `the batch has epoch ${batch.producerEpoch}, but producer ${batch.producerId} has epoch ${epoch}`,
     )
   if (numbered && batch.baseSequence !== expected(rows, row, batch)) {
-    // A marker does not say where its producer is: the earlier batches may have expired. Without `first` the rule is Kafka's: only 0.
+    // A marker does not show its producer's sequence number: the earlier batches may have expired. Without `first` the rule is Kafka's: only 0.
     const isUnknown = batch.producerEpoch === epoch && rows.count(row) === 0 && (first !== null || origin === 'serial')
     return isUnknown ? checkNewProducer(batch, origin, first) : outOfOrder(rows, row, batch)
   }
@@ -64,9 +64,9 @@ export function checkKnownProducer(
 }
 
 /**
- * Checks a batch of an unknown producer. Above sequence 0 it either follows a batch that was refused, here or by a broker that did not lead yet, or it continues
+ * Checks a batch of an unknown producer. Above sequence 0 it either follows a batch that was rejected, here or by a broker that did not lead yet, or it continues
  * batches that are gone: they have expired, were lost, or are in a deleted topic or another cluster. In doubt the producer is asked to retry, and then sends its
- * oldest batch first. OUT_OF_ORDER_SEQUENCE_NUMBER for that one would stop librdkafka and kafkajs for good. Without `first` the rule is Kafka's: any number.
+ * oldest batch first. OUT_OF_ORDER_SEQUENCE_NUMBER for that one would be fatal to librdkafka and kafkajs. Without `first` the rule is Kafka's: any number.
  */
 export function checkNewProducer(
   batch: ProducerBatch,
@@ -91,7 +91,7 @@ export function checkNewProducer(
 }
 
 /**
- * Checks a transaction marker. One that arrives late must not end the next transaction: with a raised epoch, that transaction has the same epoch as the
+ * Checks a transaction marker. One that arrives late must not end the next transaction: with a bumped epoch, that transaction has the same epoch as the
  * marker.
  */
 export function checkKnownMarker(rows: ProducerRows, row: number, marker: MarkerBatch): ErrorCode {

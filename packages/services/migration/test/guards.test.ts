@@ -20,7 +20,7 @@ test('a topic that clients may have written does not become a copy', async () =>
   const { admin } = cluster.client
   await admin.createTopics([COPY, { name: 'own' }])
   await admin.alterTopicConfigs('orders', { 'mirror.promoted': 'true' })
-  const refusal = 'only a new topic can be a copy'
+  const refusal = 'only a new topic can be a mirror topic'
   await expect(admin.alterTopicConfigs('own', COPY.configs)).rejects.toThrow(refusal)
   await expect(admin.alterTopicConfigs('orders', { 'mirror.promoted': 'false' })).rejects.toThrow(refusal)
   await expect(admin.alterTopicConfigs('orders', { 'mirror.promoted': null })).rejects.toThrow(refusal)

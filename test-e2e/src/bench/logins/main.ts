@@ -78,7 +78,9 @@ export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOp
     }
     const cpu = (cpuMs(node.pid) - cpuBefore) / (performance.now() - startedMs)
     const outcomes = await attack.outcomes
-    const lines = node.lines().filter(({ event }) => /^refused (a|\d+) login/.test(event)).length
+    const lines = node
+      .lines()
+      .filter(({ event }) => /^(authentication|\d+ authentication attempts) failed/.test(event)).length
     return {
       ...outcomes,
       before: median(before),

@@ -7,7 +7,7 @@ import { upgradeProblem } from './outdated-nodes.ts'
 
 type FilterResult = DeleteAclsResponse['filterResults'][number]
 
-/** Creates rules, each for itself. */
+/** Creates ACLs, each independently. */
 export const createAcls: AdminHandler<CreateAclsRequest, CreateAclsResponse> = (parts, { creations }, reply) => {
   const problem = upgradeProblem(parts)
   if (problem !== null) return reply({ throttleTimeMs: 0, results: creations.map(() => resultOf(problem)) }, -1)
@@ -24,7 +24,7 @@ function resultOf({ error, message }: Outcome): CreateAclsResponse['results'][nu
   return { errorCode: error, errorMessage: message }
 }
 
-/** Removes the rules that match a filter. */
+/** Deletes the ACLs that match a filter. */
 export const deleteAcls: AdminHandler<DeleteAclsRequest, DeleteAclsResponse> = (parts, { filters }, reply) => {
   const parsed = filters.map((one) => understood(() => aclFilterOf(one)))
   parts.proposals.submit({ kind: 'deleteAcls', filters: parsed.filter(isUnderstood) }, (removed, index) => {

@@ -43,7 +43,7 @@ export interface Forwarded {
 }
 
 /**
- * If `error` is not 0, `body` is empty. REQUEST_TIMED_OUT: the next controller may still carry the request out. Any other error: nothing was
+ * If `error` is not 0, `body` is empty. REQUEST_TIMED_OUT: the next controller may still apply the request. Any other error: nothing was
  * decided. After NOT_CONTROLLER the broker sends the request to the next controller.
  */
 export interface ForwardAnswer {
@@ -76,7 +76,7 @@ const HANDLERS: ReadonlyMap<number, AdminHandler<never, unknown>> = new Map<numb
   [81, removeRaftVoter],
 ])
 
-/** These answer from the state of the quorum and not through `Proposals.submit`, so the leadership is confirmed first. */
+/** These respond from the state of the quorum and not through `Proposals.submit`, so the leadership is confirmed first. */
 const ASK_QUORUM: ReadonlySet<unknown> = new Set([describeQuorum, addRaftVoter, removeRaftVoter])
 
 const NO_BODY = new Uint8Array(0)
@@ -103,7 +103,7 @@ export class Admin {
     const request = decoded(api, apiVersion, body)
     if (request === null) return refuse(ErrorCode.INVALID_REQUEST)
     const reply: Reply<unknown> = (response, index) => {
-      // Older releases answer NOT_CONTROLLER to undecided requests, too, always with the index -1.
+      // Older releases return NOT_CONTROLLER for undecided requests, too, always with the index -1.
       if (response === null && index === NOT_CARRIED_OUT)
         return answered({ error: ErrorCode.NOT_CONTROLLER, index: 0, body: NO_BODY })
       if (response === null) return refuse(ErrorCode.REQUEST_TIMED_OUT)
@@ -116,7 +116,7 @@ export class Admin {
         const mutationQuota = this.mutationQuotas.of(forwarded)
         handler({ ...this.parts, mutationQuota }, request as never, reply, apiVersion)
       } catch (error) {
-        // Nothing was decided. The error must not stop this node, because the client would repeat the request at the next controller.
+        // Nothing was decided. The error must not stop this node, because the client would retry the request at the next controller.
         if (error instanceof BrokenInvariant) throw error
         this.parts.log.error({ api: api.name, error }, 'the controller failed to handle a request')
         refuse(error instanceof DecisionTooLarge ? ErrorCode.POLICY_VIOLATION : ErrorCode.UNKNOWN_SERVER_ERROR)

@@ -28,7 +28,7 @@ type ReplicaState = Topics[number]['partitions'][number]['currentVoters'][number
 
 const METADATA_TOPIC = '__cluster_metadata'
 
-/** Describes the controllers in the way of Kafka's tools: as voters of the only partition of one topic. */
+/** Describes the controllers as Kafka's tools expect: as voters of the only partition of one topic. */
 export const describeQuorum: AdminHandler<DescribeQuorumRequest, DescribeQuorumResponse> = (parts, request, reply) => {
   const { status } = parts.quorum
   const topics = request.topics.map(({ topicName, partitions }) => ({
@@ -83,7 +83,7 @@ function unknown(partitionIndex: number): Topics[number]['partitions'][number] {
 
 type Update = UpdateFeaturesRequest['featureUpdates'][number]
 
-/** Why the updates are refused. */
+/** Why the updates are rejected. */
 interface Problem {
   readonly error: ErrorCode
   readonly message: string
@@ -94,7 +94,7 @@ const ONE_ANSWER_SINCE = 2
 /** 1: upgrade, 2: safe downgrade, 3: unsafe downgrade. */
 const UPGRADE_TYPES: ReadonlySet<number> = new Set([1, 2, 3])
 
-/** Updates all features or none. Each feature has only one level, so any other level is refused, and so are unknown features. */
+/** Updates all features or none. Each feature has only one level, so any other level is rejected, and so are unknown features. */
 export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesResponse> = (
   _parts,
   { featureUpdates },

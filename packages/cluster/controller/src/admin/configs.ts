@@ -19,7 +19,7 @@ export const incrementalAlterConfigs: AdminHandler<IncrementalAlterConfigsReques
     name: resourceName,
     operations: configs.map(({ name, configOperation, value }): ConfigOperation => {
       const operation = OPERATIONS[configOperation]
-      // An unknown operation is refused, like one without the value that it needs.
+      // An unknown operation is rejected, like one without the value that it needs.
       return operation === undefined ? { name, operation: 'set', value: null } : { name, operation, value }
     }),
   }))

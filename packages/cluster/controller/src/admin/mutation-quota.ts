@@ -16,17 +16,17 @@ interface Sender {
   readonly clientId: string
 }
 
-/** What a client is told about a topic above the quota. It can repeat the request for this topic later. */
+/** The error for a topic above the quota. The client can retry this topic later. */
 export const OVER_QUOTA: Outcome = {
   error: ErrorCode.THROTTLING_QUOTA_EXCEEDED,
-  message: 'the client has changed more partitions than its quota controller_mutation_rate allows; try again later',
+  message: 'the client has exceeded its controller_mutation_rate quota; retry later',
 }
 
 const NO_QUOTAS: ReadonlyMap<string, ClientQuota> = new Map()
 
 /**
  * Limits how many partitions clients create and delete (KIP-599). The active controller decides about all of them, so a
- * limit counts for the whole cluster.
+ * limit applies to the whole cluster.
  */
 export class MutationQuotas {
   private readonly parts: MutationQuotasParts
@@ -59,7 +59,7 @@ export class MutationQuotas {
 /** How a kind of request counts its topics. */
 export interface Counting<Topic> {
   partitionsOf(topic: Topic): number
-  /** Whether the client understands that a topic is refused. Others only have to wait after the response. */
+  /** Whether the client understands that a topic is rejected. Other clients are only throttled after the response. */
   readonly isStrict: boolean
 }
 
@@ -73,7 +73,7 @@ export interface Share<Topic> {
 
 /** What one request may still change. */
 export class MutationQuota {
-  /** How long the client must wait before its next request. */
+  /** The throttle time before the client's next request. */
   throttleTimeMs = 0
   private readonly meter: ClientMeter<TokenBucket> | null
   private readonly nowMs: number
@@ -83,7 +83,7 @@ export class MutationQuota {
     this.nowMs = nowMs
   }
 
-  /** Finds the topics that may change now. The one that exceeds the quota still may, so that none is too large for ever. */
+  /** Finds the topics that may change now. The one that exceeds the quota still may, so that none is too large forever. */
   share<Topic>(topics: readonly Topic[], counting: Counting<Topic>): Share<Topic> {
     const { meter, nowMs } = this
     if (meter === null) return { allowed: topics, refused: [], settle: () => {} }
@@ -91,7 +91,7 @@ export class MutationQuota {
     const taken = allowed.map(counting.partitionsOf)
     return {
       allowed,
-      // Once a topic is refused, all that follow are.
+      // Once a topic is rejected, all that follow are.
       refused: topics.slice(allowed.length),
       settle: (outcomes) =>
         outcomes.forEach(({ error }, at) => {

@@ -10,12 +10,12 @@ export function outdatedNodes({ quorum, image }: AdminParts, since: number): rea
 }
 
 /**
- * Why no rule, credential or quota can be stored yet; null if it can. During a rolling upgrade the nodes of the older release could not read
+ * Why no ACL, credential or quota can be stored yet; null if it can. During a rolling upgrade the nodes of the older release could not read
  * the metadata log any more.
  */
 export function upgradeProblem(parts: AdminParts): Outcome | null {
   const outdated = outdatedNodes(parts, SECURITY_RECORDS_SINCE)
   if (outdated.length === 0) return null
-  const message = `access rules, credentials and quotas can only be stored when all nodes run a release that supports them: upgrade ${outdated.join(', ')}, or unregister brokers that are gone`
+  const message = `ACLs, credentials and quotas can only be stored when all nodes run a release that supports them: upgrade ${outdated.join(', ')}, or unregister brokers that are gone`
   return { error: ErrorCode.UNSUPPORTED_VERSION, message }
 }

@@ -13,7 +13,7 @@ const MECHANISMS: ReadonlyMap<number, { readonly name: ScramMechanism; readonly 
   [2, { name: 'SCRAM-SHA-512', hash: 'sha512' }],
 ])
 
-/** Sets and removes SCRAM credentials. What is stored can check a login, but not make one (RFC 5802, section 3). */
+/** Sets and removes SCRAM credentials. The stored keys can verify a client, but not impersonate it (RFC 5802, section 3). */
 export const alterUserScramCredentials: AdminHandler<
   AlterUserScramCredentialsRequest,
   AlterUserScramCredentialsResponse
@@ -40,11 +40,11 @@ function nameOf(mechanism: number): ScramMechanism | null {
 }
 
 /**
- * The client has salted the password, so that the password itself is never sent. Credentials of another cluster, of which nobody knows the password, come as
+ * The client has salted the password, so that the password itself is never sent. Credentials of another cluster, whose password is unknown, come as
  * stored key and server key instead: both have the length of the hash, as a salted password has alone.
  */
 function credentialOf({ mechanism, iterations, salt, saltedPassword }: Upsertion): ScramCredential {
-  // An unknown mechanism is refused, whatever the keys are.
+  // An unknown mechanism is rejected, whatever the keys are.
   const algorithm = MECHANISMS.get(mechanism)?.hash ?? 'sha256'
   const size = hash(algorithm, '', 'buffer').length
   if (saltedPassword.length === 2 * size)

@@ -22,14 +22,14 @@ interface Problem {
 const REMOVAL_TIMEOUT_MS = 10_000
 
 /**
- * Makes a running controller a voter, once it has the whole metadata log. It is recorded with the address that it names itself, and not with
+ * Makes a running controller a voter, once it has the whole metadata log. It is recorded with the address that it advertises, and not with
  * the listeners of the request, so that both agree.
  */
 export const addRaftVoter: AdminHandler<AddRaftVoterRequest, AddRaftVoterResponse> = (parts, request, reply) => {
   const problem = requestProblem(parts, request) ?? listenersProblem(request) ?? directoryProblem(parts, request)
   if (problem !== null) return refuse(reply, problem)
   const { ackWhenCommitted: untilCommitted } = request
-  // The answer must reach the client before its own timeout.
+  // The response must reach the client before its own timeout.
   const timeoutMs = Math.max(0, request.timeoutMs / 2)
   const voter = voterOf(request)
   parts.quorum.changeVoters({ kind: 'add', voter, timeoutMs, untilCommitted }, (outcome) =>
@@ -37,7 +37,7 @@ export const addRaftVoter: AdminHandler<AddRaftVoterRequest, AddRaftVoterRespons
   )
 }
 
-/** Removes a controller from the voters. If it runs, it goes on as an observer. */
+/** Removes a controller from the voters. If it is running, it continues as an observer. */
 export const removeRaftVoter: AdminHandler<RemoveRaftVoterRequest, RemoveRaftVoterResponse> = (
   parts,
   request,
@@ -81,7 +81,7 @@ function listenersProblem({ listeners }: AddRaftVoterRequest): Problem | null {
   return { error: ErrorCode.INVALID_REQUEST, message: 'the request needs the listeners of the new controller' }
 }
 
-/** A controller that lost its log has another directory id than its meta.properties says. */
+/** A controller that lost its log has a different directory id from the one in its meta.properties. */
 function directoryProblem({ quorum }: AdminParts, { voterId, voterDirectoryId }: Request): Problem | null {
   const running = quorum.status.learners.find(({ id }) => id === voterId)
   if (running === undefined || running.directoryId === voterDirectoryId) return null
@@ -117,9 +117,9 @@ function outcomeProblem(outcome: Exclude<ChangeOutcome, 'done' | 'not-leader'>, 
 
 const REASONS = {
   unknown: 'the change was written, but not committed in time, and may still take effect',
-  'not-caught-up': 'it is not connected, or does not have the whole metadata log yet',
+  'not-caught-up': 'it is not connected, or has not caught up with the metadata log yet',
   'quorum-would-be-lost': 'without it too few of the other voters are running',
   'change-in-flight': 'another change of the voters is in progress',
-  transferring: 'the active controller is handing over',
+  transferring: 'the active controller is transferring its leadership',
   'too-much-uncommitted': 'the controllers are overloaded',
 } as const

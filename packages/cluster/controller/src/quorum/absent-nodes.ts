@@ -3,7 +3,7 @@ import type { Hello } from '@millrace/rpc'
 import { ask } from './inquiry.ts'
 
 const INTERVAL_US = 100_000
-/** After this many intervals a node that is not starting is called again. */
+/** After this many intervals a node that is not starting is dialed again. */
 const PAUSE = 10
 
 export interface AbsentNodesHooks {
@@ -13,13 +13,13 @@ export interface AbsentNodesHooks {
 }
 
 /**
- * Calls the controllers that are not connected as soon as they listen again. One of them may start with an empty disk and know no other
- * controller. It must hear of the cluster before it creates another one, and before the links connect again, which can take seconds.
+ * Dials the controllers that are not connected as soon as they listen again. One of them may start with an empty disk and know no other
+ * controller. It must learn of the cluster before it creates another one, and before the links reconnect, which can take seconds.
  */
 export class AbsentNodes {
   readonly #world: World
   readonly #hooks: AbsentNodesHooks
-  /** The nodes that are not called for the time being. */
+  /** The nodes that are not dialed for the time being. */
   readonly #resting = new Set<number>()
   #rounds = 0
   #isRunning = false
@@ -53,7 +53,7 @@ export class AbsentNodes {
     this.watch()
   }
 
-  /** The probe is cheap while nothing listens there. A machine that does not answer at all, or has no name, is tried less often. */
+  /** The probe is cheap while nothing listens there. A machine that does not respond at all, or whose name does not resolve, is tried less often. */
   #call(id: number, address: Address): void {
     const { peers, timers } = this.#world
     const rest = (intervals: number): void =>
@@ -62,7 +62,7 @@ export class AbsentNodes {
     peers.probe(address, (seen) => {
       if (seen === 'refused') this.#resting.delete(id)
       else if (seen === 'unknown') rest(PAUSE)
-      // A node that is starting on a busy machine must hear the next call as soon as it listens to it.
+      // A node that is starting on a busy machine must be dialed again as soon as it accepts the connection.
       else ask(this.#world, address, this.#hooks.hello(), (resident) => rest(typeof resident === 'string' ? 0 : PAUSE))
     })
   }

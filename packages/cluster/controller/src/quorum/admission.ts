@@ -20,10 +20,10 @@ export interface Host {
   readonly oldestReader: number
 }
 
-/** The reason to refuse a connection with the controller that answers for node `id`; null to accept it. */
+/** The reason to reject a connection with the controller that responds as node `id`; null to accept it. */
 export function refusalReason(host: Host, hello: Hello, id: number): string | null {
   if (hello.nodeId !== id)
-    return `node ${hello.nodeId} answered at the address of node ${id}: check controller.quorum.voters`
+    return `node ${hello.nodeId} responded at the address of node ${id}: check controller.quorum.voters`
   // The address of a machine that is gone may belong to this one now.
   if (hello.processId === host.processId) return 'the address of another controller leads to this node itself'
   if (id === host.nodeId) return conflict(id, host.address, hello.address)
@@ -34,7 +34,7 @@ export function refusalReason(host: Host, hello: Hello, id: number): string | nu
   if (hello.blank && !host.isMember && !host.configured.some((voter) => voter.id === id))
     return `node ${id} is not in controller.quorum.voters of node ${host.nodeId}, and neither belongs to a cluster yet`
   if (hello.version < CONTROLLERS_LEARNED_SINCE && host.voterChanges)
-    return `node ${id} runs an older release, which does not know the present controllers: upgrade it`
+    return `node ${id} runs an older release, which does not know the current controllers: upgrade it`
   if (hello.version < host.oldestReader)
     return `node ${id} runs an older release, which cannot read the metadata log any more: upgrade it`
   return clusterMismatch(host, hello)
@@ -43,5 +43,5 @@ export function refusalReason(host: Host, hello: Hello, id: number): string | nu
 export function clusterMismatch({ nodeId, clusterId }: Host, hello: Hello): string | null {
   if (clusterId === null || hello.clusterId === '' || hello.clusterId === clusterId) return null
   const clusters = `node ${hello.nodeId} belongs to cluster ${hello.clusterId}, node ${nodeId} to ${clusterId}`
-  return `${clusters}: if one of them shall change its cluster, stop it, empty its folders, and start it again`
+  return `${clusters}: to move one of them to the other cluster, stop it, empty its directories, and start it again`
 }

@@ -9,25 +9,25 @@ import type { QuorumConfig } from './types.ts'
 import { nestedAddresses } from './voters-codec.ts'
 
 const REFUSAL_LOG_US = 10_000_000
-/** The most different refusals that are logged in this time. */
+/** The maximum number of distinct rejections that are logged in this time. */
 const MAX_REFUSALS = 10
 
-/** The most addresses of a controller that are kept because other nodes have named them. */
+/** The maximum number of addresses kept for a controller from the reports of other nodes. */
 const MAX_HINTS = 3
 
 /** What the connections need from their node. */
 export interface ConnectionsHooks extends Omit<PeerLinkHooks, 'refusalReason'> {
-  /** The nodes that shall be voters. */
+  /** The intended voters. */
   controllers(): readonly VoterAddress[]
-  /** The reason to refuse the peer that answers for node `id`; null to accept it. */
+  /** The reason to reject the peer that responds as node `id`; null to accept it. */
   refusalReason(hello: Hello, id: number): string | null
-  /** The directory id with which this node votes; null if it is no voter. */
+  /** The directory id with which this node votes; null if it is not a voter. */
   voterDirectory(id: number): Uuid | null
 }
 
 /**
- * The connections to all other controllers: to those that shall be voters, and from those that connect by themselves. An observer connects to
- * all controllers that it has heard of, because they may not know it, and because its own log may be old.
+ * The connections to all other controllers: to the intended voters, and from those that connect by themselves. An observer connects to
+ * all controllers that it knows of, because they may not know it, and because its own log may be old.
  */
 export class Connections {
   readonly #world: World
@@ -40,10 +40,10 @@ export class Connections {
   #targets: ReadonlyMap<number, VoterAddress> = new Map()
   /** The controllers that other nodes have named without this one. */
   readonly #named = new Map<number, VoterAddress>()
-  /** Where other nodes say that the controllers are, the newest first. */
+  /** The addresses of the controllers as reported by other nodes, the newest first. */
   readonly #hints = new Map<number, readonly Address[]>()
   readonly #nodeIds: NodeIds
-  /** When the refusal of a node was logged last, by reason. */
+  /** When the rejection of a node was logged last, by reason. */
   readonly #refusalsLogged = new Map<string, number>()
   #isStopped = false
 
@@ -81,7 +81,7 @@ export class Connections {
     for (const link of this.#links.values()) link.stop()
   }
 
-  /** The controllers may have changed. Other nodes may still tell so after this one has stopped. */
+  /** The controllers may have changed. Other nodes may still report that after this one has stopped. */
   follow(): void {
     if (this.#isStopped) return
     const { nodeId, voters } = this.#config
@@ -95,7 +95,7 @@ export class Connections {
     this.#absentNodes.watch()
   }
 
-  /** The addresses that the log, the configuration and other nodes have for a controller. Each of them may be old. */
+  /** The addresses that the log, the configuration and other nodes have for a controller. Each of them may be stale. */
   #addressesOf(id: number): readonly Address[] {
     const configured = this.#config.voters.filter((one) => one.id === id).map(({ address }) => address)
     const target = this.#targets.get(id)
@@ -128,8 +128,8 @@ export class Connections {
   }
 
   /**
-   * A controller that misses this one asks who is here. It may have moved, and says where it is. Another node that only has its id is not
-   * believed.
+   * A controller that has no connection to this one is probing it. It may have moved, and reports its address. Another node that only shares its id is not
+   * trusted.
    */
   missedBy({ nodeId: id, incarnationId, address }: Hello): void {
     if (address === null || this.of(id) !== null || this.#hooks.voterDirectory(id) !== incarnationId) return
@@ -162,14 +162,14 @@ export class Connections {
     }
   }
 
-  /** A node that is refused goes on trying, so not every refusal is logged. */
+  /** A rejected node keeps retrying, so not every rejection is logged. */
   #refuse(peer: number, refused: string): Refusal {
     const nowUs = this.#world.clock.monotonicUs()
     for (const [reason, atUs] of this.#refusalsLogged)
       if (nowUs - atUs >= REFUSAL_LOG_US) this.#refusalsLogged.delete(reason)
     if (refused !== NOT_OPEN_YET && !this.#refusalsLogged.has(refused) && this.#refusalsLogged.size < MAX_REFUSALS) {
       this.#refusalsLogged.set(refused, nowUs)
-      this.#world.log.warn({ peer }, `refused a connection of controller ${peer}: ${refused}`)
+      this.#world.log.warn({ peer }, `rejected a connection from controller ${peer}: ${refused}`)
     }
     return { refused }
   }
@@ -185,13 +185,13 @@ export class Connections {
     return link === undefined || link.hello === null ? null : link
   }
 
-  /** Where a node may be reached. The name that it has for itself comes last, because others may not know it. */
+  /** Where a node may be reached. Its advertised name comes last, because others may not know it. */
   addressesOf(id: number): readonly Address[] {
     const announced = this.announcedBy(id)
     return distinct([...this.#addressesOf(id), ...(announced === null ? [] : [announced])])
   }
 
-  /** Where a connected node says that others reach it. */
+  /** The advertised address of a connected node. */
   announcedBy(id: number): Address | null {
     const address = this.of(id)?.hello?.address ?? null
     return address === null ? null : { host: address.host, port: address.port }
@@ -236,10 +236,10 @@ export class Connections {
     return link
   }
 
-  /** This node does not connect to that one any more, and forgets it when its connection ends. */
+  /** This node does not connect to that one any more, and forgets it when its connection closes. */
   #release(id: number): void {
     this.#links.get(id)?.connectTo([], false)
-    // In the same turn a newer connection may replace the one that has ended.
+    // In the same turn a newer connection may replace the one that has closed.
     this.#world.timers.endOfTurn(() => {
       if (!this.#targets.has(id) && this.#links.get(id)?.isIdle === true) this.#links.delete(id)
     })

@@ -6,13 +6,13 @@ export interface ControllerSearchHooks {
   /** Whether this node is still connected to no controller. */
   goesOn(): boolean
   hello(): Hello
-  /** A controller answered. Its hello names the others. */
+  /** A controller responded. Its hello names the others. */
   found(hello: Hello, address: Address): void
 }
 
 const INTERVAL_US = 500_000
 const LOG_US = 10_000_000
-/** A controller on a busy machine is found, too. The transport gives up earlier where nobody answers. */
+/** A controller on a busy machine is found, too. The transport times out earlier where nobody responds. */
 const ANSWER_US = 10_000_000
 
 /**
@@ -34,7 +34,7 @@ export class ControllerSearch {
     this.#loggedUs = world.clock.monotonicUs()
   }
 
-  /** Goes on until `stop`, but asks only while `goesOn` returns true. */
+  /** Continues until `stop`, but asks only while `goesOn` returns true. */
   start(): void {
     if (this.#addresses.length === 0) return
     if (this.#hooks.goesOn()) this.#ask(this.#addresses[this.#next++ % this.#addresses.length] as Address)
@@ -60,7 +60,7 @@ export class ControllerSearch {
     const addresses = this.#addresses.map(addressText)
     this.#world.log.warn(
       { addresses },
-      'no controller of an existing cluster answers at controller.quorum.bootstrap.servers; a new cluster needs controller.quorum.voters',
+      'no controller of an existing cluster responds at controller.quorum.bootstrap.servers; a new cluster needs controller.quorum.voters',
     )
   }
 }

@@ -1,9 +1,9 @@
 import type { Done, Timer, World } from '@millrace/base'
 
 const TICK_US = 250_000
-/** An operation that takes this many ticks stalls the disk. Brokers do not wait much longer for a controller. */
+/** An operation that takes this many ticks marks the disk as stalled. Brokers do not wait much longer for a controller. */
 const STALL_TICKS = 8
-/** A write that takes fewer ticks shows that the disk is well again. */
+/** A write that takes fewer ticks shows that the disk has recovered. */
 const PROMPT_TICKS = 4
 /** A stalled disk without work is tested after this many ticks. */
 const PROBE_TICKS = 8
@@ -19,8 +19,8 @@ export interface DiskWatchHooks {
 }
 
 /**
- * Notices that the disk of the metadata log hangs, crawls or is full, and that it is well again. Time is counted in ticks, so a pause of
- * the process counts once.
+ * Detects that the disk of the metadata log hangs, is very slow or is full, and that it has recovered. Time is counted in ticks, so a
+ * process pause counts once.
  */
 export class DiskWatch {
   stalled = false
@@ -50,7 +50,7 @@ export class DiskWatch {
     })
   }
 
-  /** Wraps the callback of a read of the log. A prompt one proves nothing, because it may come from a cache. */
+  /** Wraps the callback of a read of the log. A fast one proves nothing, because it may come from a cache. */
   read<T>(done: Done<T>): Done<T> {
     return this.#watch(STALL_TICKS, done)
   }
@@ -105,7 +105,7 @@ export class DiskWatch {
         fields,
         `the disk of the metadata log ${problem}: this node is the active controller only if no other one can be. Check the disk`,
       )
-    else log.info(fields, 'the disk of the metadata log is well again: this node can be the active controller')
+    else log.info(fields, 'the disk of the metadata log has recovered: this node can be the active controller')
     this.#hooks.changed(stalled)
   }
 }

@@ -17,8 +17,8 @@ import type { PeerLink } from './peer-link.ts'
 import type { QuorumConfig } from './types.ts'
 
 /**
- * For this many steps a node listens whether others call it. The nodes of an existing cluster call a controller that they miss several
- * times in this time. A process that stood still reads what has arrived meanwhile only after its timer, so one long step would not do.
+ * For this many steps a node waits for incoming connections. The nodes of an existing cluster dial a missing controller several
+ * times in this period. A paused process runs its timers before it reads what has arrived meanwhile, so one long step would not do.
  */
 export const LISTENING_STEPS = 10
 export const LISTENING_STEP_US = 50_000
@@ -42,13 +42,13 @@ export interface FoundingParts {
 }
 
 /**
- * A node that belongs to no cluster. It waits until a node of a cluster calls it, and joins that cluster, or until it may create one. A
- * second cluster would hide the first one from all clients that start at this node, so nothing may speak against it:
+ * A node that belongs to no cluster. It waits until a node of a cluster contacts it, and joins that cluster, or until it may create one. A
+ * second cluster would hide the first one from all clients that start at this node, so all of these must hold:
  *
  * - All nodes of `controller.quorum.voters` are connected, and none belongs to a cluster.
- * - No node of a cluster calls this one. Its disk may have been replaced, and its configuration may not name the controllers that were
+ * - No node of a cluster contacts this one. Its disk may have been replaced, and its configuration may not name the controllers that were
  *   added.
- * - No other node with this node's id answers at the address that the configuration has for it. Nobody need answer there: not every node
+ * - No other node with this node's id responds at the address that the configuration has for it. No response is required: not every node
  *   reaches itself.
  */
 export class Founding {
@@ -85,7 +85,7 @@ export class Founding {
     this.#log?.cancel()
   }
 
-  /** Creates the cluster if this node must do it, and nothing speaks against it. To be called when another node has connected. */
+  /** Creates the cluster if this node must do it, and all conditions hold. To be called when another node has connected. */
   createIfAllWait(): void {
     const { world, config } = this.#parts
     const voters = this.#isOver ? null : this.#voters
@@ -108,15 +108,15 @@ export class Founding {
     this.#parts.enter(formation, founding ? 'joins-as-voter' : 'joins-as-learner')
   }
 
-  /** A node of a cluster takes this one for a controller of it. */
+  /** A node of a cluster treats this one as one of its controllers. */
   heard({ clusterId, nodeId, controllers, purpose }: Hello): void {
     const { config, connections, world } = this.#parts
     const isMeant = purpose === 'broker' || controllers.some(({ id }) => id === config.nodeId)
     if (this.#isOver || clusterId === '' || !isMeant) return
     if (this.#evidence === null)
-      world.log.warn({ clusterId, peer: nodeId }, `node ${nodeId} takes this node for a controller of its cluster`)
-    const claim = `node ${nodeId} takes this node for a controller of cluster ${clusterId}`
-    const fix = 'To create another cluster, stop that node or empty its folders, too, and start this one again'
+      world.log.warn({ clusterId, peer: nodeId }, `node ${nodeId} treats this node as a controller of its cluster`)
+    const claim = `node ${nodeId} treats this node as a controller of cluster ${clusterId}`
+    const fix = 'To create another cluster, stop that node or empty its directories, too, and start this one again'
     this.#evidence = `${claim}. ${fix}`
     connections.introduce(controllers)
   }
@@ -158,7 +158,7 @@ export class Founding {
     const own = config.voters.filter(({ id }) => id === config.nodeId).map(({ address }) => address)
     const found = (address: Address, { clusterId, controllers }: Hello): void => {
       const other = `node ${config.nodeId} is running at ${addressText(address)} and belongs to cluster ${clusterId}`
-      this.#evidence = `${other}. Give this node another node.id, or stop that one and start this one again`
+      this.#evidence = `${other}. Give this node a different node.id, or stop that one and start this one again`
       world.log.error({ clusterId }, `another ${this.#evidence}`)
       connections.introduce(controllers)
     }

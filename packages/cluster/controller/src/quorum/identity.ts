@@ -17,7 +17,7 @@ export interface Identity {
   readonly clusterId: Uuid
   /** Null if this node lost it and joined the quorum again. */
   readonly formation: Formation | null
-  /** The folder of the Raft log, in the quorum's folder. A new identity begins with a new log. */
+  /** The directory of the Raft log, in the quorum's directory. A new identity starts with a new log. */
   readonly store: string
   /** The identities that lost data, the oldest first. Their logs are kept until this one has the log of a leader. */
   readonly former?: readonly FormerIdentity[]
@@ -25,7 +25,7 @@ export interface Identity {
 
 export type FormerIdentity = Pick<Identity, 'directoryId' | 'store'>
 
-/** The folder of a node's first Raft log. */
+/** The directory of a node's first Raft log. */
 export const FIRST_STORE = 'raft'
 
 const NAME = 'quorum-identity.json'
@@ -86,7 +86,7 @@ function parseFormation(value: unknown): Formation | undefined {
   return { clusterId: value['clusterId'], voters }
 }
 
-/** A damaged list counts as none: its folders stay on the disk. */
+/** A damaged list is treated as empty: its directories stay on the disk. */
 function parseFormer({ former, formerChecksum }: Readonly<Record<string, unknown>>): Pick<Identity, 'former'> {
   if (!Array.isArray(former) || formerChecksum !== crc32(JSON.stringify(former))) return {}
   const isFormer = (one: unknown): one is FormerIdentity =>

@@ -2,21 +2,21 @@ import type { Address, World } from '@millrace/base'
 import { Hello } from '@millrace/rpc'
 import { decodeHello, NOT_OPEN_YET, STOPPING } from './peer-link.ts'
 
-/** After this time nobody is expected to answer any more. */
+/** How long to wait for a response. */
 const ANSWER_US = 2_000_000
 
 /**
- * Who answers at an address: the hello of a controller; `unclear` if it is starting or stopping; `silent` if
- * connections are accepted and nobody answers, as when a process stands still; else null.
+ * What responds at an address: the hello of a controller; `unclear` if it is starting or stopping; `silent` if
+ * connections are accepted and nobody responds, as during a process pause; else null.
  */
 export type Resident = Hello | 'unclear' | 'silent' | null
 
-/** Whether a controller answered that belongs to a cluster. */
+/** Whether the response came from a controller that belongs to a cluster. */
 export function isMember(resident: Resident): resident is Hello {
   return resident !== null && typeof resident !== 'string' && !resident.blank
 }
 
-/** Asks who is at an address. The one who answers learns from the hello of this node who asks. */
+/** Probes which node is at an address. That node learns the identity of this one from its hello. */
 // oxlint-disable-next-line max-params -- the last one has a default.
 export function ask(
   world: World,
@@ -36,7 +36,7 @@ export function ask(
   const stream = world.peers.open(to, 'bulk', Hello.encode({ ...hello, purpose: 'snapshot' }), {
     opened: (bytes) => {
       answer(decodeHello(bytes))
-      stream.close('this was only a question')
+      stream.close('the probe is complete')
     },
     frame: ignore,
     drained: ignore,
@@ -46,7 +46,7 @@ export function ask(
   const timeout = world.timers.after(answerUs, () => {
     if (answered) return
     answered = true
-    stream.close('no answer')
+    stream.close('no response')
     world.peers.probe(to, (seen) => done(seen === 'alive' ? 'silent' : null))
   })
 }

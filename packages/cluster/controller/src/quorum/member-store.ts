@@ -31,7 +31,7 @@ import { voterSetOf, type Snapshot } from './snapshot-format.ts'
 import { planStart, type StartPlan } from './start-plan.ts'
 import type { QuorumConfig } from './types.ts'
 
-/** For this many steps a node listens before it gives up. The others call a machine that was down only once a second. */
+/** For this many steps a node listens before it gives up. The others dial a machine that was down only once a second. */
 const CALL_STEPS = 40
 
 type Outcome<T> = (error: IoError | MillraceError | null, value: T) => void
@@ -42,7 +42,7 @@ export class MemberStore {
   readonly #config: QuorumConfig
   readonly #files: SnapshotFiles
   #log: MemberLog | null = null
-  /** The folder of the open log. */
+  /** The directory of the open log. */
   #store = FIRST_STORE
   #identity: Identity | null = null
   #wasCalled = false
@@ -81,7 +81,7 @@ export class MemberStore {
       mark === null ? readIdentity(disk, directory, steps(loadSnapshot)) : done(divergedError(directory), null),
     )
     const read = steps(() => readSmallFile(disk, `${directory}/${DIVERGED}`, check))
-    // Folders are synced because a power failure removes new files and folders with all their content until their parent is synced, and a
+    // Directories are synced because a power failure removes new files and directories with all their content until their parent is synced, and a
     // voter would forget its votes. The process that created the names may have been killed before it synced them.
     const named = steps(() => disk.syncDir(directory, read))
     disk.mkdir(
@@ -105,13 +105,13 @@ export class MemberStore {
     )
   }
 
-  /** The folder of the log that lost data, as long as it is kept. */
+  /** The directory of the log that lost data, as long as it is kept. */
   get keptLog(): string | null {
     const store = this.#identity?.former?.[0]?.store
     return store === undefined ? null : this.#pathOf(store)
   }
 
-  /** Another node has called while this store opens. */
+  /** Another node has connected while this store opens. */
   calledBy({ clusterId, voters }: Hello): void {
     const config = this.#config
     this.#wasCalled ||= clusterId === config.clusterId && voters.some(({ id }) => id !== config.nodeId)
@@ -127,7 +127,7 @@ export class MemberStore {
     log.info({ former }, 'this node has the metadata log again: the log that lost data is deleted')
     const removeFrom = (at: number): void => {
       const store = former[at]?.store
-      // After a failure the next start tries again.
+      // After a failure the next start retries.
       if (store === undefined) writeIdentity(disk, this.#config.directory, identity, () => {})
       else disk.remove(this.#pathOf(store), () => void (this.#closed || removeFrom(at + 1)))
     }
@@ -159,8 +159,8 @@ export class MemberStore {
   }
 
   /**
-   * A node that seems to be the only voter and cannot go on listens for calls first: its cluster may have grown, and only the lost log said
-   * so.
+   * A node that seems to be the only voter and cannot continue waits for incoming connections first: its cluster may have grown, and only the lost log recorded
+   * that.
    */
   #decide(identity: IdentityAnswer, done: Outcome<Identity | null>, stepsLeft = CALL_STEPS): void {
     if (this.#closed) return
@@ -175,7 +175,7 @@ export class MemberStore {
     return !this.#wasCalled && [...voters, ...known].every(({ id }) => id === nodeId) && voters.length > 0
   }
 
-  /** Takes the former identity again if the operator has accepted its damaged log, and no leader has reached the new one. */
+  /** Restores the former identity if the operator has accepted its damaged log, and no leader has reached the new one. */
   #returnIfAccepted(answer: IdentityAnswer, otherwise: () => void, done: Outcome<Identity | null>): void {
     const steps = chain(done)
     const [first, ...unused] = answer.kind === 'read' ? (answer.identity.former ?? []) : []

@@ -113,7 +113,7 @@ export class Member {
     return this.#soleVoter.isAlone
   }
 
-  /** Gives the leadership to another node. Waits for that one, at most for an election timeout. */
+  /** Transfers the leadership to another node. Waits for that one, at most for an election timeout. */
   handOver(done: () => void): void {
     const { world, config } = this.#parts
     this.#isEnding = true
@@ -128,7 +128,7 @@ export class Member {
     wait()
   }
 
-  /** Another controller asks who is here, or connects. */
+  /** Another controller probes this node, or connects. */
   calledBy(hello: Hello): void {
     if (!this.#isEnding) this.#soleVoter.heard(hello)
   }
@@ -155,7 +155,7 @@ export class Member {
     this.driver.step({ kind: 'message', from, message: frame })
   }
 
-  /** Tells all connected controllers of the cluster. */
+  /** Announces the cluster to all connected controllers. */
   sendFormations(): void {
     for (const link of this.#parts.connections.all) this.#sendFormation(link)
   }
@@ -175,7 +175,7 @@ export class Member {
     return members.map((link) => link.peer as VoterId)
   }
 
-  /** A peer that sends messages has joined the cluster, even if its hello said that it had not. */
+  /** A peer that sends messages has joined the cluster, even if its hello indicated that it had not. */
   #peerHasJoined(from: VoterId): void {
     const link = this.#parts.connections.of(from.id)
     if (link?.hello?.blank !== true) return
@@ -195,7 +195,7 @@ export class Member {
     })
   }
 
-  /** Without a leader of the quorum the cluster cannot change its metadata. So missing controllers are logged again and again. */
+  /** Without a leader of the quorum the cluster cannot change its metadata. So missing controllers are logged repeatedly. */
   #logLeaderless(): void {
     const { world, store } = this.#parts
     this.#leaderlessLog = world.timers.after(LEADERLESS_LOG_US, () => {
@@ -224,7 +224,7 @@ export class Member {
     const found = (at: Address, { incarnationId }: Hello): void => {
       if (incarnationId !== this.#self.directoryId || this.#isEnding) return
       const message = `This node has a copy of the disk of node ${nodeId}, which is running at ${addressText(at)}.`
-      const fix = 'Give this node another node.id and empty folders, or stop the other one first.'
+      const fix = 'Give this node a different node.id and empty directories, or stop the other one first.'
       this.#parts.failed(new MillraceError('DIRECTORY_FOREIGN', message, { fix }))
     }
     findNamesake(world, addresses, { hello: this.#parts.hello(), found })
@@ -235,7 +235,7 @@ function leaderlessEvent(missing: readonly VoterId[], keptLog: string | null): s
   if (keptLog !== null)
     return (
       'the controller quorum has no leader, and this node has no vote because its metadata log lost data. Start the other controllers. ' +
-      `If most of them have lost data, too, as after the restore of backups that were taken while they ran: ${acceptanceStep(keptLog)}`
+      `If most of them have lost data, too, for example after a restore from backups that were taken while they ran: ${acceptanceStep(keptLog)}`
     )
   const ids = missing.map(({ id }) => id).join(', ')
   const reason = ids === '' ? 'an election is in progress' : `no connection to controller ${ids}`

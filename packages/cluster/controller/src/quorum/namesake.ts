@@ -7,7 +7,7 @@ export interface NamesakeHooks {
   /** That of this node. */
   readonly hello: Hello
   found(address: Address, namesake: Hello): void
-  /** All have answered, or will not. */
+  /** All have responded, or will not. */
   done?(): void
 }
 

@@ -9,31 +9,31 @@ export interface Holder {
   /** Null if it is unknown. */
   readonly processId: string | null
   readonly address: Address | null
-  /** Where it may be reached, too: others may not know the name that it has for itself. */
+  /** Its other addresses: other nodes may not be able to resolve its advertised name. */
   readonly aliases?: readonly Address[]
   readonly isConnected: boolean
 }
 
 interface Finding {
   readonly holder: string
-  /** The process that wants to have the node id. */
+  /** The process that claims the node id. */
   readonly other: string
   readonly result: 'asking' | 'lives' | 'silent' | 'gone'
   readonly atUs: number
-  /** Since when the holder accepts connections and does not answer; null if it answered, or is gone. */
+  /** Since when the holder accepts connections and does not respond; null if it responded, or is gone. */
   readonly silentSinceUs: number | null
 }
 
-/** For this time a finding counts. */
+/** How long a probe result is valid. */
 const VALID_US = 3_000_000
-/** The same if a holder without a connection is gone. The other node may try several addresses where nobody answers before it calls again. */
+/** The same if a holder without a connection is gone. The other node may try several addresses where nobody responds before it reconnects. */
 const GONE_US = 30_000_000
-/** A process that stands still may go on. After this time it is given up. */
+/** A paused process may resume. After this time it is treated as gone. */
 const SILENCE_US = 120_000_000
 
 /**
- * Keeps two living nodes from sharing a node id, as after a copy of a configuration file or of a disk. Without it they would take the
- * connections and the vote from each other again and again. The node that has the id keeps it as long as it answers at its address. Once it
+ * Keeps two running nodes from sharing a node id, as after a copy of a configuration file or of a disk. Without it they would take the
+ * connections and the vote from each other repeatedly. The node that has the id keeps it as long as it responds at its address. Once it
  * does not, another one takes its place: the same node with a new disk, or at another address.
  */
 export class NodeIds {
@@ -46,7 +46,7 @@ export class NodeIds {
     this.#hello = hello
   }
 
-  /** The reason to refuse a node that connects, because another one has its node id; null to accept it. */
+  /** The reason to reject a node that connects, because another one has its node id; null to accept it. */
   refusalReason(hello: Hello, holder: Holder | null): string | null {
     const { nodeId: id } = hello
     if (holder === null || holder.address === null || isSameNode(hello, holder)) return null
@@ -66,7 +66,7 @@ export class NodeIds {
     return known.result === 'gone' ? null : conflict(id, holder.address, hello.address)
   }
 
-  /** The node has connected, so what was found before does not count any more. */
+  /** The node has connected, so earlier probe results no longer apply. */
   connected(id: number): void {
     this.#findings.delete(id)
   }
@@ -85,7 +85,7 @@ export class NodeIds {
     })
   }
 
-  /** Answers with the holder as soon as it is found, or else with what is at its own address: an alias may belong to anybody by now. */
+  /** Calls `done` with the holder as soon as it is found, or else with what is at its own address: an alias may belong to anybody by now. */
   #askEverywhere(hello: Hello, holder: Holder, done: (resident: Resident) => void): void {
     const addresses = [holder.address as Address, ...(holder.aliases ?? [])]
     let left = addresses.length
@@ -103,17 +103,17 @@ export class NodeIds {
 
 function silence(id: number, holder: Address): string {
   return (
-    `node.id=${id} belongs to the node at ${addressText(holder)}, which accepts connections, but does not answer: ` +
+    `node.id=${id} belongs to the node at ${addressText(holder)}, which accepts connections, but does not respond: ` +
     'another node can take its place after two minutes, or once it is stopped'
   )
 }
 
-/** Says which two nodes have the same id, and what to do. */
+/** Describes which two nodes have the same id, and what to do. */
 export function conflict(id: number, holder: Address, other: Address | null): string {
   const second = other === null ? 'another node' : `the one at ${addressText(other)}`
   return (
     `node.id=${id} belongs to the node at ${addressText(holder)}, which is running, and ${second} uses it, too: ` +
-    'give that one another node.id and empty folders, or stop the first one if it shall be replaced'
+    'give that one a different node.id and empty directories, or stop the first one to replace it'
   )
 }
 
@@ -121,7 +121,7 @@ export function conflict(id: number, holder: Address, other: Address | null): st
 function isSameNode({ incarnationId, processId, address }: Hello, holder: Holder): boolean {
   if (incarnationId !== holder.directoryId) return false
   if (processId === null || processId === holder.processId) return true
-  // The process of the holder has ended if its connection did. Then only a copy of its disk would be at another address.
+  // The process of the holder has exited if its connection closed. Then only a copy of its disk would be at another address.
   return !holder.isConnected && sameAddress(address, holder.address)
 }
 
@@ -129,7 +129,7 @@ function isHolder(resident: Resident, other: Hello, { directoryId, processId }: 
   if (resident === null || typeof resident === 'string') return false
   if (resident.nodeId !== other.nodeId || resident.incarnationId !== directoryId) return false
   if (resident.processId === null) return true
-  // The one that connects may be there itself: the configuration can have another name for it than it has for itself.
+  // The one that connects may be there itself: the configuration may use a different name for it than it advertises.
   return resident.processId !== other.processId && (processId === null || resident.processId === processId)
 }
 

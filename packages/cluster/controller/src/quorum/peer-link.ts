@@ -13,22 +13,22 @@ import { Hello, RaftFrame, RpcDecodeError } from '@millrace/rpc'
 
 /** What a link needs from its node. */
 export interface PeerLinkHooks {
-  /** Returns this node's present hello. */
+  /** Returns this node's current hello. */
   hello(): Hello
-  /** The reason to refuse this peer; null to accept it. */
+  /** The reason to reject this peer; null to accept it. */
   refusalReason(hello: Hello): string | null
   up(link: PeerLink): void
   frame(link: PeerLink, frame: RaftFrame): void
-  /** The connection to this peer ended. */
+  /** The connection to this peer closed. */
   down(peer: VoterId): void
 }
 
 /**
- * The reason for a refusal during the start. It is not logged, because it passes. Nodes of all releases compare this text, so it must not
+ * The reason for a rejection during startup. It is not logged, because it is transient. Nodes of all releases compare this text, so it must not
  * change.
  */
 export const NOT_OPEN_YET = 'the quorum is not open yet'
-/** The reason for a refusal by a node that stops. Other nodes compare this text, too. */
+/** The reason for a rejection by a node that is stopping. Other nodes compare this text, too. */
 export const STOPPING = 'the controller is stopping'
 
 const FIRST_DELAY_US = 50_000
@@ -38,10 +38,10 @@ const FALLBACK_DELAY_US = 4_000_000
 const MAX_WARNINGS = 10
 
 /**
- * The connection to one other controller. Its address in the metadata log may be old, and so may that in the configuration, so both are
- * tried. Usually the node with the lower id connects, so that there is only one connection between two nodes. After a failure it tries again
+ * The connection to one other controller. Its address in the metadata log may be stale, and so may that in the configuration, so both are
+ * tried. Usually the node with the lower id connects, so that there is only one connection between two nodes. After a failure it retries
  * after 50 ms, and later at up to one second. The other node connects only after two to four seconds without a connection: the first one may
- * not know it, or not its present address. A new connection from the same node replaces the old one, which must be broken.
+ * not know it, or not its current address. A new connection from the same node replaces the old one, which must be broken.
  */
 export class PeerLink {
   readonly id: number
@@ -101,7 +101,7 @@ export class PeerLink {
     else this.#retryLater()
   }
 
-  /** The peer connected, and nothing speaks against it. */
+  /** The peer connected, and was accepted. */
   accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
     if (this.#stopped) return { refused: STOPPING }
     this.#drop('a newer connection of this node replaces it')
@@ -113,7 +113,7 @@ export class PeerLink {
     return { hello: Hello.encode(this.#hooks.hello()), handler: this.#handler(stream) }
   }
 
-  /** The message is lost if the peer is not connected. Raft repeats what matters. */
+  /** The message is lost if the peer is not connected. Raft resends what matters. */
   send(frame: RaftFrame): void {
     if (this.#hello !== null) this.#stream?.send(RaftFrame.encode(frame))
   }
@@ -191,7 +191,7 @@ export class PeerLink {
   }
 
   #closed(stream: PeerStream, why: string, detail: string): void {
-    if (why === 'refused' && detail !== NOT_OPEN_YET) this.#warnOnce(`it refused the connection: ${detail}`)
+    if (why === 'refused' && detail !== NOT_OPEN_YET) this.#warnOnce(`it rejected the connection: ${detail}`)
     if (stream !== this.#stream) return
     this.#drop('')
     this.#retryLater()

@@ -29,7 +29,7 @@ import { votersPosition } from './sole-voter.ts'
 import type { ChangeOutcome, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterRequest } from './types.ts'
 import { flatAddresses, formationEntry } from './voters-codec.ts'
 
-/** The most messages that wait while a new member does its first write. Further ones are lost and repeated by the sender. */
+/** The maximum number of messages that wait while a new member does its first write. Further ones are dropped and resent by the sender. */
 const MAX_EARLY_FRAMES = 1000
 
 interface EarlyFrame {
@@ -51,7 +51,7 @@ export function createQuorum(world: World, config: QuorumConfig, listener: Quoru
  *      └──────────────┴──────────────────────┘ has an identity
  *
  * A waiting member (`Founding`) has no Raft machine, a running one (`Member`) has. A new cluster is created when all configured voters are
- * connected and waiting, and nothing speaks against it. Then the one with the lowest id writes the first entry, with the id of the cluster
+ * connected and waiting, and there is no sign of an existing cluster. Then the one with the lowest id writes the first entry, with the id of the cluster
  * and the (id, directory id) of every voter, and sends it to the others. Each of them writes the same entry before it sends any other
  * message, so from then on the cluster survives the loss of a minority, even of the first node. See `planStart` for who may vote afterwards.
  * A node that is not configured as a voter joins an existing cluster as an observer, until an operator makes it a voter.
@@ -66,7 +66,7 @@ class QuorumNode implements Quorum {
   readonly #fetch: SnapshotFetch
   readonly #times: ReplicaTimes
   #phase: 'created' | 'loading' | 'waiting' | 'beginning' | 'running' | 'stopping' | 'stopped' = 'created'
-  /** Tells this process from an earlier one, and from one with a copy of its disk. */
+  /** Distinguishes this process from an earlier one, and from one with a copy of its disk. */
   readonly #processId: Uuid
   #identity: Identity | null = null
   /** Null if this node belonged to a cluster when it started. */
@@ -223,13 +223,13 @@ class QuorumNode implements Quorum {
 
   // Connections.
 
-  /** The nodes that shall be voters: as the log says, or else the configuration of this node. */
+  /** The intended voters: from the log, or else from the configuration of this node. */
   get #wanted(): readonly VoterAddress[] {
     const { controllers } = this
     return controllers.length > 0 ? controllers : this.#config.voters
   }
 
-  /** Where this node, or a connected one, says that others reach it. */
+  /** The advertised address of this node or of a connected one. */
   #announcedBy(id: number): Address | null {
     return id === this.#config.nodeId ? this.#config.address : this.#connections.announcedBy(id)
   }
@@ -254,7 +254,7 @@ class QuorumNode implements Quorum {
     if (this.#phase === 'waiting') this.#founding?.heard(hello)
     else this.#connections.missedBy(hello)
     this.#member?.calledBy(hello)
-    // A node without a cluster has no snapshots, but others may ask who it is.
+    // A node without a cluster has no snapshots, but others may probe its identity.
     const other = clusterMismatch(this.#host, hello)
     if (other !== null) return { refused: other }
     const handler = new SnapshotServe(this.#world, this.#files, stream, (point, reason) =>
@@ -263,7 +263,7 @@ class QuorumNode implements Quorum {
     return { hello: Hello.encode({ ...this.#hello(), purpose: 'snapshot' }), handler }
   }
 
-  // The way into a cluster.
+  // Joining or creating a cluster.
 
   #wait(): void {
     this.#phase = 'waiting'
@@ -329,7 +329,7 @@ class QuorumNode implements Quorum {
   }
 
   #down(peer: VoterId): void {
-    this.#world.log.info({ peer: peer.id }, 'the connection to another controller ended')
+    this.#world.log.info({ peer: peer.id }, 'the connection to another controller closed')
     this.#member?.peerLost(peer)
   }
 

@@ -38,7 +38,7 @@ import { VoterChanges } from './voter-changes.ts'
 import { votersCodec } from './voters-codec.ts'
 import { raftConfig } from './raft-config.ts'
 
-/** The most messages that may wait for a write. */
+/** The maximum number of messages that may wait for a write. */
 const MAX_HELD = 10_000
 /** The largest entry. It must fit into one message between nodes. */
 const MAX_PROPOSAL_BYTES = 15 * 1024 * 1024
@@ -55,7 +55,7 @@ export interface RaftDriverParts {
   send(to: VoterId, message: RaftMessage): void
   /** The members that are connected now. */
   connected(): readonly VoterId[]
-  /** Where a connected node says that others reach it. */
+  /** The advertised address of a connected node. */
   addressOf(id: number): Address | null
   /** The voters or their addresses may have changed. */
   votersChanged(): void
@@ -67,7 +67,7 @@ export interface RaftDriverParts {
 }
 
 /**
- * Runs the Raft machine of this node. Inputs change it at once. At the end of the turn its output is done together, as one write and one
+ * Runs the Raft machine of this node. Inputs change it at once. At the end of the turn its output is processed together, as one write and one
  * batch of messages. Messages that depend on a write wait for it.
  */
 export class RaftDriver {
@@ -86,7 +86,7 @@ export class RaftDriver {
   #saving = false
   #afterSaving: (() => void) | null = null
   readonly #learners = new Map<string, VoterId>()
-  /** Whether the log was told that this node is a voter, or an observer. */
+  /** Whether it was logged that this node is a voter, or an observer. */
   #toldVoter: boolean | null = null
 
   constructor(parts: RaftDriverParts) {
@@ -131,12 +131,12 @@ export class RaftDriver {
     return this.#disk.stalled
   }
 
-  /** Whether this node is the leader and the listener was told so. */
+  /** Whether this node is the leader and the listener was notified of it. */
   get leads(): boolean {
     return this.#reported.kind === 'leader' && this.#output?.role === 'leader'
   }
 
-  /** All nodes that shall be voters, as the log says; empty if the configuration decides. */
+  /** All intended voters according to the log; empty if the static configuration applies. */
   get controllers(): readonly VoterAddress[] {
     return this.#machine.view.addresses
   }
@@ -263,14 +263,14 @@ export class RaftDriver {
 
   /**
    * The message waits for the write on which it depends. With a stalled disk this may take days, so the number of waiting messages is limited;
-   * Raft repeats lost ones.
+   * Raft resends lost ones.
    */
   #sendLater(send: RaftSend): void {
     if (this.#held.length >= MAX_HELD) this.#held.shift()
     this.#held.push(send)
   }
 
-  /** The token 0 is that of no write of the machine. */
+  /** No write of the machine has the token 0. */
   #write(write: RaftWrite): void {
     const { token, ...change } = write
     const written = this.#disk.write((error) => {
@@ -294,7 +294,7 @@ export class RaftDriver {
     this.#parts.store.log.read(from, to, LIMITS.raftAppendBytes, read)
   }
 
-  /** The listener is told before entries of another leader are applied. */
+  /** The listener is notified before entries of another leader are applied. */
   #reportLostLeadership(output: RaftOutput): void {
     const last = this.#reported
     if (output.role === 'leader' && last.kind === 'leader' && last.term === output.term) return
@@ -303,7 +303,7 @@ export class RaftDriver {
     this.#report({ kind: 'other', term: output.term, leader })
   }
 
-  /** The listener is told of the leadership when an entry of this term was applied, and so all entries before it. */
+  /** The listener is notified of the leadership when an entry of this term was applied, and so all entries before it. */
   #reportLeadership(): void {
     const output = this.#output
     if (output === null || output.role !== 'leader' || this.#applier.term !== output.term) return

@@ -35,14 +35,14 @@ const MAX_BYTES = 2 ** 30
 
 /**
  * Fetches one snapshot at a time over the bulk lane into a `.part` file. After a broken connection or a restart it continues where the file
- * ends. The checksum at the end detects wrong or mixed pieces.
+ * ends. The checksum at the end detects wrong or mixed chunks.
  */
 export class SnapshotFetch {
   readonly #world: World
   readonly #files: SnapshotFiles
   readonly #hooks: SnapshotFetchHooks
   #target: SnapshotSource | null = null
-  /** Rises with every attempt. Callbacks of older attempts are ignored. */
+  /** Increases with every attempt. Callbacks of older attempts are ignored. */
   #attempt = 0
   /** The attempts that got no data. Each one is followed by the next address. */
   #misses = 0
@@ -97,7 +97,7 @@ export class SnapshotFetch {
       opened: () => current(() => this.#request(target)),
       frame: (bytes) => current(() => this.#received(target, bytes)),
       drained: () => {},
-      closed: (_why, detail) => current(() => this.#retry(`the connection ended: ${detail}`)),
+      closed: (_why, detail) => current(() => this.#retry(`the connection closed: ${detail}`)),
     })
     this.#watch()
   }
@@ -124,10 +124,10 @@ export class SnapshotFetch {
     const file = this.#file as File
     this.#hasData = true
     if (chunk.totalBytes > MAX_BYTES) return this.#discard(target, `it is too large: ${chunk.totalBytes} bytes`)
-    if (chunk.position !== file.size) return this.#discard(target, 'a piece begins at a wrong position')
+    if (chunk.position !== file.size) return this.#discard(target, 'a chunk starts at the wrong position')
     const failed = tryAppend(file, [chunk.data])
     if (failed !== null) return this.#retry(failed.message)
-    if (file.size > chunk.totalBytes) return this.#discard(target, 'it is longer than its header says')
+    if (file.size > chunk.totalBytes) return this.#discard(target, 'it is longer than its header specifies')
     this.#watch()
     if (file.size === chunk.totalBytes) this.#complete(target)
   }
@@ -145,7 +145,7 @@ export class SnapshotFetch {
       if (reading.kind !== 'valid') return this.#discard(target, `it is ${reading.kind}`)
       const { snapshot } = reading
       if (snapshot.index !== target.index || snapshot.term !== target.term)
-        return this.#discard(target, 'it is another snapshot')
+        return this.#discard(target, 'it is a different snapshot')
       this.#adopt(target, snapshot, attemptNumber)
     }
     readSmallFile(this.#world.disk, this.#files.partPath(target), read, MAX_BYTES)
@@ -173,7 +173,7 @@ export class SnapshotFetch {
     if (target === null) return
     this.#world.log.warn(
       { peer: target.from, index: target.index, reason },
-      'cannot fetch a metadata snapshot from another controller: trying again',
+      'cannot fetch a metadata snapshot from another controller: retrying',
     )
     this.#timer = this.#world.timers.after(RETRY_US, () => this.#begin(target))
   }

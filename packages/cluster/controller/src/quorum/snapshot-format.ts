@@ -10,7 +10,7 @@ import { flatAddresses, nestedAddresses } from './voters-codec.ts'
  *   "mrsnap"  version u16  CRC-32 of these, u32  header length u32  header (RaftSnapshotHeader)  content  CRC-32 of all before, u32
  *
  * Numbers are big-endian. The file is sent to other nodes unchanged, so the receiver also detects errors of the sender's disk. The version
- * has its own checksum, because the rest may be different in later versions: this tells a later version from a damaged file.
+ * has its own checksum, because the rest may be different in later versions: this distinguishes a later version from a damaged file.
  */
 export interface Snapshot extends VoterSet {
   readonly index: number
@@ -51,7 +51,7 @@ export function encodeSnapshot({ content, addresses, ...rest }: Snapshot): reado
   return [head, content, tail]
 }
 
-/** Checks a snapshot file that is read in pieces, from its beginning. */
+/** Checks a snapshot file that is read in chunks, from its beginning. */
 export class SnapshotCheck {
   readonly #stored = Buffer.alloc(CHECKSUM_BYTES)
   readonly #end: number
@@ -62,7 +62,7 @@ export class SnapshotCheck {
     this.#end = fileBytes - CHECKSUM_BYTES
   }
 
-  /** Whether the pieces were the whole file, and its checksum is right. */
+  /** Whether the chunks were the whole file, and its checksum is right. */
   get isIntact(): boolean {
     const isWhole = this.#end >= FIXED_BYTES && this.#position === this.#end + CHECKSUM_BYTES
     return isWhole && this.#computed === this.#stored.readUInt32BE()
@@ -81,7 +81,7 @@ export function decodeSnapshot(file: Uint8Array): SnapshotReading {
   const view = new DataView(file.buffer, file.byteOffset, file.byteLength)
   const prologue = file.subarray(0, VERSION_BYTES)
   if (MAGIC.some((byte, at) => file[at] !== byte) || crc32(prologue) !== view.getUint32(VERSION_BYTES))
-    return { kind: 'damaged', reason: 'its beginning is not that of a snapshot' }
+    return { kind: 'damaged', reason: 'it does not start with a snapshot header' }
   const version = view.getUint16(MAGIC.length)
   if (version > VERSION) return { kind: 'future', version }
   const end = file.length - CHECKSUM_BYTES

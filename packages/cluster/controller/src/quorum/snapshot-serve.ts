@@ -16,7 +16,7 @@ import { SnapshotCheck } from './snapshot-format.ts'
 /** Called when a snapshot cannot be read, or its content is wrong. */
 export type SnapshotDamaged = (point: SnapshotPoint, reason: string) => void
 
-/** Sends a snapshot to one node, in chunks from the requested position, as fast as the connection takes them. */
+/** Sends a snapshot to one node, in chunks from the requested position, as fast as the connection accepts them. */
 export class SnapshotServe implements PeerHandler {
   readonly #disk: Disk
   readonly #files: SnapshotFiles

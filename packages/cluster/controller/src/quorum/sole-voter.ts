@@ -7,7 +7,7 @@ import type { Identity } from './identity.ts'
 import { identityOf } from './peer-link.ts'
 import { flatAddresses } from './voters-codec.ts'
 
-/** A controller that does not answer for this many steps is not waited for any more. */
+/** A controller that does not respond for this many steps is not waited for any more. */
 const ANSWER_STEPS = 100
 
 export interface SoleVoterParts {
@@ -15,15 +15,15 @@ export interface SoleVoterParts {
   readonly identity: Identity
   readonly raft: RaftView
   readonly connections: Connections
-  /** Nothing speaks against an election. */
+  /** The node may start an election. */
   elect(): void
   /** This node has led alone, although the cluster has had other voters. */
   diverged(peer: number): void
 }
 
 /**
- * A node whose log says that it is the only voter. The log may come from a backup of before the cluster grew, and no majority would keep
- * such a node from leading beside the real leader. So it first listens for calls, as in `Founding`. A controller that calls and is a voter
+ * A node that is the only voter according to its log. The log may come from a backup taken before the cluster grew, and no majority would keep
+ * such a node from leading alongside the real leader. So it first waits for connections, as in `Founding`. A controller that connects and is a voter
  * by its own log is either behind or ahead of this node, and is asked for a pre-vote: only one that is behind grants it.
  */
 export class SoleVoter {
@@ -39,7 +39,7 @@ export class SoleVoter {
     this.#parts = parts
   }
 
-  /** Whether the log says that this node is the only voter. */
+  /** Whether this node is the only voter according to the log. */
   get isAlone(): boolean {
     const { voters, self } = this.#parts.raft
     return voters.length === 1 && includesVoter(voters, self)
@@ -61,7 +61,7 @@ export class SoleVoter {
     this.#timer?.cancel()
   }
 
-  /** Another controller calls or has connected. */
+  /** Another controller is probing this node or has connected. */
   heard(hello: Hello): void {
     const { identity, raft, connections, world } = this.#parts
     const { nodeId: peer, voters } = hello
@@ -72,7 +72,7 @@ export class SoleVoter {
     this.#asked.set(peer, hasGrown ? Infinity : this.#steps + ANSWER_STEPS)
     world.log.warn(
       { peer, voters },
-      `this node is the only voter by its metadata log, but controller ${peer} knows others: it does not lead while that one may have newer metadata`,
+      `this node is the only voter according to its metadata log, but controller ${peer} knows others: it does not lead while that one may have newer metadata`,
     )
     connections.introduce(hello.controllers)
   }
@@ -85,7 +85,7 @@ export class SoleVoter {
   /**
    * The peer's log has a later set with other voters. A crash cannot explain that: a sole voter sends such an entry only when it is on its
    * own disk. Without a later position, as from an older release, the set is known to be later only if this log has never had another voter.
-   * Then of two voters only the second one is believed, because a new identity may still name the one that it replaces.
+   * Then of two voters only the second one is trusted, because a new identity may still name the one that it replaces.
    */
   #provesGrowth(hello: Hello): boolean {
     const { voters, votersAt } = hello

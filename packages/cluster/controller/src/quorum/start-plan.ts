@@ -12,7 +12,7 @@ export interface StartFacts {
   readonly clusterId: Uuid | null
   /** Whether this node knows of no other voter, so that no other node may have a copy of the log. */
   readonly alone: boolean
-  /** The folder of the Raft log, for messages. */
+  /** The directory of the Raft log, for messages. */
   readonly storePath: string
   readonly identity: IdentityAnswer
   readonly store: RaftStoreState
@@ -26,7 +26,7 @@ export type StartPlan =
   /** The node is empty and has never voted: it waits until a cluster is created, or until it is connected to an existing one. */
   | { readonly kind: 'wait' }
   | { readonly kind: 'run'; readonly identity: Identity; readonly write: boolean }
-  /** The log lost data, so this identity must not vote any more. The node joins again as a new voter, with the data that is left. */
+  /** The log lost data, so this identity must not vote any more. The node rejoins as a new voter, with the data that is left. */
   | {
       readonly kind: 'joinAgain'
       readonly clusterId: Uuid

@@ -19,7 +19,7 @@ export class Ticker {
     }
   }
 
-  /** Asks for one tick, unless one is due already. */
+  /** Schedules one tick, unless one is due already. */
   request(): void {
     if (this.#timer !== null) return
     const { clock, timers } = this.#world

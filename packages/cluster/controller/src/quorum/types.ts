@@ -12,15 +12,15 @@ export interface QuorumConfig {
   readonly voters: readonly VoterAddress[]
   /** From `controller.quorum.bootstrap.servers`: where a node asks for the controllers if it is connected to none. */
   readonly bootstrap?: readonly Address[]
-  /** The folder of the Raft log and the snapshots. */
+  /** The directory of the Raft log and the snapshots. */
   readonly directory: string
   /** From `meta.properties`; null until the node belongs to a cluster. */
   readonly clusterId: Uuid | null
-  /** The controllers that the log directories of this node name, in case that it has lost the metadata log. */
+  /** The controllers that the log directories of this node name, in case it has lost the metadata log. */
   readonly known?: readonly VoterAddress[]
-  /** No other node can know this one yet. So it creates a cluster at once, and does not wait for calls of others. */
+  /** No other node can know this one yet. So it creates a cluster at once, and does not wait for connections from others. */
   readonly isNew?: boolean
-  /** Why this node must stop instead of creating a cluster: its folders may have data of one. */
+  /** Why this node must stop instead of creating a cluster: its directories may hold data of an existing one. */
   readonly foundingObstacle?: MillraceError | null
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
@@ -66,7 +66,7 @@ export interface QuorumStatus {
   readonly commitIndex: number
   readonly voters: readonly QuorumReplica[]
   readonly learners: readonly QuorumReplica[]
-  /** The disk of this node's metadata log hangs, crawls or is full. The node leads only if no other one can. */
+  /** The disk of this node's metadata log hangs, is very slow or is full. The node leads only if no other one can. */
   readonly diskStalled: boolean
 }
 
@@ -77,12 +77,12 @@ export type VoterRequest =
       readonly voter: VoterId
       /** How long the new voter may take to connect and to catch up. */
       readonly timeoutMs: number
-      /** If false, the change is answered when it is written, and may still fail. */
+      /** If false, the response is sent when the change is written, and may still fail. */
       readonly untilCommitted: boolean
     }
   | { readonly kind: 'remove'; readonly voter: VoterId; readonly timeoutMs: number }
 
-/** What became of a change of the voters. `unknown`: it was written, and is not committed in time. */
+/** The outcome of a change of the voters. `unknown`: it was written, and is not committed in time. */
 export type ChangeOutcome = 'done' | 'unknown' | 'duplicate-voter' | 'voter-not-found' | 'last-voter' | RaftRefusal
 
 /** A member of the controller quorum: a Raft machine with its log, its connections to other members and its clock. */
@@ -96,16 +96,16 @@ export interface Quorum {
   propose(payload: Uint8Array): { readonly index: number; readonly term: number } | null
   /**
    * Calls `done` when a majority has confirmed that this node was still the leader at the time of this call. If the leadership ends first,
-   * `done` is never called. A leader that was paused or cut off does not know by itself that it was replaced.
+   * `done` is never called. A leader that was paused or partitioned does not know by itself that it was replaced.
    */
   confirm(done: () => void): void
   /** Changes the voters. If this node leads, `done` is called before it loses the leadership, even if it removes itself. */
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void
-  /** All nodes that shall be voters, as the log says. Empty as long as the configuration of the nodes decides. */
+  /** All intended voters according to the log. Empty as long as the static configuration of the nodes applies. */
   readonly controllers: readonly VoterAddress[]
   /** These, or else those of the configuration, with the addresses at which they are now as far as this node knows. */
   readonly presentControllers: readonly VoterAddress[]
-  /** Where the others reach a controller: as the log says, or as it says itself if it is an observer. */
+  /** The address of a controller: from the log, or its advertised address if it is an observer. */
   addressOf(id: number): Address | null
   /** The connected controllers that run an older version of the inter-node protocol than this. */
   controllersOlderThan(version: number): readonly number[]
@@ -113,7 +113,7 @@ export interface Quorum {
   /** The state of this member's Raft machine, for checks; null before the member belongs to a cluster. */
   readonly raft: RaftView | null
   readonly clusterId: Uuid | null
-  /** A broker that belongs to a cluster takes this node, which does not yet, for one of its controllers. */
+  /** A broker that belongs to a cluster treats this node, which does not yet, as one of its controllers. */
   calledByBroker?(hello: Hello): void
   /** Accepts a connection of another member (`hello.purpose` is `raft` or `snapshot`). */
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal

@@ -18,11 +18,11 @@ export interface VoterChangesParts {
   readonly machine: RaftMachine
   /** The members that are connected now. */
   connected(): readonly VoterId[]
-  /** Where a connected node says that others reach it. */
+  /** The advertised address of a connected node. */
   addressOf(id: number): Address | null
 }
 
-/** Refusals that may pass by themselves, for example when another voter has answered. */
+/** Retriable rejections, which end, for example, when another voter has responded. */
 const PASSING: ReadonlySet<ChangeOutcome> = new Set<ChangeOutcome>([
   'not-caught-up',
   'change-in-flight',
@@ -40,14 +40,14 @@ interface Pending {
   readonly deadlineUs: number
   /** The entry with the change; null until it is written. */
   position: LogPosition | null
-  /** Null once the request was answered. */
+  /** Null once the response was sent. */
   done: ((outcome: ChangeOutcome) => void) | null
 }
 
 /**
  * Decides at the leader how the voters change, one change at a time: as operators request it, and by itself when a voter lost its disk or
- * has moved to another address. At first the configuration says who shall be a voter. The first change by an operator writes that list,
- * with the change, into the log, and from then on the log decides.
+ * has moved to another address. At first the configuration defines the voters. The first change by an operator writes that list,
+ * with the change, into the log, and from then on the log is authoritative.
  */
 export class VoterChanges {
   readonly #parts: VoterChangesParts
@@ -121,12 +121,12 @@ export class VoterChanges {
     return { change: { add: voter }, addresses: [...addresses, { id: voter.id, address }] }
   }
 
-  /** The nodes that shall be voters: as the log says, or else the configuration of this node. */
+  /** The intended voters: from the log, or else from the configuration of this node. */
   #wanted({ addresses }: RaftStatus): readonly VoterAddress[] {
     return addresses.length > 0 ? addresses : this.#parts.config.voters
   }
 
-  /** The nodes that shall be voters, with the present voters that the configuration of this node lacks. */
+  /** The intended voters, plus the current voters that the configuration of this node lacks. */
   #controllers(status: RaftStatus): readonly VoterAddress[] {
     const known = this.#wanted(status)
     const missing = status.voters.filter(({ id }) => known.every((one) => one.id !== id))
@@ -140,7 +140,7 @@ export class VoterChanges {
   }
 
   /**
-   * The next change that makes a connected node a voter if it shall be one. A member that lost its disk replaces its old identity: the old
+   * The next change that makes a connected node a voter if it is an intended one. A member that lost its disk replaces its old identity: the old
    * one is removed first, and then the new one is added. In between the group is smaller by a voter that could not vote anyway. Nothing is
    * removed before the new identity has the whole log.
    */
@@ -157,7 +157,7 @@ export class VoterChanges {
     return null
   }
 
-  /** A voter says that others reach it at another address than the log does. */
+  /** A voter advertises a different address than the one in the log. */
   #move({ voters, addresses }: RaftStatus): Planned | null {
     if (addresses.length === 0) return null
     for (const voter of voters) {

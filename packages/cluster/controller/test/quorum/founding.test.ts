@@ -87,7 +87,7 @@ class WaitingNode {
 }
 
 describe('a node without a cluster', () => {
-  it('hears who called it while it stood still', () => {
+  it('learns who contacted it during a process pause', () => {
     const node = new WaitingNode([1])
     // A process that goes on runs all timers that are due before it reads from its connections.
     node.run()
@@ -107,7 +107,7 @@ describe('a node without a cluster', () => {
     const { quorum } = group.member(1)
     const isHeard = (): boolean => {
       quorum.calledByBroker?.(hello)
-      return logged('node 7 takes this node for a controller of its cluster')
+      return logged('node 7 treats this node as a controller of its cluster')
     }
     await group.until(isHeard, 'the call')
     await group.pause(700)

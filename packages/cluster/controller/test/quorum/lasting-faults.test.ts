@@ -30,7 +30,7 @@ describe('a disk that stalls', () => {
     group.kill((await group.leads()).id)
     await group.commit('with it')
     expect(sick.applied).toEqual(['before', 'stuck', 'without it', 'with it'])
-    expect([logged(group, sick.id, 'hangs or is very slow'), logged(group, sick.id, 'is well again')]).toEqual([1, 1])
+    expect([logged(group, sick.id, 'hangs or is very slow'), logged(group, sick.id, 'has recovered')]).toEqual([1, 1])
   })
 
   it('makes the leader hand over if only its snapshot hangs', async () => {

@@ -66,7 +66,7 @@ describe('a second node with a node id that is in use', () => {
     expect(twin.applied).toEqual([])
   })
 
-  it('does not take the vote of a node that stands still for some seconds', async () => {
+  it('does not take the vote of a node that is paused for some seconds', async () => {
     group = new Cluster({ nodes: 3 })
     group.start()
     await group.commit('before')
@@ -74,7 +74,9 @@ describe('a second node with a node id that is in use', () => {
     group.machine(3).stall(20_000_000)
     group.startTwin(3, 9100)
     const isAsked = (): boolean =>
-      group.log.lines.some(({ event }) => event.includes('node-3:9003, which accepts connections, but does not answer'))
+      group.log.lines.some(({ event }) =>
+        event.includes('node-3:9003, which accepts connections, but does not respond'),
+      )
     await group.until(isAsked, 'the question')
     await group.until(() => conflicts(true).length > 0, 'the refusal')
     await group.commit('after')

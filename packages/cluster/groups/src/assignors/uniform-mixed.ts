@@ -6,7 +6,7 @@ import { retained } from './retained.ts'
 /**
  * The uniform assignor for members with different subscriptions. This is a semi-matching between partitions and
  * members. It is optimal when no chain of moves leads from a member to another one that has at least two partitions
- * less (Harvey, Ladner, Lovász, Tamir: "Semi-matchings for bipartite graphs and load balancing"). In a chain, member A
+ * fewer (Harvey, Ladner, Lovász, Tamir: "Semi-matchings for bipartite graphs and load balancing"). In a chain, member A
  * gives a partition of one topic to B, and B gives one of another topic to C. Free partitions first go to the
  * subscriber with the fewest partitions. Then the members with the most partitions give some away along the shortest
  * chains, so that few partitions move.
@@ -140,7 +140,7 @@ class LoadTable {
   }
 
   /**
-   * Gives one partition away along the shortest chain to a member with at least two partitions less. Among equally near
+   * Gives one partition away along the shortest chain to a member with at least two partitions fewer. Among equally near
    * members the one with the lowest load gets it.
    */
   private relieve(from: number): boolean {

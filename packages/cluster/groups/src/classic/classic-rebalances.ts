@@ -18,7 +18,7 @@ export class ClassicRebalances extends RebalanceHistory {
   }
 
   /**
-   * Completes the rebalance with the current assignments; null when none is in progress. `readable` says whether the
+   * Completes the rebalance with the current assignments; null when none is in progress. `readable` indicates whether the
    * coordinator can decode the assignments.
    */
   finish(

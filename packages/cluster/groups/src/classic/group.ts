@@ -15,7 +15,7 @@ import { joined, joinFailed, syncFailed } from './responses.ts'
 import { Roster } from './roster.ts'
 
 const NOTHING = new Uint8Array(0)
-/** The shortest time between two looks at members of which none has joined. Clients may send a rebalance timeout of 0. */
+/** The minimum interval between checks of a group in which no member has rejoined. Clients may send a rebalance timeout of 0. */
 const ABSENT_MS = 1000
 
 export type ClassicState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
@@ -31,7 +31,7 @@ export type ClassicState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance
  * | Stable              | members send heartbeats                          | PreparingRebalance when members or subscriptions change        |
  *
  * Stable and Empty generations are written to the log. A coordinator that takes over during a rebalance knows the members of the last record,
- * and the others join again. What they cannot correct that way is written before a client is told: see `writeUnfinished`.
+ * and the others rejoin. What they cannot correct that way is written before a client is notified: see `writeUnfinished`.
  */
 export class ClassicGroup {
   readonly type = 'classic'
@@ -86,7 +86,7 @@ export class ClassicGroup {
     return bytes
   }
 
-  /** Whether the group can be forgotten: only its committed offsets are left, if any. */
+  /** Whether the group can be removed: only its committed offsets are left, if any. */
   get isBlank(): boolean {
     return !this.isWritten && this.roster.size === 0 && this.pending.size === 0
   }
@@ -155,7 +155,7 @@ export class ClassicGroup {
     this.history.addCause(cause, nowMs)
   }
 
-  /** Removes a member. Its waiting requests are answered with UNKNOWN_MEMBER_ID. */
+  /** Removes a member. Its waiting requests fail with UNKNOWN_MEMBER_ID. */
   remove(member: ClassicMember, out: GroupDecisionBuilder): void {
     this.answerJoin(member, out, joinFailed('', ErrorCode.UNKNOWN_MEMBER_ID))
     this.answerSync(member, out, ErrorCode.UNKNOWN_MEMBER_ID)
@@ -216,7 +216,7 @@ export class ClassicGroup {
       this.remove(member, out)
     }
     if (!this.roster.electJoined() && this.roster.size > 0) {
-      // Only static members are left and none of them has joined. Wait until their sessions end.
+      // Only static members are left and none of them has joined. Wait until their sessions expire.
       this.joinPhase = JoinPhase.untilMs(nowMs + Math.max(this.roster.rebalanceTimeoutMs, ABSENT_MS))
       this.wakeAt(this.joinPhase.dueMs)
       return
@@ -306,7 +306,7 @@ export class ClassicGroup {
   }
 
   /**
-   * Writes the members during a rebalance, without a leader, so that a new coordinator rebalances them. It would otherwise fence a static member that has got a
+   * Writes the members during a rebalance, without a leader, so that a new coordinator rebalances them. It would otherwise fence a static member with a
    * new id, or wait for the session of a member that has left.
    */
   writeUnfinished(out: GroupDecisionBuilder): void {
@@ -330,7 +330,7 @@ export class ClassicGroup {
     if (value === null) return
     this.isWritten = true
     const isUnfinished = value.leader === null && value.members.length > 0
-    // The rebalance that has written the record goes on.
+    // The rebalance that has written the record continues.
     if (isUnfinished && this.isRebalancing) return
     this.protocolType = value.protocolType
     this.generation = value.generation

@@ -8,7 +8,7 @@ import { ClassicMember, termsOf } from './member.ts'
 import { joined, joinFailed } from './responses.ts'
 
 /**
- * A new member is removed after waiting this long for a rebalance: its client has given up by then and joined again.
+ * A new member is removed after waiting this long for a rebalance: its client has timed out by then and rejoined.
  */
 const NEW_MEMBER_TIMEOUT_MS = 5 * 60 * 1000
 
@@ -32,13 +32,13 @@ export function joinGroup(group: ClassicGroup, request: JoinGroup, turn: Turn, r
   }
 }
 
-/** The member that joins again, or that is replaced because its instance id is used by another process now. */
+/** The member that rejoins, or that is replaced because its instance id is used by another process now. */
 function knownMember({ roster }: ClassicGroup, { memberId, groupInstanceId }: JoinGroup): ClassicMember | null {
   const isReplaced = memberId === '' && groupInstanceId !== null
   return roster.get(isReplaced ? (roster.staticMemberId(groupInstanceId) ?? '') : memberId)
 }
 
-/** During a rebalance only members that have joined count, so the last ones to join are refused. */
+/** During a rebalance only members that have joined count, so the last ones to join are rejected. */
 function hasRoom(group: ClassicGroup, known: ClassicMember | null): boolean {
   const { maxSize } = group.config
   switch (group.state) {
@@ -136,7 +136,7 @@ function awaitJoin(group: ClassicGroup, request: JoinGroup, member: ClassicMembe
 }
 
 /**
- * A static member that restarts joins without a member id and replaces its former self, which is fenced. No rebalance
+ * A static member that restarts joins without a member id and replaces its previous incarnation, which is fenced. No rebalance
  * is needed while the group is stable, and its protocol and the topics of the member stay the same.
  */
 function replaceStatic(

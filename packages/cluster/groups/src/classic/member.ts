@@ -18,7 +18,7 @@ export class ClassicMember {
   readonly groupInstanceId: string | null
   terms: MemberTerms
   assignment: Uint8Array = NOTHING
-  /** When the session ends without another request. A member that waits for a response cannot time out. */
+  /** When the session expires without another request. A member that waits for a response cannot time out. */
   sessionDueMs = Number.POSITIVE_INFINITY
   /** A new member does not know its id yet and cannot send heartbeats, so it can time out while it waits. */
   isNew = false
@@ -108,7 +108,7 @@ export function metadataBytes(protocols: readonly SupportedProtocol[]): number {
   return protocols.reduce((sum, { metadata }) => sum + metadata.length, 0)
 }
 
-/** What the protocols of a member count in `GroupView.memberBytes`. */
+/** What the protocols of a member contribute to `GroupView.memberBytes`. */
 export function protocolBytes(protocols: readonly SupportedProtocol[]): number {
   return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, 0)
 }

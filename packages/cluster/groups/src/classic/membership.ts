@@ -59,7 +59,7 @@ export function leaveGroup(group: ClassicGroup, request: LeaveGroup, turn: Turn)
   }))
   turn.out.answer(group.groupId, request.reply, { error: ErrorCode.NONE, members })
   if (!members.some(({ error }) => error === ErrorCode.NONE)) return
-  // A client that had got a member id and not joined with it has no partitions.
+  // A client that received a member id and not joined with it has no partitions.
   const hasLeft = group.roster.size < size
   // A record has all members, so a group that shuts down does not write one for each of them. The sessions of static members can be very long.
   const mustWrite = hasLeft && (group.state === 'Stable' || members.some((one) => one.groupInstanceId !== null))

@@ -31,7 +31,7 @@ export class PendingIds {
     this.dueMs.clear()
   }
 
-  /** Drops the ids whose time is over. Returns false when there were none. */
+  /** Drops the expired ids. Returns false when there were none. */
   expire(nowMs: number): boolean {
     const before = this.dueMs.size
     for (const [memberId, dueMs] of this.dueMs) if (dueMs <= nowMs) this.dueMs.delete(memberId)

@@ -70,7 +70,7 @@ function restoreMember(roster: Roster, stored: RecordedMember, protocol: string)
   } else if (!isJustDecided(known, stored, protocol)) roster.setTerms(known, recordedTerms(stored, protocol))
 }
 
-/** A record contains only the metadata for the protocol that the group chose. It stands for the others until the member joins again. */
+/** A record contains only the metadata for the protocol that the group chose. It stands for the others until the member rejoins. */
 function recordedTerms(stored: RecordedMember, protocol: string): MemberTerms {
   const { clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs } = stored
   const protocols = (stored.protocols ?? [protocol]).map((name) => ({ name, metadata: stored.subscription }))

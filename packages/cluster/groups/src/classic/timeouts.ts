@@ -23,7 +23,7 @@ export function earliestDueMs({ roster, pending, joinPhase, syncDueMs }: TimedGr
   return dueMs
 }
 
-/** Removes members whose session has ended, and member ids that no client has joined with. */
+/** Removes members whose session has expired, and member ids that no client has joined with. */
 export function expireMembers(group: TimedGroup, turn: Turn): void {
   let lost = false
   const forgotten = group.pending.expire(turn.nowMs)

@@ -24,7 +24,7 @@ import { MemberState } from './reconciliation.ts'
 /**
  * Classic members in a consumer group. No request waits: JoinGroup returns the member's epoch as the generation,
  * SyncGroup returns the partitions that the member may own now, and Heartbeat returns REBALANCE_IN_PROGRESS when the
- * member must join again to get further. No member is leader, so the coordinator itself decodes subscriptions and
+ * member must rejoin to make progress. No member is leader, so the coordinator itself decodes subscriptions and
  * encodes assignments.
  */
 

@@ -48,7 +48,7 @@ export interface MemberUpdate {
 }
 
 /**
- * Moves a consumer group from one assignment to the next. A change of members, subscriptions or topics raises the group
+ * Moves a consumer group from one assignment to the next. A change of members, subscriptions or topics bumps the group
  * epoch. The assignor then computes a target assignment for that epoch, and each member reaches its target step by step
  * with its own requests. This class does not depend on the protocol that a member uses.
  */
@@ -199,7 +199,7 @@ export class GroupReconciler {
   }
 
   /**
-   * Takes the member one step towards its target. `owned` is what the member says it owns; null when it has not
+   * Takes the member one step towards its target. `owned` is what the member reports as owned; null when it has not
    * changed.
    */
   advance(member: Member, owned: readonly TopicPartitions[] | null, { nowMs, out }: Turn): Reconciled {
@@ -268,7 +268,7 @@ export class GroupReconciler {
   }
 
   /**
-   * Removes members whose session or rebalance timeout has ended, checks for changed topics, and computes a postponed
+   * Removes members whose session or rebalance timeout has expired, checks for changed topics, and computes a postponed
    * assignment.
    */
   tick(turn: Turn): void {
@@ -283,7 +283,7 @@ export class GroupReconciler {
     this.topicsChanged(turn)
   }
 
-  /** Checks for changed topics and assigns them. Does not end any session. */
+  /** Checks for changed topics and assigns them. Does not expire any session. */
   topicsChanged(turn: Turn): void {
     this.dueMs = Number.POSITIVE_INFINITY
     if (this.durable.members.size === 0 || this.becomesClassic) return

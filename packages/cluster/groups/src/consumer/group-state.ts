@@ -30,7 +30,7 @@ export function isConsumerRecord(record: GroupRecord): record is ConsumerRecord 
  * are new or replayed from the log.
  */
 export class ConsumerGroupState {
-  /** Rises whenever the assignment may have to change; 0 when the group does not exist. */
+  /** Increases whenever the assignment may have to change; 0 when the group does not exist. */
   epoch = 0
   /** A hash of the subscribed topics at this epoch. */
   metadataHash = 0

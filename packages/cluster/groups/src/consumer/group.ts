@@ -98,7 +98,7 @@ export class ConsumerGroup {
     return this.durable.emptyMs
   }
 
-  /** Earlier versions did not write when a group lost its last member. It counts as having lost it now. */
+  /** Earlier versions did not write when a group lost its last member. Such a group is treated as empty from now. */
   dateEmptiness(out: GroupDecisionBuilder): void {
     if (this.exists && this.members === 0 && this.emptyMs === -1) this.reconciler.recordEpoch(this.generation, out)
   }

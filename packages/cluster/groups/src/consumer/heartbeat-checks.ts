@@ -18,8 +18,8 @@ export function refusal(error: ErrorCode, message: string): Refusal {
 }
 
 /**
- * The answer to a member of a group that is gone, or has become a classic one while the member was paused. It joins again. Kafka returns GROUP_ID_NOT_FOUND,
- * after which Java's consumer stops for good.
+ * The response to a member of a group that is gone, or has become a classic one while the member was paused. It rejoins. Kafka returns GROUP_ID_NOT_FOUND,
+ * which is fatal to Java's consumer.
  */
 export function notMember({ memberId }: ConsumerHeartbeat, reason: string): Refusal {
   return refusal(ErrorCode.UNKNOWN_MEMBER_ID, `member ${memberId} is not in the group: ${reason}`)

@@ -38,7 +38,7 @@ export function respond(
   return request.memberEpoch === 0 ? join(reconciler, request, turn) : stay(reconciler, request, turn)
 }
 
-/** The response to a refused heartbeat. */
+/** The response to a rejected heartbeat. */
 export function refused({ error, message }: Refusal): ConsumerHeartbeatResponse {
   return { error, message, memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null }
 }
@@ -50,7 +50,7 @@ function leave(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Tu
   return leaveResponse(request)
 }
 
-/** The member keeps its partitions except for those that it must revoke, because its process is ending. */
+/** The member keeps its partitions except for those that it must revoke, because its process is shutting down. */
 function leaveTemporarily(
   reconciler: GroupReconciler,
   request: ConsumerHeartbeat,
@@ -88,7 +88,7 @@ function stay(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Tur
 
 function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberId: string, turn: Turn): void {
   const member = reconciler.durable.members.get(memberId) ?? null
-  // Who joins sends all its fields. A static member may be another process by now, with another kind of subscription.
+  // A joining member sends all its fields. A static member may be another process by now, with another kind of subscription.
   const facts = factsAfter(request.memberEpoch === 0 ? null : (member?.facts ?? null), request)
   reconciler.subscriptions.allow(facts.topicRegex, request.mayDescribe, turn.nowMs)
   reconciler.update({ memberId, facts, isNew: member === null }, turn)

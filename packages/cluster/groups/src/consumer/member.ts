@@ -27,11 +27,11 @@ export class Member {
    */
   facts: MemberFacts = UNKNOWN
   current: Current = NO_ASSIGNMENT
-  /** When the session ends without another request. */
+  /** When the session expires without another request. */
   sessionDueMs = Number.POSITIVE_INFINITY
   /** When the member must have revoked its partitions. */
   revokeDueMs = Number.POSITIVE_INFINITY
-  /** When a classic member must have joined again. */
+  /** When a classic member must have rejoined. */
   rejoinDueMs = Number.POSITIVE_INFINITY
   /** When a classic member must have requested its assignment. */
   syncDueMs = Number.POSITIVE_INFINITY
@@ -53,7 +53,7 @@ export class Member {
     return this.current.state === MemberState.revoking
   }
 
-  /** When the first timeout of the member ends. */
+  /** When the first timeout of the member expires. */
   get dueMs(): number {
     return Math.min(this.sessionDueMs, this.revokeDueMs, this.rejoinDueMs, this.syncDueMs)
   }
@@ -63,7 +63,7 @@ export class Member {
     return this.facts.classic?.sessionTimeoutMs ?? ofGroup
   }
 
-  /** Gives the member the whole time again to revoke its partitions. */
+  /** Restarts the timeout within which the member must revoke its partitions. */
   restartTimers(nowMs: number): void {
     this.revokeDueMs = this.isRevoking ? nowMs + this.facts.rebalanceTimeoutMs : Number.POSITIVE_INFINITY
     this.clearClassicTimers()

@@ -55,7 +55,7 @@ export function memberProblem(group: ConsumerGroupState, request: ConsumerHeartb
   if (missedAnswer && request.owned !== null && ownsOnly(request.owned, assigned)) return null
   return refusal(
     ErrorCode.FENCED_MEMBER_EPOCH,
-    `member ${request.memberId} has epoch ${memberEpoch}, not ${request.memberEpoch}: give up all partitions and join again`,
+    `member ${request.memberId} has epoch ${memberEpoch}, not ${request.memberEpoch}: abandon all partitions and rejoin`,
   )
 }
 

@@ -43,7 +43,7 @@ export interface Goal {
 }
 
 /**
- * The next assignment of a member. `owned` is what the member says it owns; null when it has not changed. Returns the
+ * The next assignment of a member. `owned` is what the member reports as owned; null when it has not changed. Returns the
  * same object when nothing changes.
  */
 export function reconcile(current: Current, goal: Goal, owned: readonly TopicPartitions[] | null): Current {
@@ -52,7 +52,7 @@ export function reconcile(current: Current, goal: Goal, owned: readonly TopicPar
   }
   if (current.state === MemberState.waiting) return keepIfEqual(current, nextStep(current, goal, owned))
   if (owned === null || ownsAny(owned, current.revoking)) return current
-  // The epoch rises by one to confirm the revocation, even when the member must revoke more before it reaches the
+  // The epoch increases by one to confirm the revocation, even when the member must revoke more before it reaches the
   // target epoch.
   return nextStep(current, goal, owned, current.memberEpoch + 1)
 }

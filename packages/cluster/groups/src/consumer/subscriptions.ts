@@ -9,7 +9,7 @@ import type { ConsumerGroupState } from './group-state.ts'
 import type { Member } from './member.ts'
 import { TopicSet } from './topic-set.ts'
 
-/** How long the rights of a member apply to what its regular expression matches, as in Kafka. */
+/** How long a member's permissions are cached for filtering the matches of its regular expression, as in Kafka. */
 const RIGHTS_MS = 10 * 60_000
 
 type MayDescribe = NonNullable<ConsumerHeartbeat['mayDescribe']>
@@ -28,11 +28,11 @@ export class Subscriptions {
   private readonly state: ConsumerGroupState
   private readonly resolutions = new Map<string, Resolution>()
   /**
-   * Whose rights decide what a regular expression matches: those of the last member that sent a heartbeat when they were
+   * The permissions that filter the matches of a regular expression: those of the last member that sent a heartbeat when a refresh was
    * due. A new coordinator does not know them before the first heartbeat, and adds no topics until then.
    */
   private readonly rights = new Map<string, { readonly mayDescribe: MayDescribe; readonly untilMs: number }>()
-  /** For which topics and rights each regular expression was last published. */
+  /** For which topics and permissions each regular expression was last published. */
   private readonly published = new Map<string, { readonly version: number; readonly rights: object | undefined }>()
   private seenVersion = Number.NaN
   /** Null before the first refresh. */
@@ -57,7 +57,7 @@ export class Subscriptions {
     return this.set ?? new TopicSet()
   }
 
-  /** A member with this regular expression has these rights. */
+  /** A member with this regular expression has these permissions. */
   allow(regex: string, mayDescribe: MayDescribe = EVERYTHING, nowMs: number): void {
     if (regex === '' || nowMs < (this.rights.get(regex)?.untilMs ?? nowMs)) return
     this.rights.set(regex, { mayDescribe, untilMs: nowMs + RIGHTS_MS })

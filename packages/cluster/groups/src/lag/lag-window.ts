@@ -18,7 +18,7 @@ interface SeenCommit {
 
 /** The number of commits in the window. */
 const WINDOW = 10
-/** How long a group may at least be silent after one or two commits, which do not tell its commit interval yet. */
+/** The minimum time for which a group may be silent after one or two commits, which do not reveal its commit interval yet. */
 const LONE_COMMIT_MS = 300_000
 
 /**
@@ -28,8 +28,8 @@ const LONE_COMMIT_MS = 300_000
  *   OK      the lag is zero, or was zero at some time in the window
  *   STOP    there is lag, and no commit came for longer than the whole window usually takes
  *   REWIND  an offset was lower than the one before
- *   STALL   the same offset is committed again and again, and the lag does not shrink
- *   WARN    offsets rise, but the lag never shrinks
+ *   STALL   the same offset is committed repeatedly, and the lag does not shrink
+ *   WARN    offsets advance, but the lag never shrinks
  *
  * STALL and WARN need a full window. For STOP, the duration of a window that is not full is estimated from its commits.
  */

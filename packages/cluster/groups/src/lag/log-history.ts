@@ -60,7 +60,7 @@ export class LogHistory {
   }
 
   /**
-   * Seconds until retention deletes the record at `offset`, at the present rate. 0 when it is already deleted, Infinity
+   * Seconds until retention deletes the record at `offset`, at the current rate. 0 when it is already deleted, Infinity
    * when the log start does not move, null when it is unknown.
    */
   secondsToRetention(offset: number): number | null {

@@ -60,7 +60,7 @@ function memberProblem({ roster, protocol }: ClassicGroup): string | null {
   return null
 }
 
-/** Who joins during a rebalance may not support the protocol of the last generation. A consumer sends the same subscription for each of its protocols. */
+/** A member that joins during a rebalance may not support the protocol of the last generation. A consumer sends the same subscription for each of its protocols. */
 function subscriptionOf({ terms }: ClassicMember, protocol: string | null): Subscription | null {
   const { metadata } = terms.protocols.find(({ name }) => name === protocol) ?? terms.protocols[0] ?? {}
   return metadata === undefined ? null : readSubscription(metadata)
@@ -68,8 +68,8 @@ function subscriptionOf({ terms }: ClassicMember, protocol: string | null): Subs
 
 /**
  * Converts a classic group into a consumer group. The generation becomes the epoch, and the members keep their
- * partitions. Waiting requests are answered with REBALANCE_IN_PROGRESS; the other members learn from a later heartbeat
- * that they must join again.
+ * partitions. Waiting requests fail with REBALANCE_IN_PROGRESS; the other members learn from a later heartbeat
+ * that they must rejoin.
  */
 export function upgrade(from: ClassicGroup, to: ConsumerGroup, nowMs: number, out: GroupDecisionBuilder): void {
   const { groupId, generation, roster } = from
@@ -118,7 +118,7 @@ function factsOf(member: ClassicMember, protocol: string | null): MemberFacts {
 
 /**
  * The partitions of each member; no partition belongs to two of them. During a rebalance the assignments are empty, but
- * cooperative members keep their partitions and name them when they join. These count where no assignment contradicts
+ * cooperative members keep their partitions and name them when they join. These apply where no assignment contradicts
  * them.
  */
 function partitionsOf({ roster, protocol }: ClassicGroup, topics: TopicsView): Map<string, AssignmentDraft> {

@@ -1,4 +1,4 @@
-// Offsets that are copied from another cluster. Their leader epochs mark them: see `COPIED_OFFSET_EPOCH`.
+// Offsets that are mirrored from another cluster. Their leader epochs mark them: see `COPIED_OFFSET_EPOCH`.
 import { isCopiedEpoch } from '@millrace/base'
 import type { Group, Registry } from '../registry.ts'
 
@@ -16,8 +16,8 @@ export function isRead(group: Group | null, topic: string): boolean {
 }
 
 /**
- * Whether a copy may replace what the group has. Whoever copies has looked at that some time ago, so only the coordinator can tell that neither a client nor a
- * later copy has come between.
+ * Whether a mirrored offset may replace the group's offset. The mirror checked that some time ago, so only the coordinator can verify that neither a client nor a
+ * later mirrored commit has intervened.
  */
 export function mayReplace(registry: Registry, { groupId, topic, partition, leaderEpoch }: CopiedOffset): boolean {
   if (registry.pending.has(groupId, topic, partition)) return false

@@ -5,16 +5,16 @@ import type { ValueOf } from '../records/kinds.ts'
 import { isRead } from './copied-offsets.ts'
 import type { Commit } from './group-offsets.ts'
 
-/** The two clocks of a coordinator may differ so much without a meaning. */
+/** The tolerated skew between the two clocks of a coordinator. */
 const TOLERANCE_MS = 3_600_000
 
-/** The time of timeouts, which runs evenly, and the wall clock. */
+/** The monotonic time, used for timeouts, and the wall clock. */
 interface Clocks {
   readonly nowMs: number
   readonly wallMs: number
 }
 
-/** What a round does with an offset. With `unread` its time begins to run, with `dated` it begins anew. */
+/** What a round does with an offset. `unread` starts its retention period, `dated` restarts it. */
 type Fate = 'kept' | 'unread' | 'dated' | 'removed'
 
 interface Budget {
@@ -26,12 +26,12 @@ interface Budget {
  * Periodically removes expired offsets, and groups that are empty afterwards. A round over all groups takes several
  * calls.
  *
- * While a group has members, the time of an offset runs from when a round finds that nobody reads its topic. That is written with the offset, and taken back
+ * While a group has members, the retention period of an offset starts when a round finds that nobody reads its topic. That is written with the offset, and reverted
  * as soon as a member subscribes, so a member that restarts finds its offsets under any coordinator, however old they are.
  *
- * The date of an offset is wrong if the clock of the coordinator was wrong that took it, and nobody can tell later. So an offset is removed only by a
- * coordinator that has seen it expire. One that seems to have expired before is dated anew, and so has the full time once more: a coordinator that runs removes
- * what expires, so on right clocks this happens only after all of them were down.
+ * The timestamp of an offset is wrong if the clock of the coordinator that accepted it was wrong, which cannot be detected later. So an offset is removed only by a
+ * coordinator that has seen it expire. One that seems to have expired earlier gets a new timestamp, and so a full retention period: a running coordinator removes
+ * what expires, so with correct clocks this happens only after all of them were down.
  */
 export class OffsetExpiry {
   dueMs = Number.POSITIVE_INFINITY
@@ -69,7 +69,7 @@ export class OffsetExpiry {
     this.begin(clocks.nowMs)
   }
 
-  /** Call this when members or subscriptions of a group may have changed. It stops the time of offsets that are read again. */
+  /** Call this when members or subscriptions of a group may have changed. It cancels the retention period of offsets that are read again. */
   keepRead(groupId: string, out: GroupDecisionBuilder): void {
     const { registry } = this
     const offsets = registry.offsetsOf(groupId)
@@ -125,7 +125,7 @@ export class OffsetExpiry {
     return this.isOver(commit, sinceMs, latest(this.loadedAt)) ? 'dated' : 'removed'
   }
 
-  /** Whether an offset seems to be older than this coordinator, which took it: the wall clock was late, and has been set right since. */
+  /** Whether an offset seems older than this coordinator, which accepted it: the wall clock was behind, and has been corrected since. */
   private isDatedTooEarly({ commitMs, unreadMs }: Commit, { nowMs, wallMs }: Clocks): boolean {
     const dateMs = Math.max(commitMs, unreadMs)
     return dateMs >= latest(this.loadedAt) && wallMs - dateMs > nowMs - this.loadedAt.nowMs + TOLERANCE_MS
@@ -156,7 +156,7 @@ function valueOf({ offset, leaderEpoch, metadata, topicId, commitMs, expireMs }:
 type Since = (commit: Commit) => number
 
 /**
- * The time from which the retention of an offset counts. In an empty group that is the last commit, or the time when it lost its last member, if that is later.
+ * When the retention period of an offset starts. In an empty group that is the last commit, or the time when it lost its last member, if that is later.
  * In others it is `unreadMs`, and Infinity while that is missing. Null while the group's offsets must not expire, because its subscriptions are not known.
  */
 function retainedSince(group: Group): Since | null {

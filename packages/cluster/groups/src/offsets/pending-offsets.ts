@@ -9,12 +9,12 @@ interface PendingOffset {
   readonly partition: number
   readonly record: OffsetRecord
   readonly producerId: number
-  /** Rises with every record of the log. */
+  /** Increases with every record of the log. */
   readonly order: number
 }
 
 /**
- * Offsets that producers have committed in transactions which are still open. What counts in the end is the last record of a partition whose transaction
+ * Offsets that producers have committed in transactions which are still open. What finally applies is the last record of a partition whose transaction
  * commits, in the order of the log, because compaction keeps that one.
  */
 export class PendingOffsets {
@@ -59,14 +59,14 @@ export class PendingOffsets {
     this.byProducer.set(producerId, own.add(groupId))
   }
 
-  /** An offset was committed without a transaction, or deleted: older ones of the same partition don't count any more. */
+  /** An offset was committed without a transaction, or deleted: older ones of the same partition are superseded. */
   overridden({ key: { groupId, topic, partition } }: OffsetRecord): void {
     this.keep(groupId, placeOf(topic, partition), () => false)
   }
 
   /**
-   * Removes the offsets of a transaction. Returns those that count now: none if it was aborted. Offsets that open transactions have committed after them
-   * stay, those before them do not count any more.
+   * Removes the offsets of a transaction. Returns those that take effect now: none if it was aborted. Offsets that open transactions have committed after them
+   * stay, those before them are superseded.
    */
   end(producerId: number, commit: boolean): readonly OffsetRecord[] {
     const committed: OffsetRecord[] = []

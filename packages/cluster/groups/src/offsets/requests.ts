@@ -32,7 +32,7 @@ export function commitOffsets(
   const expireMs = expiresAt(request.retentionMs, commitMs)
   const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
     const { partition, offset, leaderEpoch, metadata } = one
-    // A group can run here on some topics while its offsets for others are copied.
+    // A group can run here on some topics while its offsets for others are mirrored.
     const isCopy = isCopiedEpoch(leaderEpoch) && error !== ErrorCode.INVALID_GROUP_ID
     if (error !== ErrorCode.NONE && !isCopy) return error
     if (metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
@@ -55,7 +55,7 @@ export function commitOffsets(
   out.answer(groupId, request.reply, response)
 }
 
-/** TxnOffsetCommit, all versions. The offsets count when the transaction is committed. */
+/** TxnOffsetCommit, all versions. The offsets take effect when the transaction is committed. */
 export function commitInTransaction(
   registry: Registry,
   request: TxnOffsetCommit,
@@ -72,7 +72,7 @@ export function commitInTransaction(
     const isMember = group?.type === 'consumer' && hasMember(request)
     const rules = { ...request, knowsMemberEpochs: true }
     const problem = isMember ? consumerCommitProblem(group.durable, rules, topic.id, one.partition) : ErrorCode.NONE
-    // Producers do not know member epochs: after any other error than this one they cannot go on.
+    // Producers do not know member epochs: any error other than this one is fatal to them.
     if (problem === ErrorCode.STALE_MEMBER_EPOCH) return ErrorCode.ILLEGAL_GENERATION
     if (problem !== ErrorCode.NONE) return problem
     const { partition, offset, leaderEpoch, metadata } = one

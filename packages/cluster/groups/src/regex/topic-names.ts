@@ -8,7 +8,7 @@ export class TopicNames {
   private readonly view: TopicsView
   private version = Number.NaN
   private seen = new Set<string>()
-  /** Rises when the list is rebuilt; positions in an older edition are then invalid. */
+  /** Increases when the list is rebuilt; positions in an older edition are then invalid. */
   edition = 0
   names: readonly string[] = []
 

@@ -8,12 +8,12 @@ export interface PatternProblem {
 
 /** In characters. Longer patterns take milliseconds to compile. */
 const MAX_PATTERN = 4096
-/** What a pattern may cost: a list of topic names of {@link MAX_PATTERN} does not. Short patterns with repetitions can take seconds. */
+/** The maximum cost of a pattern. A list of topic names of {@link MAX_PATTERN} stays below it. Short patterns with repetitions can take seconds. */
 const MAX_COST = 5000
 
 /**
  * The regular expression of a subscription, in RE2 syntax. It must match the whole topic name. Matching time is linear
- * in the length of the name for every pattern; back references and lookaround are refused because they need
+ * in the length of the name for every pattern; backreferences and lookaround are rejected because they need
  * backtracking.
  *
  * Only patterns that contain two underscores, such as `\Q__consumer_offsets\E` or `__.*`, match internal topics. `.*`

@@ -66,7 +66,7 @@ describe('a heartbeat is refused', () => {
     const response = group.say({ memberEpoch: memberEpoch + 1 })
     expect(response).toMatchObject({
       error: ErrorCode.FENCED_MEMBER_EPOCH,
-      message: expect.stringContaining('join again'),
+      message: expect.stringContaining('rejoin'),
     })
   })
 })

@@ -4,7 +4,7 @@ import type { TopicError } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
 import type { Rights } from './rights.ts'
 
-/** A request whose sender must be checked. */
+/** A request that must be authorized. */
 export interface Call<Request> {
   readonly request: Request
   readonly version: number
@@ -12,7 +12,7 @@ export interface Call<Request> {
   readonly services: Services
 }
 
-/** What remains of a request after the check. */
+/** What remains of a request after authorization. */
 export type Verdict<Request, Response> =
   /** Everything is allowed. */
   | null
@@ -21,16 +21,16 @@ export type Verdict<Request, Response> =
   | {
       /** The allowed part of the request. */
       readonly request?: Request
-      /** Adds the errors of the other part to the response, and removes what the sender may not see. */
+      /** Adds the errors of the denied part to the response, and removes what the principal may not see. */
       readonly complete?: (response: Response) => Response
       /** For handlers that look up topics themselves, because a request can name them by id or in a session. */
       readonly topicError?: TopicError
     }
 
-/** Decides what the sender of a request may do. Every API has one; it is asked only if the node has an authorizer. */
+/** Authorizes a request. Every API has one; it is called only if the node has an authorizer. */
 export type Access<Request, Response> = (call: Call<Request>) => Verdict<Request, Response>
 
-/** For APIs that also work before a client has logged in. */
+/** For APIs that also work before a client has authenticated. */
 export const everyone = (): null => null
 
 /** An error with its message, as many responses have it. */
@@ -58,7 +58,7 @@ export const TRANSACTIONAL_ID_DENIED: Failure = {
 
 export const NO_AUTHORIZER: Failure = {
   errorCode: ErrorCode.SECURITY_DISABLED,
-  errorMessage: 'this cluster has no access control: set authorizer.class.name on all nodes to use rules',
+  errorMessage: 'this cluster has no authorizer: set authorizer.class.name on all nodes to use ACLs',
 }
 
 /** For requests about the cluster as a whole. */

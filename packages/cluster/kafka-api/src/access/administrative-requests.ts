@@ -87,6 +87,6 @@ function ruleText(
 ): string {
   const word = (numbers: Readonly<Record<string, number>>, number: number): string =>
     Object.entries(numbers).find(([, value]) => value === number)?.[0] ?? String(number)
-  const permission = { 2: 'deny', 3: 'allow' }[rule.permissionType] ?? 'any rule for'
-  return `${permission} ${rule.principal ?? 'anybody'} ${word(Operation, rule.operation)} ${word(ResourceType, type)}:${name ?? 'any'}`
+  const permission = { 2: 'deny', 3: 'allow' }[rule.permissionType] ?? 'any ACL for'
+  return `${permission} ${rule.principal ?? 'any principal'} ${word(Operation, rule.operation)} ${word(ResourceType, type)}:${name ?? 'any'}`
 }

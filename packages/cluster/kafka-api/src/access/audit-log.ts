@@ -5,10 +5,10 @@ import { subjectsOf } from './administrative-requests.ts'
 
 /** A request can name thousands of topics. */
 const MAX_SUBJECTS = 20
-/** In characters. The names of topics, with what is said about them, are shorter. */
+/** In characters. Long enough for any topic name with its description. */
 const MAX_SUBJECT = 500
 
-/** Writes who did or tried what. What clients can repeat without having any rights is written every ten seconds only. */
+/** Logs who did or attempted what. Events that clients can repeat without any permission are logged at most once every ten seconds. */
 export class AuditLog {
   private readonly world: World
   private readonly limited: RateLimitedLog
@@ -24,7 +24,7 @@ export class AuditLog {
     this.limited.warn(`denied ${exchange.api.name}`, fields, 'a request was denied')
   }
 
-  /** `request` is the allowed part. Without access control only requests of clients that have logged in are written. */
+  /** `request` is the allowed part. Without an authorizer, only requests of authenticated clients are logged. */
   accepted(exchange: Exchange, request: unknown, isControlled: boolean): void {
     if (!isControlled && exchange.connection.caller.principal === ANONYMOUS) return
     const subjects = subjectsOf(exchange.api, request)

@@ -1,5 +1,5 @@
-// The checks of requests that the controller decides. They are made here, where the client is connected: what a broker forwards is allowed,
-// also for a controller of an older release, which would not check it.
+// Authorization of requests that are forwarded to the controller. It happens on the broker to which the client is connected, so a forwarded request is
+// already authorized, even if the controller runs an older release that would not check it.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type {
   AlterConfigsRequest,
@@ -17,7 +17,7 @@ import { configsError } from '../apis/32-describe-configs.ts'
 import { createPartitionsError, createTopicsError } from '../controller/error-responses.ts'
 import { type Access, CLUSTER_DENIED, split, TOPIC_DENIED } from './access.ts'
 
-/** Who may create topics in the cluster may create any. The settings of a new topic are shown only to those who may read them. */
+/** CREATE on the cluster allows creating any topic. The settings of a new topic are returned only with DESCRIBE_CONFIGS on it. */
 export const createTopicsAccess: Access<CreateTopicsRequest, CreateTopicsResponse> = ({ request, rights }) => {
   const mayCreateAll = rights.canCluster(Operation.CREATE)
   const topics = split(
@@ -60,7 +60,7 @@ export const deleteTopicsAccess: Access<DeleteTopicsRequest, DeleteTopicsRespons
   const { image } = services.broker
   const nameOf = ({ name, topicId }: NamedTopic): string | null => name ?? image.topics.get(topicId)?.name ?? null
   const mayDelete = (name: string | null): boolean => name !== null && rights.mayTopic(Operation.DELETE, name)
-  // The controller refuses a topic that is not named at all.
+  // The controller rejects a topic with neither name nor id.
   const isNamed = ({ name, topicId }: NamedTopic): boolean => name !== null || topicId !== ZERO_UUID
   const topics = split(request.topics, (one) => !isNamed(one) || mayDelete(nameOf(one)))
   const names = split(request.topicNames, mayDelete)
@@ -108,7 +108,7 @@ interface GivenSetting {
 }
 
 /**
- * Whoever may change the settings of copies could read any topic of the cluster from which topics are copied, or end a copy. But tools that clone or edit a
+ * Permission to change the settings of mirror topics would allow reading any topic of the source cluster, or stopping a mirror. But tools that clone or edit a
  * topic send all settings that they have read. `present` is null if this node does not know the topic yet.
  */
 function changesCopy(given: readonly GivenSetting[], present: ReadonlyMap<string, string> | null): boolean {

@@ -32,10 +32,10 @@ function bits(...operations: readonly Operation[]): number {
   return operations.reduce((all, one) => all | (1 << one), 0)
 }
 
-/** Called when the sender of a request was denied what it asked for. */
+/** Called when an operation of a request was denied. */
 export type Denied = (operation: Operation, type: ResourceType, name: string) => void
 
-/** What the sender of one request may do. `may…` is for what it asks for, `sees…` only decides what a response shows and is not logged. */
+/** The permissions of the principal of one request. `may…` authorizes what it requests; `sees…` only filters a response and is not logged. */
 export class Rights {
   private readonly authorizer: Authorizer
   private readonly caller: Caller
@@ -78,7 +78,7 @@ export class Rights {
     return this.can(Operation.DESCRIBE, type, name)
   }
 
-  /** As {@link may}, for a decision that has an alternative. */
+  /** Like {@link may}, but a denial is not logged: for checks that have a fallback. */
   can(operation: Operation, type: ResourceType, name: string): boolean {
     return this.authorizer.isAllowed(this.caller, operation, type, name)
   }
@@ -95,7 +95,7 @@ export class Rights {
     return this.authorizer.allowedOperations(this.caller, ResourceType.GROUP, id) & GROUP_OPERATIONS
   }
 
-  /** None for somebody who may not describe the cluster. */
+  /** None for a principal that may not describe the cluster. */
   clusterOperations(): number {
     if (!this.mayCluster(Operation.DESCRIBE)) return 0
     return this.authorizer.allowedOperations(this.caller, ResourceType.CLUSTER, CLUSTER_NAME) & CLUSTER_OPERATIONS

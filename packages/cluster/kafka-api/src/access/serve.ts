@@ -4,7 +4,7 @@ import type { Services } from '../services.ts'
 import { everyone } from './access.ts'
 import { Rights } from './rights.ts'
 
-/** Serves a request, or the part of it that its sender may ask for. This is the only place where the rights of clients are checked. */
+/** Serves a request, or its authorized part. This is the only place where client requests are authorized. */
 export function serve(served: ServedApi, exchange: Exchange, request: unknown, services: Services): void {
   const { authorizer, audit } = services
   if (authorizer === null || served.access === everyone) {
@@ -12,7 +12,7 @@ export function serve(served: ServedApi, exchange: Exchange, request: unknown, s
     services.changes?.follow(exchange, request)
     return served.handle(exchange, request, services)
   }
-  // The rules of this node may be old until it has read the metadata log. Clients connect again, or to another node.
+  // The ACLs of this node may be stale until it has read the metadata log. Clients reconnect, possibly to another node.
   if (!services.hasCurrentRules()) return exchange.connection.close()
   const rights = new Rights(authorizer, exchange.connection.caller, (operation, type, name) =>
     audit.denied(exchange, { operation, type, name }),

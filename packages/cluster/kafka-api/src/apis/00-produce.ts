@@ -14,21 +14,21 @@ import { Deadline } from '../timing-wheel.ts'
 
 /** The client id of Kafka's own tools, which may write to internal topics. */
 const ADMIN_CLIENT = '__admin_client'
-/** The first version that knows KAFKA_STORAGE_ERROR. */
+/** The first version that supports KAFKA_STORAGE_ERROR. */
 const STORAGE_ERROR_SINCE = 4
-/** The last version that kafkajs knows. */
+/** The last version that kafkajs supports. */
 const KAFKAJS_VERSION = 7
-/** The first version that tells clients the current leader (KIP-951). */
+/** The first version that returns the current leader (KIP-951). */
 const CURRENT_LEADER_SINCE = 10
-/** The first version that knows TRANSACTION_ABORTABLE. */
+/** The first version that supports TRANSACTION_ABORTABLE. */
 const TRANSACTION_ABORTABLE_SINCE = 11
-/** The first version whose producers have another epoch in each transaction, and leave it to the leader to add the partition (KIP-890). */
+/** The first version whose producers bump their epoch with each transaction, and leave it to the leader to add the partition (KIP-890). */
 const RAISES_EPOCH_SINCE = 12
 /** The first version that names topics by id (KIP-516). */
 const TOPIC_IDS_SINCE = 13
-/** Nearly all requests are answered within this time, and need not find out what they wait for. */
+/** Nearly all requests complete within this time, and need not determine what they are waiting for. */
 const PROMPT_MS = 50
-/** About what a request keeps for a partition whose batch is written. */
+/** The approximate memory that a request retains for a partition whose batch is written. */
 const PARTITION_BYTES = 256
 
 /**
@@ -42,8 +42,8 @@ export function produce(exchange: Exchange<ProduceResponse>, request: ProduceReq
 }
 
 /**
- * kafkajs has one request in flight for each broker, and must not be asked for a needless retry: it chooses other partitions then, and loses or doubles records.
- * librdkafka names its software, and Java sends -1 as the leader epoch.
+ * kafkajs has one request in flight per broker, and must not be made to retry needlessly: it then chooses other partitions, and loses or duplicates records.
+ * librdkafka sends its software name, and Java sends -1 as the leader epoch.
  */
 function isOfKafkajs({ version, connection }: Exchange<ProduceResponse>, batch: Uint8Array): boolean {
   return version === KAFKAJS_VERSION && !connection.namesSoftware && leaderEpoch(batch, 0) === 0
@@ -73,7 +73,7 @@ class PendingProduce extends Deadline {
   /** Lets the next request of the connection start; null if the batches were validated at once. */
   private release: (() => void) | null = null
   private incomplete = 0
-  /** The replicas that have got batches, until these are known to be written. */
+  /** The replicas that have received batches, until these are known to be written. */
   private replicas: readonly (Replica | null)[] = []
   private appendedUs = 0
   private isLate = false
@@ -200,7 +200,7 @@ class PendingProduce extends Deadline {
     this.countDown()
   }
 
-  /** Goes on once no disk is behind with the batches. Until then they take memory, which slows down their producers. */
+  /** Continues once no disk lags behind with the batches. Until then they hold memory, which applies backpressure to their producers. */
   private whenWritten(goOn: () => void): void {
     const again = (): void => this.exchange.connection.guard(() => this.whenWritten(goOn))
     if (!this.replicas.some((replica) => replica?.waits?.(again) === true)) goOn()
@@ -212,13 +212,13 @@ class PendingProduce extends Deadline {
     const isSerial = isOfKafkajs(this.exchange, batch)
     if (transactionalId === null || !isTransactional(batch, 0)) {
       replica.append(batch, acks, answer, isSerial)
-      // Then only a failure has an answer.
+      // Then only a failure has a response.
       if (acks === 0) this.countDown()
       return
     }
     const raisesEpoch = this.exchange.version >= RAISES_EPOCH_SINCE
     const transaction = { transactionalId, raisesEpoch, ...(isSerial && { isSerial }) }
-    // The batch may wait for the coordinator of the transaction, and the request must not end before it.
+    // The batch may wait for the coordinator of the transaction, and the request must not complete before it.
     replica.transactions.append(batch, acks === 0 ? 1 : acks, answer, transaction)
   }
 

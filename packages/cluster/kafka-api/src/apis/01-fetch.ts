@@ -26,11 +26,11 @@ const NO_ENDPOINTS: readonly ClientEndpoint[] = Object.freeze([])
  * Returns whole batches below the high watermark, partition by partition in the order of the request or of its session.
  *
  * The first partition with records returns its first batch even when that is larger than the limits, so that a large
- * batch never stops a consumer. All other batches keep to the limits. The fetch waits up to `max_wait_ms` until
+ * batch never stops a consumer. All other batches respect the limits. The fetch waits up to `max_wait_ms` until
  * `min_bytes` are available, but not for more than the limits let into the response, and not when a partition has an
  * error, a diverging log or another replica to read from.
  *
- * Followers do not replicate with this API, so a request with the id of a replica is forged and refused
+ * Followers do not replicate with this API, so a request with the id of a replica is forged and rejected
  * (CVE-2018-1288).
  */
 export function fetch(exchange: Exchange<FetchResponse>, request: FetchRequest, services: Services): void {
@@ -85,7 +85,7 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, se
 }
 
 /**
- * The order in which a throttled consumer's partitions are read. Sessions and librdkafka begin each fetch with the next
+ * The order in which a throttled consumer's partitions are read. Sessions and librdkafka start each fetch with the next
  * partition, and at the quota every other fetch is withheld, so in their order the same ones would always get nothing.
  */
 function shuffled(partitions: readonly FetchPartition[], random: Random): FetchPartition[] {
@@ -98,7 +98,7 @@ function shuffled(partitions: readonly FetchPartition[], random: Random): FetchP
   return order
 }
 
-/** A client that has used more than its quotas allow gets nothing, and has to wait (KIP-219). */
+/** A client that has exceeded its quotas gets no records and is throttled (KIP-219). */
 function contentsFor(exchange: Exchange<FetchResponse>, context: FetchContext, traffic: Traffic): FetchContents {
   const { usage } = exchange
   if (usage === null) {

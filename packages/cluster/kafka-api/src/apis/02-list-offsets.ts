@@ -17,7 +17,7 @@ const MAX_TIMESTAMP = -3
 const EARLIEST_LOCAL = -4
 const LATEST_TIERED = -5
 const EARLIEST_PENDING_UPLOAD = -6
-/** The first version that knows each of them. */
+/** The first version that supports each of them. */
 const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [LATEST, 1],
   [EARLIEST, 1],
@@ -26,7 +26,7 @@ const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [LATEST_TIERED, 9],
   [EARLIEST_PENDING_UPLOAD, 11],
 ])
-/** The first version that knows OFFSET_NOT_AVAILABLE. */
+/** The first version that supports OFFSET_NOT_AVAILABLE. */
 const OFFSET_NOT_AVAILABLE_SINCE = 5
 const UNKNOWN = -1
 /** The replica id with which tools ask for the end of the log instead of the high watermark. */
@@ -36,7 +36,7 @@ const DEBUGGING_REPLICA = -2
  * Finds offsets by timestamp, on the leader. The offset is -1, without an error, when no record is that new. Right
  * after an election the latest offset is not known yet: OFFSET_NOT_AVAILABLE, on which clients retry. There is no
  * tiered storage, so the tiered timestamps find nothing. A partition that is named twice gets INVALID_REQUEST.
- * Followers do not ask, so any replica id but -2 is a consumer's. Programs with older franz-go, such as KMinion, leave it at 0.
+ * Followers do not use this API, so any replica id but -2 means a consumer. Clients with an older franz-go, such as KMinion, leave it at 0.
  */
 export function listOffsets(
   exchange: Exchange<ListOffsetsResponse>,
@@ -88,7 +88,7 @@ class PendingListOffsets {
     if (--this.incomplete === 0) this.exchange.respond({ throttleTimeMs: 0, topics })
   }
 
-  /** Clients treat an error that their version does not know as fatal. */
+  /** Clients treat an error that is unknown to their version as fatal. */
   private knownError(error: number): number {
     return error === ErrorCode.OFFSET_NOT_AVAILABLE && this.exchange.version < OFFSET_NOT_AVAILABLE_SINCE
       ? ErrorCode.LEADER_NOT_AVAILABLE
@@ -150,7 +150,7 @@ function failed(partitionIndex: number, errorCode: ErrorCode): PartitionResponse
   return { partitionIndex, errorCode, timestamp: UNKNOWN, offset: UNKNOWN, leaderEpoch: UNKNOWN }
 }
 
-/** Clients describe the topics whose offsets they ask for. */
+/** Requires DESCRIBE on the topics. */
 export const listOffsetsAccess: Access<ListOffsetsRequest, ListOffsetsResponse> = ({ request, rights }) => {
   const topics = split(request.topics, ({ name }) => rights.mayTopic(Operation.DESCRIBE, name))
   if (topics === null) return null

@@ -15,7 +15,7 @@ type TopicResponse = MetadataResponse['topics'][number]
 type PartitionResponse = TopicResponse['partitions'][number]
 type RequestedTopic = NonNullable<MetadataRequest['topics']>[number]
 
-/** The first version that knows LISTENER_NOT_FOUND. */
+/** The first version that supports LISTENER_NOT_FOUND. */
 const LISTENER_NOT_FOUND_SINCE = 6
 /** The first version whose requests have a field for topic ids, and the first in which they can be used. */
 const TOPIC_ID_FIELD_SINCE = 10
@@ -182,7 +182,7 @@ class MetadataBuilder {
     }
   }
 
-  /** Clients treat an error that their version does not know as fatal. */
+  /** Clients treat an error that is unknown to their version as fatal. */
   private knownError(error: ErrorCode): ErrorCode {
     return error === ErrorCode.LISTENER_NOT_FOUND && this.exchange.version < LISTENER_NOT_FOUND_SINCE
       ? ErrorCode.LEADER_NOT_AVAILABLE
@@ -205,7 +205,7 @@ class MetadataBuilder {
 
 /**
  * A topic that the client may not describe looks the same whether it exists or not. It is left out where all topics are requested, and has no
- * name where it was requested by id. To create a topic by asking for it needs another permission.
+ * name where it was requested by id. Automatic topic creation requires an additional permission.
  */
 export const metadataAccess: Access<MetadataRequest, MetadataResponse> = ({ request, version, rights }) => {
   const isAll = request.topics === null || (version === 0 && request.topics.length === 0)

@@ -18,10 +18,10 @@ type CommittedPartition = OffsetCommitRequest['topics'][number]['partitions'][nu
 
 /**
  * Commits offsets of a group; the response is sent once they are replicated. Each partition has its own error:
- * UNKNOWN_TOPIC_OR_PARTITION, or UNKNOWN_TOPIC_ID from version 10 on, when it does not exist, whatever the group says.
+ * UNKNOWN_TOPIC_OR_PARTITION, or UNKNOWN_TOPIC_ID from version 10 on, when it does not exist, regardless of the group's state.
  * Because another broker may have created it a moment ago, this broker refreshes its metadata first. Later requests of
  * the connection wait for that, so that an older offset never replaces a newer one. An empty group id
- * is refused with INVALID_GROUP_ID: Kafka accepts it, and then its own tools fail on that group.
+ * is rejected with INVALID_GROUP_ID: Kafka accepts it, and then its own tools fail on that group.
  */
 export function offsetCommit(
   exchange: Exchange<OffsetCommitResponse>,

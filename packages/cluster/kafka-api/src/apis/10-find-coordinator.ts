@@ -58,7 +58,7 @@ function notFound(key: string, errorCode: ErrorCode, errorMessage: string): Coor
   return { key, nodeId: -1, host: '', port: -1, errorCode, errorMessage }
 }
 
-/** Clients describe the groups and transactional ids whose coordinators they look for. */
+/** Requires DESCRIBE on the groups and transactional ids. */
 export const findCoordinatorAccess: Access<FindCoordinatorRequest, FindCoordinatorResponse> = ({
   request,
   version,

@@ -13,7 +13,7 @@ const REBALANCE_TIMEOUT_SINCE = 1
 const KNOWN_MEMBER_ID_SINCE = 4
 /** The first version in which the protocol name may be null. */
 const NULL_PROTOCOL_SINCE = 7
-/** The first version in which the leader can be told to skip the assignment (KIP-814). */
+/** The first version in which the leader can be instructed to skip the assignment (KIP-814). */
 const SKIP_ASSIGNMENT_SINCE = 9
 
 /** Joins a classic group. The response waits for the other members, up to their rebalance timeout. */
@@ -24,7 +24,7 @@ export function joinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGr
   const join = joinOf(exchange, request)
   const coordinatorRequest = {
     groupId,
-    // A client that is refused while the coordinator loads may send its heartbeats to the new coordinator and its
+    // A client that is rejected while the coordinator loads may send its heartbeats to the new coordinator and its
     // commits to the old one (kafkajs).
     waitsForLoading: true,
     keptBytes: protocolBytes(join.protocols),

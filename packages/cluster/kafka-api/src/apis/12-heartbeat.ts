@@ -8,8 +8,8 @@ import { askCoordinator } from '../groups/coordinator-requests.ts'
 import type { Services } from '../services.ts'
 
 /**
- * Keeps a member of a classic group alive. REBALANCE_IN_PROGRESS tells it to join again. While the coordinator loads, all
- * members count as alive and hear no error, because clients do not expect that one here.
+ * Keeps a member of a classic group alive. REBALANCE_IN_PROGRESS makes it rejoin. While the coordinator loads, all
+ * members are assumed to be alive and get no error, because clients do not expect that one here.
  */
 export function heartbeat(
   exchange: Exchange<HeartbeatResponse>,

@@ -13,8 +13,8 @@ const NO_ASSIGNMENT = new Uint8Array(0)
 
 /**
  * The leader of a classic group sends the assignments of all members; each member gets its own once they are committed.
- * While the coordinator loads, the generation is lost, and the members must join again: COORDINATOR_LOAD_IN_PROGRESS
- * would end Java's consumers here.
+ * While the coordinator loads, the generation is lost, and the members must rejoin: COORDINATOR_LOAD_IN_PROGRESS
+ * would be fatal to Java's consumers here.
  */
 export function syncGroup(exchange: Exchange<SyncGroupResponse>, request: SyncGroupRequest, services: Services): void {
   const { groupId, protocolType, protocolName } = request

@@ -28,7 +28,7 @@ export function listGroups(
   })
 }
 
-/** Whoever may not describe the cluster sees the groups that it may describe. */
+/** Without DESCRIBE on the cluster, a principal sees only the groups that it may describe. */
 export const listGroupsAccess: Access<ListGroupsRequest, ListGroupsResponse> = ({ rights }) => {
   if (rights.canCluster(Operation.DESCRIBE)) return null
   const isVisible = ({ groupId }: { readonly groupId: string }): boolean => rights.sees(ResourceType.GROUP, groupId)

@@ -11,8 +11,8 @@ const SOFTWARE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
 /**
  * Lists the APIs and versions of the API table; clients choose what they use by it. A request in an unknown version
- * does not get here: it is answered in version 0 (KIP-511). The epoch of the features is the index of the metadata,
- * which is the same on all brokers and only rises.
+ * does not get here: it gets a response in version 0 (KIP-511). The epoch of the features is the index of the metadata,
+ * which is the same on all brokers and only increases.
  */
 export function apiVersions(
   exchange: Exchange<ApiVersionsResponse>,

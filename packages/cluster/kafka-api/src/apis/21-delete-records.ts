@@ -13,8 +13,8 @@ const HIGH_WATERMARK = -1
 
 /**
  * Deletes the records below an offset, or below the high watermark (-1). The response waits until all replicas have
- * done so; after the timeout it is REQUEST_TIMED_OUT, and the deletion goes on. `__consumer_offsets` is refused, and so
- * are topics that are only compacted, and copies of topics of another cluster, which begin where their source begins.
+ * done so; after the timeout it is REQUEST_TIMED_OUT, and the deletion continues. `__consumer_offsets` is rejected, and so
+ * are topics that are only compacted, and mirror topics, whose log start offset follows their source.
  */
 export function deleteRecords(
   exchange: Exchange<DeleteRecordsResponse>,
@@ -27,7 +27,7 @@ export function deleteRecords(
 interface PendingPartition {
   readonly requested: RequestedPartition
   response: PartitionResponse | null
-  /** Set while the log start of the replicas moves. */
+  /** Set while the replicas advance their log start offset. */
   waiting: Timer | null
 }
 
@@ -91,7 +91,7 @@ class PendingDeleteRecords extends Deadline {
     this.countDown()
   }
 
-  /** Nobody waits any more. */
+  /** The request is no longer waiting. */
   private stop(): void {
     this.cancel()
     for (const { partitions } of this.topics) for (const { waiting } of partitions) waiting?.cancel()

@@ -7,15 +7,15 @@ import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
 import { askTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
 
-/** The first version that knows PRODUCER_FENCED. */
+/** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 4
 
 /**
- * Gives an idempotent producer a new id with epoch 0, on any broker. Such a producer raises its epoch by itself (KIP-360). The error is
+ * Gives an idempotent producer a new id with epoch 0, on any broker. Such a producer bumps its epoch by itself (KIP-360). The error is
  * COORDINATOR_LOAD_IN_PROGRESS until the broker has a block of ids; clients retry at once.
  *
  * With a transactional id, the coordinator fences the producer that had it before, and aborts its open transaction. Until that is done the client gets
- * CONCURRENT_TRANSACTIONS and tries again.
+ * CONCURRENT_TRANSACTIONS and retries.
  */
 export function initProducerId(
   exchange: Exchange<InitProducerIdResponse>,
@@ -43,7 +43,7 @@ export function initProducerId(
   )
 }
 
-/** A producer without transactions needs a topic to which it may write, whatever its name. */
+/** A non-transactional producer needs WRITE on at least one topic. */
 export const initProducerIdAccess: Access<InitProducerIdRequest, InitProducerIdResponse> = ({ request, rights }) => {
   const { transactionalId } = request
   const denied = (errorCode: ErrorCode) => ({

@@ -10,8 +10,8 @@ type PartitionResponse = OffsetForLeaderEpochResponse['topics'][number]['partiti
 
 /**
  * Returns the largest leader epoch that is not above the requested one, and the offset where it ends. With it a
- * consumer finds out whether records that it has read were truncated (KIP-320). Both are -1 when there is no such
- * epoch. librdkafka uses version 2 only. Followers do not ask, so the replica id means nothing.
+ * consumer detects whether records that it has read were truncated (KIP-320). Both are -1 when there is no such
+ * epoch. librdkafka uses version 2 only. Followers do not use this API, so the replica id is ignored.
  */
 export function offsetForLeaderEpoch(
   exchange: Exchange<OffsetForLeaderEpochResponse>,

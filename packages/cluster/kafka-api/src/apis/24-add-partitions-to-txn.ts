@@ -7,7 +7,7 @@ import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
 import { askTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
 
-/** The first version that knows PRODUCER_FENCED. */
+/** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 2
 
 /**
@@ -36,7 +36,7 @@ export function addPartitionsToTxn(
         exists(topic, partition) ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       ),
     )
-  // A copy takes no marker before its promotion, so the transaction could not end. Clients repeat their request after this error.
+  // A mirror topic accepts no marker before its promotion, so the transaction could not complete. This error is retriable.
   if (topics.some(({ name }) => mirrorSource(image.configs({ kind: 'topic', name })) !== null))
     return exchange.respond(respondWith(() => ErrorCode.CONCURRENT_TRANSACTIONS))
   const partitions = topics.map(({ name, partitions: numbers }) => ({ topic: name, partitions: numbers }))

@@ -6,7 +6,7 @@ import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
 import { askTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
 
-/** The first version that knows PRODUCER_FENCED. */
+/** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 2
 
 /** Adds the partition of `__consumer_offsets` that stores a group's offsets to a transaction. */

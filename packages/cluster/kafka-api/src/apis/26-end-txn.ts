@@ -7,9 +7,9 @@ import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
 import { askTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
 
-/** The first version that knows PRODUCER_FENCED. */
+/** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 2
-/** The first version that raises the producer epoch (KIP-890). */
+/** The first version that bumps the producer epoch (KIP-890). */
 const RAISES_EPOCH_SINCE = 5
 
 /**

@@ -12,8 +12,8 @@ type Marker = WriteTxnMarkersRequest['markers'][number]
 const MAX_LOGGED = 20
 
 /**
- * Ends transactions in partitions that this broker leads. Coordinators send their markers on the connections between brokers; a client needs this only to
- * abort a transaction whose coordinator has forgotten it (`kafka-transactions abort`). That takes records away from readers, so it is logged.
+ * Completes transactions in partitions that this broker leads. Coordinators send their markers on the connections between brokers; a client needs this only to
+ * abort a hanging transaction (`kafka-transactions abort`). That hides records from consumers, so it is logged.
  */
 export function writeTxnMarkers(
   exchange: Exchange<WriteTxnMarkersResponse>,
@@ -26,7 +26,7 @@ export function writeTxnMarkers(
   for (const marker of request.markers.slice(0, MAX_LOGGED))
     broker.world.log.warn(
       { clientId, remote: connection.remote, ...factsOf(marker) },
-      'a client ends a transaction by hand',
+      'a client is writing a transaction marker manually',
     )
   exchange.releaseRequest()
   broker.transactions.writeMarkers(request, (response) => connection.guard(() => exchange.respond(response)))

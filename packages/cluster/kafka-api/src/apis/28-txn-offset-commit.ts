@@ -9,15 +9,15 @@ import { RequestedPartitions } from '../groups/requested-partitions.ts'
 import type { Services } from '../services.ts'
 import { fencedError } from '../transactions/coordinator-requests.ts'
 
-/** No version knows PRODUCER_FENCED. */
+/** No version supports PRODUCER_FENCED. */
 const FENCED_SINCE = Infinity
 /** The first version that adds the offsets to the transaction, without AddOffsetsToTxn (KIP-890). */
 const ADDS_OFFSETS_SINCE = 5
-/** The first version that knows TRANSACTION_ABORTABLE. */
+/** The first version that supports TRANSACTION_ABORTABLE. */
 const ABORTABLE_SINCE = 4
 
 /**
- * Commits offsets of a group as a part of a transaction. They are written at once, and count when the transaction is committed. Until then OffsetFetch fails for
+ * Commits offsets of a group as part of a transaction. They are written at once, and take effect when the transaction commits. Until then OffsetFetch fails for
  * consumers that want stable offsets, so that none starts from the old ones.
  */
 export function txnOffsetCommit(
@@ -74,7 +74,7 @@ function commit(
   const cancel = services.broker.groups.askInTransaction<OffsetCommitResponse>(
     {
       groupId,
-      // kafkajs does not repeat this request.
+      // kafkajs does not retry this request.
       waitsForLoading: true,
       request: (reply) => {
         release()
@@ -99,7 +99,7 @@ function errorForClient(error: ErrorCode, exchange: Exchange): ErrorCode {
       return ErrorCode.COORDINATOR_NOT_AVAILABLE
     case ErrorCode.NOT_LEADER_OR_FOLLOWER:
       return ErrorCode.NOT_COORDINATOR
-    // A producer that knows the newer error can abort and go on; the older one ends it.
+    // A producer that supports the newer error can abort and continue; the older error is fatal.
     case ErrorCode.INVALID_TXN_STATE:
       return exchange.version >= ABORTABLE_SINCE ? ErrorCode.TRANSACTION_ABORTABLE : error
     case ErrorCode.TRANSACTION_ABORTABLE:

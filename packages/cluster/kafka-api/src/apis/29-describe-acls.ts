@@ -16,7 +16,7 @@ import type { Services } from '../services.ts'
 type Resource = DescribeAclsResponse['resources'][number]
 
 /**
- * Lists the rules of access control by the resource to which they apply. Without an authorizer it is an error and not an empty list, which
+ * Lists the ACLs, grouped by resource. Without an authorizer it returns an error and not an empty list, which
  * could be read as "nobody may do anything".
  */
 export function describeAcls(

@@ -12,7 +12,7 @@ import type { Services } from '../services.ts'
 import { ResourceType } from '../settings/resource-types.ts'
 
 type NamedResource = Pick<DescribeConfigsRequest['resources'][number], 'resourceType' | 'resourceName'>
-/** A resource with the settings that are asked for; null means all. */
+/** A resource with the requested settings; null means all. */
 interface Resource extends NamedResource {
   readonly keys: ReadonlySet<string> | null
 }
@@ -73,7 +73,7 @@ export function describeConfigs(
   answer()
 }
 
-/** Each resource once, with all keys that are asked for: its description is a thousand times larger than its name in the request. */
+/** Each resource once, with all requested keys: its description is a thousand times larger than its name in the request. */
 function withoutRepeats({ resources }: DescribeConfigsRequest): readonly Resource[] {
   return Array.from(Map.groupBy(resources, (one) => `${one.resourceType}/${one.resourceName}`).values(), (entries) => {
     const { resourceType, resourceName } = entries[0] as NamedResource
@@ -83,19 +83,23 @@ function withoutRepeats({ resources }: DescribeConfigsRequest): readonly Resourc
 }
 
 /**
- * How long a large answer waits for memory while other clients do not read theirs. Clients wait 30 seconds for an answer,
- * but do not ask again for a resource that has an error.
+ * How long a large response waits for memory while other clients do not read theirs. Clients wait 30 seconds for a response,
+ * but do not retry a resource that has an error.
  */
 const MEMORY_TIMEOUT_US = 20_000_000
 const RETRY_US = 500_000
 
 function withoutRoom(resource: NamedResource, { isReduced }: AnswerSize): ResourceResponse {
   return isReduced
-    ? failed(resource, ErrorCode.REQUEST_TIMED_OUT, 'other clients do not read their answers: ask again')
+    ? failed(
+        resource,
+        ErrorCode.REQUEST_TIMED_OUT,
+        'the memory for responses is exhausted by clients that do not read theirs: retry',
+      )
     : failed(resource, ErrorCode.INVALID_REQUEST, TOO_MUCH)
 }
 
-const TOO_MUCH = 'the answer would be too large: ask for fewer resources in a request, or without documentation'
+const TOO_MUCH = 'the response would be too large: request fewer resources at a time, or omit the documentation'
 
 /** Settings of one source. */
 interface Layer {
@@ -270,7 +274,7 @@ const VERSION_KEY: ConfigKey = {
 const SOURCE_KEY: ConfigKey = {
   ...VERSION_KEY,
   name: 'migration.source.cluster.id',
-  documentation: 'The id of the cluster that migration.source.config names, if it has answered. It cannot be set.',
+  documentation: 'The id of the cluster that migration.source.config names, once it has responded. It cannot be set.',
 }
 
 function unknownKey(name: string): ConfigKey {
@@ -278,7 +282,7 @@ function unknownKey(name: string): ConfigKey {
     name,
     type: 'password',
     default: null,
-    documentation: 'This version does not know this setting.',
+    documentation: 'This setting is unknown to this version.',
     scope: 'broker',
     effect: 'none',
     dynamic: true,

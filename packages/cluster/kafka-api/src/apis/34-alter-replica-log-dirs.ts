@@ -15,7 +15,7 @@ type TopicResponse = AlterReplicaLogDirsResponse['results'][number]
 
 /**
  * Replicas cannot be moved between the log directories of a broker. A replica that is in the requested directory
- * already counts as moved. Any other move is refused with INVALID_REPLICA_ASSIGNMENT, as Kafka does for a cordoned
+ * already is treated as moved. Any other move is rejected with INVALID_REPLICA_ASSIGNMENT, as Kafka does for a cordoned
  * directory (KIP-1066). The other errors are Kafka's, too.
  */
 export function alterReplicaLogDirs(

@@ -57,7 +57,7 @@ function filterProblem({ components }: DescribeClientQuotasRequest): string | nu
   const unknown = types.find((type) => !QUOTA_ENTITY_TYPES.includes(type))
   if (unknown !== undefined)
     return `unknown entity type ${JSON.stringify(unknown.slice(0, 100))}; use ${QUOTA_ENTITY_TYPES.join(', ')}`
-  if (new Set(types).size !== types.length) return 'an entity type is given twice'
+  if (new Set(types).size !== types.length) return 'an entity type is specified twice'
   return types.includes(IP) && types.length > 1 ? 'an ip quota cannot be combined with a user or a client-id' : null
 }
 

@@ -13,7 +13,7 @@ const CONTROLLERS = 2
 
 /**
  * Lists the brokers with their addresses on this listener, and from version 2 on fenced ones on request. Endpoint type
- * 2 is what tools send with `--bootstrap-controller`; it is refused, because clients cannot connect to controllers.
+ * 2 is what tools send with `--bootstrap-controller`; it is rejected, because clients cannot connect to controllers.
  */
 export function describeCluster(
   exchange: Exchange<DescribeClusterResponse>,
@@ -59,7 +59,7 @@ function describe(request: DescribeClusterRequest, { broker, listener }: Service
   }
 }
 
-/** Everybody who can connect may learn where the brokers are. */
+/** Listing the brokers requires no permission. */
 export const describeClusterAccess: Access<DescribeClusterRequest, DescribeClusterResponse> = ({ request, rights }) => {
   if (!request.includeClusterAuthorizedOperations) return null
   return {

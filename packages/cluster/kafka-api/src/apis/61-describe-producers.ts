@@ -9,13 +9,13 @@ import type { Services } from '../services.ts'
 
 type PartitionResponse = DescribeProducersResponse['topics'][number]['partitions'][number]
 
-/** The most producers that are described for one partition. They take some milliseconds. */
+/** The maximum number of producers described for one partition. Describing them takes a few milliseconds. */
 const MAX_PRODUCERS = 10_000
 const SHORTENED = `the partition has more than ${MAX_PRODUCERS} producers; only that many are listed, those with an open transaction first`
 
 /**
  * Describes the idempotent producers of partitions that this broker leads. Other partitions get an error, and clients
- * ask their leader. The answer has a limit: partitions beyond it get NOT_LEADER_OR_FOLLOWER, after which clients look for the leader and ask for these again.
+ * ask their leader. The response size is limited: partitions beyond it get NOT_LEADER_OR_FOLLOWER, after which clients look up the leader and retry them.
  */
 export function describeProducers(
   exchange: Exchange<DescribeProducersResponse>,

@@ -19,12 +19,12 @@ const STATES: ReadonlySet<string> = new Set([
   'Dead',
 ])
 
-/** The most steps in which a pattern is compared with one id: at worst some tenths of a second. */
+/** The maximum number of steps for matching a pattern against one id: at worst a few hundred milliseconds. */
 const MAX_STEPS = 1_000_000
 
 /**
  * Lists the transactional ids that this broker coordinates (KIP-664). An empty filter matches all; filters with unknown states are reported.
- * A duration of 0 is no filter either, because programs such as kcl send it when they want all.
+ * A duration of 0 is no filter either, because clients such as kcl send it when they want all.
  */
 export function listTransactions(
   exchange: Exchange<ListTransactionsResponse>,
@@ -53,7 +53,7 @@ export function listTransactions(
     },
     done: () => respond(ErrorCode.NONE, found),
   }
-  // With a pattern some milliseconds can go by for each id.
+  // With a pattern, each id can take a few milliseconds.
   if (!all.some(({ transactionalId }) => isTooMuch(transactionalId, pattern))) inTurns(exchange, work, broker.world)
   else respond(ErrorCode.INVALID_REGULAR_EXPRESSION, [])
 }

@@ -84,7 +84,7 @@ function failed(error: ErrorCode, message: string | null): ConsumerGroupHeartbea
   return responseOf({ error, message, memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null })
 }
 
-/** Who subscribes to a topic by its name learns its partitions, and must be allowed to describe it. */
+/** A member that subscribes to a topic by name learns its partitions, so it needs DESCRIBE on it. */
 export const consumerGroupHeartbeatAccess: Access<ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse> = ({
   request: { groupId, subscribedTopicNames },
   rights,

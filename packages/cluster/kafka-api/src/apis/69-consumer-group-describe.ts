@@ -77,7 +77,7 @@ function assignmentOf(partitions: readonly NamedPartitions[]): Assignment {
   }
 }
 
-/** A group is not described to somebody who may not describe the topics that are assigned in it. */
+/** Describing a group requires DESCRIBE on the topics that are assigned in it. */
 export const consumerGroupDescribeAccess: Access<ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse> = ({
   request,
   rights,

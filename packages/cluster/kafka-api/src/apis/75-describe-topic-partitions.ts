@@ -13,13 +13,13 @@ import { type Rights, TOPIC_OPERATIONS } from '../access/rights.ts'
 type TopicResponse = DescribeTopicPartitionsResponse['topics'][number]
 type PartitionResponse = TopicResponse['partitions'][number]
 
-/** The most partitions in one response, whatever the client asks for. */
+/** The maximum number of partitions in one response, whatever the client requests. */
 const MAX_PARTITIONS = 2000
 
 /**
  * Describes partitions with their eligible leader replicas (KIP-966), page by page and ordered by topic name. An empty
  * list of topics means all. The cursor names the first partition of the next page. Every requested topic is in the
- * response or behind the cursor, because Java asks again for missing ones.
+ * response or after the cursor, because Java retries missing ones.
  */
 export function describeTopicPartitions(
   exchange: Exchange<DescribeTopicPartitionsResponse>,

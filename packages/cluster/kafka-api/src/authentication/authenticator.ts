@@ -8,14 +8,14 @@ import { ScramExchange } from './scram.ts'
 import { ScramUsers } from './scram-users.ts'
 import type { LoginSettings, Mechanism } from './settings.ts'
 
-/** Checks who the clients of a listener are. */
+/** Authenticates the clients of a listener. */
 export class Authenticator {
   readonly settings: LoginSettings
   private readonly world: World
   private readonly plain: PlainUsers
   private readonly scram: ScramUsers
 
-  /** `cluster` returns the present metadata. */
+  /** `cluster` returns the current metadata. */
   constructor(world: World, settings: LoginSettings, cluster: () => ClusterImage) {
     this.world = world
     this.settings = settings
@@ -23,7 +23,7 @@ export class Authenticator {
     this.scram = new ScramUsers(settings.firstUsers, cluster)
   }
 
-  /** Begins a login; null if clients cannot log in with this mechanism. */
+  /** Starts a SASL exchange; null if this mechanism is not enabled. */
   begin(name: string): SaslExchange | null {
     const mechanism = this.settings.mechanisms.find((one) => one === name)
     const { verifyToken } = this.settings

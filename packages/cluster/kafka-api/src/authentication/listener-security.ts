@@ -3,11 +3,11 @@ import type { PrincipalMapping } from '@millrace/security'
 import type { Authenticator } from './authenticator.ts'
 import { RefusedLogins } from './refused-logins.ts'
 
-/** How a listener protects its connections and learns who its clients are. */
+/** How a listener secures its connections and authenticates its clients. */
 export interface ListenerSecurity {
   /** Accepts only connections with TLS if the listener uses it. */
   readonly streams: Pick<ByteStreams, 'listen'>
-  /** Null if clients do not log in with SASL. Then their certificates name them. */
+  /** Null if clients do not authenticate with SASL. Their principal then comes from their certificate. */
   readonly authenticator: Authenticator | null
   readonly certificates: PrincipalMapping
   readonly refusedLogins: RefusedLogins

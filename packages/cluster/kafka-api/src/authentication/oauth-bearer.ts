@@ -4,8 +4,8 @@ import type { VerifyToken } from './settings.ts'
 const FAILED = Buffer.from('{"status":"invalid_token"}')
 
 /**
- * OAUTHBEARER (RFC 7628): the client sends a token. If it is not valid the client learns so in a challenge, to which it answers with one byte;
- * only then the login is refused.
+ * OAUTHBEARER (RFC 7628): the client sends a token. If it is invalid, the server reports that in a challenge, to which the client responds with one byte;
+ * only then does authentication fail.
  */
 export class OAuthBearerExchange implements SaslExchange {
   private readonly verify: VerifyToken
@@ -25,7 +25,7 @@ export class OAuthBearerExchange implements SaslExchange {
       ({ name, expiresAtMs }) =>
         authorizationId === '' || authorizationId === name
           ? { kind: 'accepted', answer: NO_ANSWER, user: name, expiresAtMs }
-          : this.fail(name, 'it asked to act as another user'),
+          : this.fail(name, 'the authorization id differs from the user name'),
       (error: Error) => this.fail(authorizationId, error.message),
     )
   }

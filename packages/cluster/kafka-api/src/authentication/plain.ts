@@ -36,9 +36,10 @@ export class PlainExchange implements SaslExchange {
   step(message: Uint8Array): SaslStep {
     const parts = Buffer.from(message).toString('utf8').split('\0')
     const [authorizationId = '', user = '', password = ''] = parts
-    if (parts.length !== 3 || user === '' || password === '') return refused(user, 'the message is not valid')
+    if (parts.length !== 3 || user === '' || password === '') return refused(user, 'the message is invalid')
     const isRight = this.users.check(user, password)
-    if (authorizationId !== '' && authorizationId !== user) return refused(user, 'it asked to act as another user')
+    if (authorizationId !== '' && authorizationId !== user)
+      return refused(user, 'the authorization id differs from the user name')
     if (!isRight) return refused(user, this.users.has(user) ? 'wrong password' : 'unknown user')
     return { kind: 'accepted', answer: NO_ANSWER, user }
   }

@@ -1,7 +1,7 @@
 import type { Timer, World } from '@millrace/base'
 import { TokenBucket } from '@millrace/security'
 
-/** A login that was refused. */
+/** A failed authentication attempt. */
 export interface RefusedLogin {
   readonly listener: string
   /** The IP address of the client. */
@@ -12,24 +12,24 @@ export interface RefusedLogin {
 }
 
 const INTERVAL_US = 10_000_000
-/** This many refusals of an interval have a line of their own. */
+/** This many failures per interval are logged individually. */
 const DETAILED = 5
 /** Addresses beyond this many are counted together, because an attacker may have any number of them. */
 const MAX_HOSTS = 1000
 const SHOWN_HOSTS = 5
-/** With more refused logins in a second an address is a burden for other clients: each needs a handshake of TLS, which takes a millisecond of the main thread. */
+/** Above this many failures per second, an address slows down other clients: each needs a TLS handshake, which takes a millisecond of the main thread. */
 const MAX_PER_SECOND = 50
 const BURST = { count: 1, lengthMs: 1000 }
 const MAX_NAME = 100
 
-/** The refused logins of an address. */
+/** The authentication failures of an address. */
 interface RefusedHost {
   count: number
   readonly allowance: TokenBucket
 }
 
 /**
- * The audit log of refused logins. After the first ones of ten seconds it counts the others and writes one summary. It also says which addresses have so many
+ * The audit log of authentication failures. It logs the first few of every ten seconds and one summary of the others. It also tracks which addresses fail so often
  * that their new connections are closed.
  */
 export class RefusedLogins {
@@ -51,7 +51,7 @@ export class RefusedLogins {
     refused.allowance.take(1, MAX_PER_SECOND, this.nowMs)
     this.hosts.set(host, refused)
     if (++this.count <= DETAILED)
-      this.world.log.warn({ ...login, user: user.slice(0, MAX_NAME).toWellFormed() }, 'refused a login')
+      this.world.log.warn({ ...login, user: user.slice(0, MAX_NAME).toWellFormed() }, 'authentication failed')
   }
 
   /** Whether a new connection of this address must be closed. */
@@ -79,7 +79,7 @@ export class RefusedLogins {
     }
     this.hosts.clear()
     this.count = this.closedConnections = 0
-    if (count > DETAILED) this.world.log.warn(fields, `refused ${count} logins in 10 seconds`)
+    if (count > DETAILED) this.world.log.warn(fields, `${count} authentication attempts failed in 10 seconds`)
   }
 
   private get nowMs(): number {

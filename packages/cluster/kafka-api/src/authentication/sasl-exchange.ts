@@ -1,11 +1,11 @@
-/** What follows from a message of the client. */
+/** The result of handling a client message. */
 export type SaslStep =
   | { readonly kind: 'challenge'; readonly answer: Uint8Array }
   | {
       readonly kind: 'accepted'
       readonly answer: Uint8Array
       readonly user: string
-      /** When the proof of identity expires, in milliseconds since 1970. */
+      /** When the credentials expire, in milliseconds since the Unix epoch. */
       readonly expiresAtMs?: number
     }
   | Refused
@@ -14,11 +14,11 @@ export interface Refused {
   readonly kind: 'refused'
   /** The name that the client gave, as far as it is known. */
   readonly user: string
-  /** For the log. The client learns only that the login failed. */
+  /** For the log. The client learns only that authentication failed. */
   readonly reason: string
 }
 
-/** One attempt to log in with a mechanism of SASL. */
+/** One authentication attempt with a SASL mechanism. */
 export interface SaslExchange {
   /** Handles the client's next message. Later messages must wait for a promise. */
   step(message: Uint8Array): SaslStep | Promise<SaslStep>

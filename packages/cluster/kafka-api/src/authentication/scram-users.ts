@@ -13,27 +13,27 @@ export interface FoundCredential {
   readonly exists: boolean
 }
 
-/** What a client sees of a credential before it has proved anything, apart from the random bytes. */
+/** The parameters of a credential that an unauthenticated client can observe, apart from the random bytes. */
 interface Look {
   readonly iterations: number
   /** The length of the salt; 'text' for one that Kafka's tools made. */
   readonly salt: number | 'text'
 }
 
-/** How credentials look that our command line and client make. */
+/** The parameters of the credentials that our CLI and client create. */
 const OUR_LOOK: Look = { iterations: 4096, salt: 32 }
-/** So many users stand for all, so that a login does not take longer in a cluster with more of them. */
+/** Only this many users are sampled, so that authentication does not take longer in a cluster with more of them. */
 const USERS_LOOKED_AT = 100
 
 /**
- * The users of SCRAM. For an unknown name there is a credential, too, which no password fits, so that the client cannot find out who exists. It looks like
- * that of some user, and its salt depends on the name and a secret of the cluster: each node answers with the same one, as it does for a real user.
+ * The SCRAM users. To prevent user enumeration, an unknown name gets a fake credential that matches no password. It has the parameters
+ * of some real user, and its salt is derived from the name and a cluster secret: every node returns the same one, as it does for a real user.
  */
 export class ScramUsers {
   private readonly first: LoginSettings['firstUsers']
   private readonly cluster: () => ClusterImage
   private readonly firstCredentials = new Map<ScramMechanism, ScramCredential>()
-  /** Until the node has read that of the cluster. */
+  /** Used until the node has read the cluster's secret. */
   private readonly ownSecret = randomBytes(16).toString('hex')
 
   constructor(first: LoginSettings['firstUsers'], cluster: () => ClusterImage) {
@@ -47,7 +47,7 @@ export class ScramUsers {
     const cluster = this.cluster()
     const stored = cluster.scramCredential(user, mechanism)
     if (stored !== null) return { credential: stored, exists: true }
-    // A password that was set in the cluster replaces the one of the file for good, and for all mechanisms.
+    // A password that was set in the cluster replaces the one in the properties file permanently, for all mechanisms.
     const isReplaced = cluster.scramUsers.has(user) || wasRemoved(cluster, user)
     if (first !== null && !isReplaced && this.first.get(mechanism)?.name === user)
       return { credential: first, exists: true }
@@ -74,14 +74,14 @@ export class ScramUsers {
     const secret = loginSecret(this.cluster()) ?? this.ownSecret
     const keyed = (purpose: string): Buffer =>
       createHmac('sha512', secret).update(`${mechanism}/${purpose}/${user}`).digest()
-    // The look with the highest hash, so that most names keep theirs when users with another look are added or removed.
+    // The parameters with the highest hash, so that most names keep theirs when users with other parameters are added or removed.
     const ranked = this.looks(mechanism).map((look) => ({ look, rank: keyed(`${look.iterations} ${look.salt}`) }))
     const [{ look }] = ranked.sort((a, b) => Buffer.compare(b.rank, a.rank)) as [(typeof ranked)[number]]
     const bytes = keyed('salt')
     return { salt: look.salt === 'text' ? textSalt(bytes) : bytes.subarray(0, look.salt), iterations: look.iterations }
   }
 
-  /** The different looks of the stored credentials. */
+  /** The distinct parameters of the stored credentials. */
   private looks(mechanism: ScramMechanism): readonly Look[] {
     const looks = new Map<string, Look>()
     let count = 0
@@ -95,7 +95,7 @@ export class ScramUsers {
     return looks.size === 0 ? [OUR_LOOK] : [...looks.values()]
   }
 
-  /** Computed at a login, because the salt depends on the metadata. */
+  /** Computed during authentication, because the salt depends on the metadata. */
   private firstUser(mechanism: ScramMechanism): ScramCredential | null {
     const user = this.first.get(mechanism)
     if (user === undefined) return null

@@ -7,14 +7,14 @@ import { type FoundCredential, hashOf, hmac, type ScramUsers } from './scram-use
 const NONCE_BYTES = 24
 const MAX_NONCE = 256
 
-/** The client's first message: who it is, and its nonce. */
+/** The client's first message: its user name and nonce. */
 interface Begun extends FoundCredential {
   readonly user: string
-  /** What the last message may repeat as the nonce. */
+  /** The nonces that are accepted in the client's final message. */
   readonly nonces: readonly string[]
-  /** What the proof must cover, up to the last message of the client. */
+  /** What the proof must cover, up to the client's final message. */
   readonly transcript: string
-  /** The beginning of the first message in base64, which the last one repeats. */
+  /** The GS2 header of the first message in base64, which the final message repeats. */
   readonly channel: string
 }
 
@@ -38,20 +38,21 @@ export class ScramExchange implements SaslExchange {
 
   private begin(text: string): SaslStep {
     const match = /^(([^,]*),(?:a=([^,]*))?,)(n=([^,]*),r=([!-+\--~]+)(,.*)?)$/s.exec(text)
-    if (match === null) return refused('', 'the first message is not valid')
+    if (match === null) return refused('', 'the client-first message is invalid')
     const [, header = '', binding, authorizationId, bare, name = '', nonce = '', extensions] = match
     const user = unescaped(name)
-    if (binding !== 'n' && binding !== 'y') return refused(user, 'it asked for channel binding, which is not supported')
+    if (binding !== 'n' && binding !== 'y')
+      return refused(user, 'the client requested channel binding, which is not supported')
     if (authorizationId !== undefined && unescaped(authorizationId) !== user)
-      return refused(user, 'it asked to act as another user')
+      return refused(user, 'the authorization id differs from the user name')
     if (extensions !== undefined || nonce.length > MAX_NONCE || user === '')
-      return refused(user, 'the first message has something that is not supported, such as a delegation token')
+      return refused(user, 'the client-first message has an unsupported extension, such as a delegation token')
     const found = this.users.find(user, this.mechanism)
     const { salt, iterations } = found.credential
     const both = nonce + this.newNonce()
     const answer = `r=${both},s=${Buffer.from(salt).toString('base64')},i=${iterations}`
     const channel = Buffer.from(header).toString('base64')
-    // librdkafka before 2.6.1, which many systems still have, puts its own part in front once more. Kafka 3 accepts this, too. The proof covers the
+    // librdkafka before 2.6.1, which many systems still have, prepends its own nonce again. Kafka 3 accepts this, too. The proof covers the
     // node's part in any case, because it is in the transcript.
     const nonces = [both, nonce + both]
     this.begun = { ...found, user, nonces, transcript: `${bare},${answer}`, channel }
@@ -62,11 +63,11 @@ export class ScramExchange implements SaslExchange {
     const { mechanism } = this
     const match = /^(c=([^,]*),r=([^,]*)),p=([^,]*)$/.exec(text)
     if (match?.[2] !== channel || !nonces.includes(match[3] ?? ''))
-      return refused(user, 'the last message is not valid')
+      return refused(user, 'the client-final message is invalid')
     const covered = `${transcript},${match[1]}`
     const signature = hmac(mechanism, credential.storedKey, covered)
     const proof = Buffer.from(match[4] ?? '', 'base64')
-    if (proof.length !== signature.length) return refused(user, 'the last message is not valid')
+    if (proof.length !== signature.length) return refused(user, 'the client-final message is invalid')
     const clientKey = signature.map((byte, at) => byte ^ (proof[at] as number))
     const isRight = timingSafeEqual(hashOf(mechanism, clientKey), credential.storedKey)
     const answer = `v=${hmac(mechanism, credential.serverKey, covered).toString('base64')}`

@@ -78,14 +78,14 @@ const DESCRIBED: ReadonlyMap<number, Describe<never, never>> = new Map([
   of(WriteTxnMarkersApi, markerChanges),
 ])
 
-/** Brokers do not know the voters, so only an answer tells what has changed. */
+/** Brokers do not know the voters, so only a response shows what has changed. */
 const NOT_IN_METADATA: ReadonlySet<number> = new Set([AddRaftVoterApi.key, RemoveRaftVoterApi.key])
 /** Each takes up to a second. A controller is usually elected in a few. */
 const REFRESH_ATTEMPTS = 30
 
 type Sender = Pick<Exchange, 'connection' | 'clientId' | 'api'>
 
-/** Finds out what administrative requests have changed, and tells `changed` who did it. */
+/** Determines what administrative requests have changed, and reports the changes and their principal to `changed`. */
 export class ChangeObserver {
   private readonly broker: BrokerContext
   private readonly changed: (record: ChangeRecord) => void
@@ -112,8 +112,8 @@ export class ChangeObserver {
   }
 
   /**
-   * The controller has not answered in time, but may have carried the request out, and clients choose this time. `success` is the answer if it has. It is
-   * compared with the metadata once this node knows what the controller knows.
+   * The controller did not respond within the timeout, which the client chooses, but may have applied the request. `success` is the response if it has. It is
+   * compared with the metadata once this node has caught up with the controller.
    */
   followLate(exchange: Exchange, success: () => unknown): void {
     const { onAnswer, api, chargedBytes } = exchange
@@ -122,7 +122,7 @@ export class ChangeObserver {
     if (this.lateBytes + chargedBytes > BUDGETS.lateChangeBytes)
       return this.broker.world.log.warn(
         { request: api.name },
-        'too many requests timed out to find out what they have changed',
+        'too many requests timed out to determine what they changed',
       )
     this.lateBytes += chargedBytes
     this.whenCurrent(() => {
@@ -131,7 +131,7 @@ export class ChangeObserver {
     })
   }
 
-  /** Without a controller the metadata is used as it is in the end. */
+  /** If no controller responds, the metadata is used as it is after the last attempt. */
   private whenCurrent(done: () => void, attempts = REFRESH_ATTEMPTS): void {
     this.metadata.refresh((isCurrent) => {
       if (isCurrent || attempts <= 1) done()
@@ -159,7 +159,7 @@ export class ChangeObserver {
     try {
       return find()
     } catch (error) {
-      this.broker.world.log.error({ request: api.name, error }, 'cannot find out what a request has changed')
+      this.broker.world.log.error({ request: api.name, error }, 'cannot determine what a request changed')
       return null
     }
   }

@@ -59,8 +59,8 @@ function offsetsOf({ groups }: BrokerContext, groupId: string, topics: readonly 
 }
 
 /**
- * Tools reset offsets with the request by which consumers commit them. It is a reset if it names no member, although the group has had members, or if it goes
- * back: consumers without a group membership only go forward.
+ * Tools reset offsets with OffsetCommit. A commit is a reset if it names no member although the group has had members, or if it moves an offset
+ * backwards: consumers without group membership only move forward.
  */
 export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResponse> = (request, broker) => {
   const { groupId: name, memberId, generationIdOrMemberEpoch: generation } = request
@@ -89,7 +89,7 @@ export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResp
   }
 }
 
-/** Offsets of another cluster come every few seconds, and replace none that was committed here. */
+/** Offsets mirrored from another cluster arrive every few seconds, and never replace one that was committed here. */
 function isCopy({ topics }: OffsetCommitRequest): boolean {
   return topics.every(({ partitions }) => partitions.every((one) => isCopiedEpoch(one.committedLeaderEpoch)))
 }
@@ -101,7 +101,7 @@ function nameOf({ name, topicId }: Pick<CommittedTopic, 'name' | 'topicId'>, { i
   return name === '' ? (image.topics.get(topicId)?.name ?? '') : name
 }
 
-/** The offsets in a request. What it says last about a partition counts. */
+/** The offsets in a request. The last entry for a partition wins. */
 function committedIn(
   { topics }: OffsetCommitRequest,
   broker: BrokerContext,
@@ -112,7 +112,7 @@ function committedIn(
   return new Map(Array.from(byName, ([name, all]) => [name, offsetsIn(all)]))
 }
 
-/** Brokers write markers over their own connections, so these are transactions that an operator ends. */
+/** Brokers write markers over their own connections, so these are transactions that an operator aborts or commits. */
 export const markerChanges: Describe<WriteTxnMarkersRequest, WriteTxnMarkersResponse> =
   ({ markers }) =>
   (response) =>

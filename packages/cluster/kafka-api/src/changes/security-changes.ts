@@ -42,7 +42,7 @@ export const deleteAclsChanges: Describe<DeleteAclsRequest, DeleteAclsResponse> 
     const named = results.flatMap(({ matchingAcls }) =>
       succeeded(matchingAcls).map((one) => aclOf({ ...one, resourcePatternType: one.patternType })),
     )
-    // When the answer was lost, nothing names the rules.
+    // If the response was lost, the deleted ACLs are unknown.
     const isNamed = named.length > 0 || results.length === 0
     return (isNamed ? named : deletedBy(filters, before, image.acls)).map((acl) => ruleChange(acl, 'delete'))
   }
@@ -53,7 +53,7 @@ function deletedBy(filters: DeleteAclsRequest['filters'], before: readonly Acl[]
   return before.filter((acl) => !now.has(acl) && wanted.some((filter) => matchesFilter(acl, filter)))
 }
 
-/** The controller refuses a rule with numbers that have no meaning. */
+/** The controller rejects an ACL with unknown codes. */
 function hasRule(acls: { has(acl: Acl): boolean }, numbered: Parameters<typeof aclOf>[0]): boolean {
   try {
     return acls.has(aclOf(numbered))
@@ -101,7 +101,7 @@ export const quotaChanges: Describe<AlterClientQuotasRequest, AlterClientQuotasR
 
 type Credentials = ReadonlyMap<string, ScramCredential>
 
-/** Only the mechanisms are told, and not the passwords. */
+/** Only the mechanisms are reported, and not the passwords. */
 export const userChanges: Describe<AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse> = (
   { deletions, upsertions },
   { image },
@@ -121,7 +121,7 @@ export const userChanges: Describe<AlterUserScramCredentialsRequest, AlterUserSc
     })
 }
 
-/** A request that was repeated has the same salt, too. */
+/** A retried request has the same salt, too. */
 function isSame(one: ScramCredential | undefined, other: ScramCredential | undefined): boolean {
   if (one === undefined || other === undefined) return one === other
   return Buffer.compare(one.salt, other.salt) === 0 && Buffer.compare(one.storedKey, other.storedKey) === 0

@@ -21,7 +21,7 @@ import { type Change, type Describe, differences, type PartitionChange } from '.
 
 type Topics = ReadonlyMap<string, TopicImage | null>
 
-/** The topics as they are now. What the image has of one is never modified. */
+/** The current topics. The image never modifies a topic object. */
 function topicsNow({ image }: BrokerContext, names: Iterable<string>): Topics {
   return new Map(Array.from(names, (name) => [name, image.topicByName(name)]))
 }
@@ -78,7 +78,7 @@ export const createPartitionsChanges: Describe<CreatePartitionsRequest, CreatePa
     })
 }
 
-/** Where a partition will be when its reassignment has ended. */
+/** Where a partition will be when its reassignment has completed. */
 function targetOf({ replicas, removingReplicas }: PartitionImage): readonly number[] {
   return replicas.filter((id) => !removingReplicas.includes(id))
 }
@@ -89,7 +89,7 @@ interface Moved {
   readonly of: (partition: PartitionImage) => number | readonly number[]
 }
 
-/** The partitions for which this is not as it was before. */
+/** The partitions for which this value has changed. */
 function movedPartitions(
   { image }: BrokerContext,
   before: Topics,
@@ -132,7 +132,7 @@ export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse
   const before = topicsNow(broker, all)
   const moved = movedPartitions(broker, before, { action: 'elect', of: ({ leader }) => leader })
   return ({ replicaElectionResults: results }) => {
-    // After an answer that came too late, nobody knows which of all partitions have another leader.
+    // After a late response, it is unknown which of all partitions changed their leader.
     if (topicPartitions === null && results.length === 0)
       return Array.from(before, ([name, topic]) => moved(name, [...(topic?.partitions.keys() ?? [])])).flat()
     return results.flatMap(({ topic, partitionResult }) =>
@@ -144,7 +144,7 @@ export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse
   }
 }
 
-/** Stream applications delete what they have read of their own topics, every few seconds. That would hide what people change. */
+/** Stream applications delete what they have read of their own topics, every few seconds. That would hide what operators change. */
 const CLEARED_BY_PROGRAMS = /-repartition$/
 
 export const deleteRecordsChanges: Describe<DeleteRecordsRequest, DeleteRecordsResponse> = ({ topics }, broker) => {
@@ -163,7 +163,7 @@ export const deleteRecordsChanges: Describe<DeleteRecordsRequest, DeleteRecordsR
       if (CLEARED_BY_PROGRAMS.test(name)) return []
       const deleted = partitions.flatMap(({ partitionIndex: partition, lowWatermark, errorCode }) => {
         const from = before.get(name)?.get(partition) ?? -1
-        // The leader deletes at once. What can take too long is that its followers do.
+        // The leader deletes at once. Only the wait for its followers can time out.
         const to = errorCode === ErrorCode.REQUEST_TIMED_OUT ? startOf(name, partition) : lowWatermark
         return from === to || to === -1 ? [] : [{ partition, from, to }]
       })

@@ -1,7 +1,7 @@
 import type { Uuid } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 
-/** A setting with another value. Null: it is not set. */
+/** A changed setting. Null: it is not set. */
 export interface SettingChange {
   readonly name: string
   readonly from: string | null
@@ -33,7 +33,7 @@ export interface Change {
     | 'transaction'
     | 'schema'
   readonly name: string
-  /** Tells topics of the same name apart. */
+  /** Distinguishes topics with the same name. */
   readonly id?: Uuid
   readonly action:
     | 'create'
@@ -55,9 +55,9 @@ export interface Change {
 export interface ChangeRecord {
   /** In ISO 8601. */
   readonly time: string
-  /** The node that took the request. */
+  /** The node that received the request. */
   readonly node: number
-  /** Null if the user did not log in. */
+  /** Null if the user did not authenticate. */
   readonly user: string | null
   readonly host: string
   readonly clientId: string | null
@@ -66,15 +66,15 @@ export interface ChangeRecord {
 }
 
 /**
- * Notes the state before a request. The function that it returns is called with the response, when this node knows the state after it, and returns what has
- * changed. So a request that was refused has no changes, nor has one that repeats another.
+ * Captures the state before a request. The function that it returns is called with the response, when this node knows the state after it, and returns what has
+ * changed. So neither a rejected request nor a duplicate has changes.
  */
 export type Describe<Request, Response> = (
   request: Request,
   broker: BrokerContext,
 ) => (response: Response) => readonly Change[]
 
-/** A request that changes nothing that should be told, such as a commit of a consumer. */
+/** A request that changes nothing that should be reported, such as a consumer's offset commit. */
 export const NO_CHANGES = (): readonly Change[] => []
 
 type Settings = ReadonlyMap<string, string>

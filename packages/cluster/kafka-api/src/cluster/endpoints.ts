@@ -59,7 +59,7 @@ export function liveEndpoints(image: ClusterImage, listener: string): ReadonlyMa
 }
 
 /**
- * The broker that clients are told is the controller; they send administrative requests to it. Every broker forwards
+ * The broker that is reported to clients as the controller; they send administrative requests to it. Every broker forwards
  * these, so any live one will do, and the active controller's own node saves a hop. Java, kafkajs and others would
  * retry forever on -1 or on an id that is not in the list of brokers.
  */

@@ -17,7 +17,7 @@ export interface PartitionLeader {
 
 const NO_LEADER: PartitionLeader = { error: ErrorCode.LEADER_NOT_AVAILABLE, leaderId: -1 }
 
-/** Looks up the leaders that one response names, and finds out whether the response should wait for an election. */
+/** Looks up the leaders that one response names, and determines whether the response should wait for an election. */
 export class LeaderLookup {
   /** The brokers that clients of the listener can reach. */
   readonly live: ReadonlyMap<number, ClientEndpoint>
@@ -45,7 +45,7 @@ export class LeaderLookup {
 
 /**
  * Sends responses that name leaders. When a leader may have died a moment ago, the response waits up to a second for the
- * election of its successor: a client that is told of the dead leader asks again only a second later (librdkafka).
+ * election of its successor: a client that is given the dead leader retries only a second later (librdkafka).
  */
 export class LeaderResponses {
   private readonly broker: BrokerContext

@@ -39,7 +39,7 @@ export class PausablePort {
     if (accept === null) return
     this.streams.listen(address, accept, (error, listener) => {
       if (error !== null) {
-        world.log.error({ error }, `cannot listen at port ${address.port} again: retrying; free the port`)
+        world.log.error({ error }, `cannot reopen port ${address.port}: retrying; free the port`)
         return void world.timers.after(PAUSE_US, () => this.reopen(address))
       }
       if (this.accept === null) return listener.close(() => {})

@@ -20,7 +20,7 @@ import type { Connection } from '../connections/connection.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { PausablePort } from './pausable-port.ts'
 
-/** A client has found nothing better when it comes back after it was sent away this often, at least `ATTEMPT_US` apart. */
+/** A client is assumed to have no other broker if it returns after this many redirects, at least `ATTEMPT_US` apart. */
 const ATTEMPTS = 3
 const ATTEMPT_US = 1_000_000
 /** The time for which a client is then served grows each time, from one session timeout to this many. */
@@ -30,9 +30,9 @@ const FORGET_US = 60_000_000
 const MAX_VISITORS = 10_000
 /** The correlation id of a client's first request is at most this. */
 const FIRST_ID = 1
-/** A client that does not begin its correlation ids anew with each connection has reached this one after some attempts. */
+/** A client that does not reset its correlation ids with each connection has reached this one after a few attempts. */
 const RETURNED_ID = 8
-/** Members of a group get NOT_COORDINATOR: after a closed connection kafkajs would try the same coordinator again. */
+/** Members of a group get NOT_COORDINATOR: after a closed connection kafkajs would retry the same coordinator. */
 const OF_MEMBERS: ReadonlySet<number> = new Set(
   [HeartbeatApi, JoinGroupApi, SyncGroupApi, OffsetCommitApi, OffsetFetchApi].map(({ key }) => key),
 )
@@ -40,7 +40,7 @@ const OF_MEMBERS: ReadonlySet<number> = new Set(
 const OF_LOGINS: ReadonlySet<number> = new Set(
   [ApiVersionsApi, SaslHandshakeApi, SaslAuthenticateApi].map(({ key }) => key),
 )
-/** With these an operator finds out what is wrong. They keep no producer or consumer here. */
+/** Operators need these for diagnosis. They keep no producer or consumer on this broker. */
 const OF_OPERATORS: ReadonlySet<number> = new Set(
   [DescribeClusterApi, DescribeConfigsApi, DescribeLogDirsApi, DescribeQuorumApi, ListGroupsApi].map(({ key }) => key),
 )
@@ -53,7 +53,7 @@ interface Visitor {
   servedUntilUs: number
   /** In session timeouts. */
   nextTerm: number
-  /** Its correlation ids continue over connections, as in Java and librdkafka. Then they tell a new process from one that comes back. */
+  /** Its correlation ids continue over connections, as in Java and librdkafka. They then distinguish a new process from a returning one. */
   continuesIds: boolean
 }
 
@@ -61,7 +61,7 @@ interface Visit {
   readonly visitor: Visitor
   /**
    * The correlation id of the ApiVersions request with which the connection began; null if it began with another request. A member keeps its
-   * connection when it is sent away, so it begins anew with each request.
+   * connection when it is redirected, so the id is updated with each request.
    */
   firstId: number | null
   hasMetadata: boolean
@@ -69,11 +69,11 @@ interface Visit {
 }
 
 /**
- * Sends clients to other brokers while this one is isolated, because its metadata names leaders and coordinators that have been replaced. It closes their
- * connections: after an error code they would ask the same broker for metadata again. The first Metadata request of a connection is answered, so that a new
+ * Redirects clients to other brokers while this one is isolated, because its metadata names leaders and coordinators that have been replaced. It closes their
+ * connections: after an error code they would ask the same broker for metadata again. The first Metadata request of a connection is served, so that a new
  * client learns the other brokers.
  *
- * If the isolation is only possible, the other brokers may be dead. So a client that keeps coming back is served. After a while it is sent away again,
+ * If the isolation is only suspected, the other brokers may be dead. So a client that keeps coming back is served. After a while it is redirected again,
  * because the others may have returned, or it may have been mistaken for another client with the same name.
  */
 export class Referrals {
@@ -90,7 +90,7 @@ export class Referrals {
     this.port = port
   }
 
-  /** Clients inside of nodes use the links between nodes, so they cannot reach the brokers that do not answer this one. */
+  /** Internal clients use the links between nodes, so they cannot reach brokers that do not respond to this one. */
   private get isolation(): BrokerFailures['isolation'] {
     const { isolation } = this.broker.failures
     return isolation === 'possible' && this.listener === NODE_LISTENER ? 'none' : isolation
@@ -103,7 +103,7 @@ export class Referrals {
     const { key } = exchange.api
     if (OF_LOGINS.has(key) || (this.isolation === 'possible' && OF_OPERATORS.has(key))) return true
     if (key === MetadataApi.key && !visit.hasMetadata) return (visit.hasMetadata = true)
-    // Members repeat their other requests without looking for the coordinator again.
+    // Members retry their other requests without rediscovering the coordinator.
     if (!this.serves(visit) && (key === JoinGroupApi.key || !OF_MEMBERS.has(key))) this.countAttempt(visit)
     visit.isServed = this.serves(visit)
     if (visit.isServed) return true
@@ -113,7 +113,7 @@ export class Referrals {
     return OF_MEMBERS.has(key)
   }
 
-  /** Whether a request that was admitted is to be answered with NOT_COORDINATOR. */
+  /** Whether a request that was admitted must fail with NOT_COORDINATOR. */
   refers({ connection }: Exchange): boolean {
     return this.isolation !== 'none' && this.visits.get(connection)?.isServed !== true
   }
@@ -168,7 +168,7 @@ export class Referrals {
     return visit
   }
 
-  /** Clients that do not fit into the table count as one. */
+  /** Clients that do not fit into the table share one entry. */
   private visitorNamed(wanted: string): Visitor {
     const name = this.visitors.size < MAX_VISITORS || this.visitors.has(wanted) ? wanted : ''
     const visitor = this.visitors.get(name) ?? {
@@ -184,7 +184,7 @@ export class Referrals {
   }
 }
 
-/** Whether the connection is from a process that has not looked elsewhere yet, whatever others with its name have done. */
+/** Whether the connection is from a process that has not tried another broker yet, whatever others with its name have done. */
 function isNew({ visitor, firstId }: Visit): boolean {
   return visitor.continuesIds && firstId !== null && firstId < RETURNED_ID
 }

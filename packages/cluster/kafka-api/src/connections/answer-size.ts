@@ -1,24 +1,24 @@
 import type { ResponseBudget } from './response-budget.ts'
 
-/** What a response may have beside its first item. Larger lists are answered in parts. */
+/** The maximum size of a response, apart from its first item. Longer lists are returned in parts. */
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024
 
-/** Counts the size of a response while its items are collected, because a short request can name much. */
+/** Counts the size of a response while its items are collected, because a short request can produce a large response. */
 export class AnswerSize {
-  /** An item had no room, and neither have later ones. */
+  /** An item did not fit, so later ones are left out too. */
   isReached = false
-  /** The answer has less room than usual, so it may be whole a little later. */
+  /** The limit is lower than usual, so the full response may fit a little later. */
   readonly isReduced: boolean
   private readonly limit: number
   private bytes = 0
 
-  /** Each answer gets less while clients do not read those that they have. */
+  /** The limit shrinks while clients do not read their pending responses. */
   constructor(budget: ResponseBudget) {
     this.limit = budget.allowance(MAX_ANSWER_BYTES)
     this.isReduced = this.limit < MAX_ANSWER_BYTES
   }
 
-  /** Counts an item if it may be in the response. The first one always may, so that clients get on. */
+  /** Adds an item if it fits into the response. The first one always does, so that clients make progress. */
   hasRoomFor(item: unknown): boolean {
     if (this.isReached) return false
     const before = this.bytes
@@ -28,7 +28,7 @@ export class AnswerSize {
   }
 }
 
-/** About as many bytes as a value has in a response. */
+/** The approximate size of a value in a response, in bytes. */
 function encodedBytes(value: unknown): number {
   if (typeof value === 'string') return value.length + 2
   if (typeof value !== 'object' || value === null) return 4

@@ -28,7 +28,7 @@ export interface ConnectionHost {
   readonly responseBudget: ResponseBudget
   readonly log: RateLimitedLog
   readonly wheel: TimingWheel
-  /** The connection is encrypted, if the listener uses TLS. The subject is that of the client's certificate. */
+  /** The TLS handshake is complete, if the listener uses TLS. The subject is that of the client's certificate. */
   opened(connection: Connection, certificateSubject: string | undefined): void
   /** Decodes a request and starts to serve it. Throws `DecodeError` when it is malformed. */
   accept(connection: Connection, frame: Uint8Array): void

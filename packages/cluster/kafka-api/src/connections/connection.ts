@@ -17,26 +17,26 @@ import { TURN_US } from './turns.ts'
 const STALLED_US = 10_000_000
 /** Length, API key, version and correlation id. */
 const HEADER_BYTES = 12
-/** For so many checks, which are seconds, the requests of a client that has left are carried out. */
+/** For this many checks, one per second, the requests of a disconnected client are still processed. */
 const MAX_DRAINING_CHECKS = 300
 
-/** `draining`: the stream is closed, and the requests that have arrived whole are still carried out. */
+/** `draining`: the stream is closed, and the requests that were fully received are still processed. */
 type State = 'open' | 'draining' | 'ended'
 
 /**
  * One client's connection. Requests start in the order of arrival unless a {@link Hold} stops them, and their responses
- * are written in that order. Every event that can end a hold leads to `advance`, which looks at all of them anew, so
- * none has to know what waits for it. A request that has arrived whole starts even if the client has closed by then.
+ * are written in that order. Every event that can release a hold calls `advance`, which checks all of them again, so
+ * none has to know what waits for it. A request that was fully received starts even if the client has closed by then.
  */
 export class Connection implements ByteHandler, BudgetWaiter {
   readonly remote: string
-  /** Who sends the requests of this connection. Authentication replaces the whole object, because decisions are kept for it. */
+  /** The principal and host of this connection. Authentication replaces the whole object, because authorization results are cached for it. */
   caller: Caller
   /** Null on a listener without SASL. */
   login: Login | null = null
   /** The client has sent the name of its software (KIP-511). */
   namesSoftware = false
-  /** What the client uses of its quotas; null while there are none. */
+  /** The client's quota usage; null while there are no quotas. */
   usage: ClientUsage | null = null
   /** What the client has read and written; null before its first request. */
   traffic: ClientTraffic | null = null
@@ -51,11 +51,11 @@ export class Connection implements ByteHandler, BudgetWaiter {
   private readonly holds: Holds
   private readonly progress = new ReadProgress()
   private state: State = 'open'
-  /** What the requests that have not started are charged with in the request budget. */
+  /** The bytes charged to the request budget for requests that have not started. */
   private frameBytes = 0
-  /** As much of it as is charged as waiting, because the connection is held for reasons of its own. */
+  /** The part of it that is charged as waiting, because the connection is held for reasons of its own. */
   private waitingFrameBytes = 0
-  /** For how many checks, which are seconds, the next header has been incomplete. A node that stands still makes none. */
+  /** For how many checks, one per second, the next header has been incomplete. No checks run during a process pause. */
   private headerChecks = 0
   private paused = false
   private advanceScheduled = false
@@ -89,7 +89,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
     return this.frames.arrivedBytes
   }
 
-  /** A larger request closes the connection. The limit is lower before the login. */
+  /** A larger request closes the connection. The limit is lower before authentication. */
   set maxRequestBytes(bytes: number) {
     this.frames.maxFrameBytes = Math.min(bytes, this.host.limits.maxRequestBytes)
   }
@@ -138,7 +138,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
     this.advanceSoon()
   }
 
-  /** Closes the stream and logs the reason. The requests that have arrived whole are still carried out. */
+  /** Closes the stream and logs the reason. The requests that were fully received are still processed. */
   disconnectWithWarning(kind: string, reason: string): void {
     this.warn(kind, reason)
     if (this.state !== 'open') return
@@ -166,7 +166,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
     const { frames, pending } = this
     if (this.state === 'draining') {
       if (++this.drainingChecks <= MAX_DRAINING_CHECKS) return
-      const reason = `its client left ${MAX_DRAINING_CHECKS} seconds ago, and the last requests are dropped; check the disks and the load of this node`
+      const reason = `the client disconnected ${MAX_DRAINING_CHECKS} seconds ago, and its remaining requests are dropped; check the disks and the load of this node`
       return this.closeWithWarning('draining', reason)
     }
     const lacksHeader = !this.paused && frames.hasPartialFrame && frames.arrivedBytes < HEADER_BYTES
@@ -291,7 +291,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
     }
   }
 
-  /** While a request waits only for its turn, the stream is read until the next one is whole, and further while they are small. */
+  /** While a request waits only for its turn, the stream is read until the next one is complete, and further while they are small. */
   private readsAhead(hold: Hold): boolean {
     return (
       (hold === 'order' || hold === 'turn') && (this.frameBytes <= LIMITS.exemptRequestBytes || !this.hasWholeFrame())

@@ -22,7 +22,7 @@ const FLEXIBLE_HEADER_BYTES = 9
 /** The error for a topic that the sender of a request may not use; NONE if it may. */
 export type TopicError = (topic: string) => ErrorCode
 
-/** What the check of the client's rights decided about an allowed request. The response type is the exchange's own. */
+/** The authorization result of an allowed request. The response type is the exchange's own. */
 interface Restriction {
   readonly complete?: (response: never) => unknown
   readonly topicError?: TopicError
@@ -49,13 +49,13 @@ export class Exchange<Response = unknown> {
   readonly version: number
   readonly correlationId: number
   readonly clientId: string | null
-  /** What the request is charged with in the request budget when it starts. */
+  /** The bytes charged to the request budget when the request starts. */
   readonly chargedBytes: number
   /** The memory that the request takes now. */
   keptBytes: number
   /**
-   * Set by a handler while the node itself works on the request. It then goes on if the client leaves, and makes other
-   * requests wait for its memory. Any other unfinished request waits for others, and ends with its client.
+   * Set by a handler while the node itself works on the request. It then continues if the client disconnects, and makes other
+   * requests wait for its memory. Any other unfinished request waits for others, and is dropped when its client disconnects.
    */
   isWorking = false
   /** Later requests of the connection do not start before this one is finished. */
@@ -75,9 +75,9 @@ export class Exchange<Response = unknown> {
   private allowedRequest: unknown = null
   /** Holds the bytes of the response. The connection releases it once they are written. */
   memory: ResponseMemory | null = null
-  /** Who pays for this request; null while there are no client quotas. */
+  /** The quota usage to which this request is charged; null while there are no client quotas. */
   usage: ClientUsage | null = null
-  /** How long the client has to wait after the response. It starts no further request until then. */
+  /** The throttle time: the client starts no further request for this long after the response. */
   throttleTimeMs = 0
   /** When the request arrived, or when a fetch stopped waiting for records. */
   startUs: number
@@ -106,7 +106,7 @@ export class Exchange<Response = unknown> {
     return this.frame.subarray(this.bodyStart, this.bodyEnd)
   }
 
-  /** Applies what the check of the client's rights decided. `allowedRequest` is null if it is the whole request. */
+  /** Applies the authorization result. `allowedRequest` is null if it is the whole request. */
   restrict({ complete, topicError }: Restriction, allowedRequest: unknown): void {
     this.complete = complete ?? null
     this.topicError = topicError ?? null
@@ -118,7 +118,7 @@ export class Exchange<Response = unknown> {
     this.frame = NO_BYTES
   }
 
-  /** Starts no later request of the connection until the returned function is called, or this request has ended. */
+  /** Starts no later request of the connection until the returned function is called, or this request has finished. */
   hold(): () => void {
     this.isHolding = true
     return () => {
@@ -197,7 +197,7 @@ export class Exchange<Response = unknown> {
     onAnswer?.(response as never)
   }
 
-  /** The time that the node has worked for the client also counts. */
+  /** Processing time counts toward the quota too. */
   private throttle(): void {
     if (this.usage !== null) this.throttleTimeMs = Math.max(this.throttleTimeMs, this.usage.answered())
   }

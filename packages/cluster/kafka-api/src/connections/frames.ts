@@ -92,7 +92,7 @@ export class FrameAssembler {
     return frame
   }
 
-  /** Assembles the next frame as far as it has arrived, and returns whether it is whole. Throws as `next` does. */
+  /** Assembles the next frame as far as it has arrived, and returns whether it is complete. Throws as `next` does. */
   assemble(): boolean {
     this.whole ??= this.read()
     return this.whole !== null
@@ -198,7 +198,7 @@ function copyOf(bytes: Uint8Array): Uint8Array {
   return copy
 }
 
-/** Says what the client probably did wrong, and what to change. */
+/** Describes what the client probably did wrong, and what to change. */
 function explainLength(length: number, maxFrameBytes: number): string {
   const word = length >>> 0
   if (word >>> 16 === 0x1603)

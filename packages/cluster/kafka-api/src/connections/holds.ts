@@ -4,26 +4,26 @@ import type { ConnectionHost } from './connection-host.ts'
 import type { PendingRequests } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
 
-/** A tiny quota can ask for a wait of days, during which nobody would notice that the client has gone. */
+/** A tiny quota can require a throttle time of days, during which a disconnect would go unnoticed. */
 const LONGEST_MUTE_MS = 300_000
 
 /**
- * Why a connection does not start its next request. Whatever ends a hold makes the connection advance.
+ * Why a connection does not start its next request. Whatever releases a hold makes the connection advance.
  *
- * | hold | while | ends with | bound |
+ * | hold | while | released by | bound |
  * |---|---|---|---|
- * | `unread` | the send buffer is full | the client's reading or leaving | `connections.max.idle.ms`, the response budget |
- * | `quota` | the client is throttled | a timer, or the client's leaving | {@link LONGEST_MUTE_MS} |
+ * | `unread` | the send buffer is full | the client reads or disconnects | `connections.max.idle.ms`, the response budget |
+ * | `quota` | the client is throttled | a timer, or a disconnect | {@link LONGEST_MUTE_MS} |
  * | `pending` | too many requests or responses are pending | a written response | the timeout of the oldest request |
  * | `memory` | the request budget is exhausted | room, or this connection's turn to exceed it | the turns of those who came first |
- * | `order` | the last request must not be overtaken | its handler, at the latest its end | the timeout of that request |
+ * | `order` | the last request must not be overtaken | its handler, at the latest its completion | the timeout of that request |
  * | `turn` | other clients are served | a timer | one turn of the event loop |
  */
 export type Hold = 'unread' | 'quota' | 'pending' | 'memory' | 'order' | 'turn'
 
 /** The connection, as its holds see it. */
 interface Held extends BudgetWaiter {
-  /** A hold may have ended. */
+  /** A hold may have been released. */
   advanceSoon(): void
 }
 
@@ -63,7 +63,7 @@ export class Holds extends Deadline {
     return !this.hasClient || this.pending.isBlocked || this.isWaiting
   }
 
-  /** Begins the throttle time, or makes it longer. The client was told of it, and waits as well (KIP-219). */
+  /** Starts or extends the throttle time. The client was notified of it, and waits as well (KIP-219). */
   muteFor(ms: number): void {
     const { wheel, world } = this.host
     const forMs = Math.min(ms, LONGEST_MUTE_MS)
@@ -87,7 +87,7 @@ export class Holds extends Deadline {
   }
 
   /**
-   * The requests that a client leaves behind are not throttled: they are few, they count for its quota, and later they
+   * The requests that a client leaves behind are not throttled: they are few, they count toward its quota, and later they
    * could overwrite what it sends through its next connection.
    */
   clientLeft(): void {
@@ -112,7 +112,7 @@ export class Holds extends Deadline {
     const { connection } = this
     const { requestBudget } = this.host
     if (!requestBudget.exhausted || connection.heldBytes <= LIMITS.exemptRequestBytes) return false
-    // The end of a pending request makes room. Without one, the rest of the frame may have to come first.
+    // A pending request frees memory when it completes. Without one, the rest of the frame may have to arrive first.
     return connection.hasPendingRequests || !requestBudget.mayExceed(connection)
   }
 }

@@ -13,7 +13,7 @@ import type { RefusedLogins } from '../authentication/refused-logins.ts'
 import { NO_ANSWER, type SaslExchange, type SaslStep } from '../authentication/sasl-exchange.ts'
 import type { Mechanism } from '../authentication/settings.ts'
 
-/** A client that has not logged in after so many checks is disconnected. They are seconds, except while the node stands still. */
+/** A client that has not authenticated after this many checks is disconnected. They run once a second, except during a process pause. */
 const MAX_CHECKS = 30
 
 const KERBEROS = 'Kerberos is not supported: clients can use SCRAM-SHA-512 or OAUTHBEARER instead'
@@ -21,7 +21,7 @@ const KERBEROS = 'Kerberos is not supported: clients can use SCRAM-SHA-512 or OA
 type Accepted = Extract<SaslStep, { kind: 'accepted' }>
 type Respond = (response: SaslAuthenticateResponse) => void
 
-/** What the logins of a listener share. */
+/** What the SASL sessions of a listener share. */
 export interface LoginHost {
   readonly world: World
   readonly authenticator: Authenticator
@@ -29,14 +29,14 @@ export interface LoginHost {
 }
 
 /**
- * The login of a connection with SASL. Before it only ApiVersions is served. The client can log in again on the same connection, and must do so before
- * the login expires (KIP-368).
+ * The SASL session of a connection. Before authentication only ApiVersions is served. The client can re-authenticate on the same connection, and must do so
+ * before the session expires (KIP-368).
  */
 export class Login {
   private readonly connection: Connection
   private readonly host: LoginHost
   private checks = 0
-  /** Null before the handshake, and after the login. */
+  /** Null before the handshake, and after authentication. */
   private exchange: SaslExchange | null = null
   private mechanism = ''
   /** After a handshake of version 0 the messages of the mechanism are frames without a header. */
@@ -52,7 +52,7 @@ export class Login {
     connection.maxRequestBytes = host.authenticator.settings.maxRequestBytes
   }
 
-  /** Whether a request may be served now. Closes the connection of a client that must log in first. */
+  /** Whether a request may be served now. Closes the connection of a client that must authenticate first. */
   admits(frame: Uint8Array): boolean {
     if (this.isRefused) return false
     if (this.bareMessages && this.exchange !== null) {
@@ -61,16 +61,17 @@ export class Login {
     }
     const apiKey = ((frame[0] as number) << 8) | (frame[1] as number)
     if (apiKey === SaslHandshakeApi.key || apiKey === SaslAuthenticateApi.key) return true
-    if (!this.isLoggedIn && apiKey !== ApiVersionsApi.key) return this.close('login-missing', 'it did not log in')
+    if (!this.isLoggedIn && apiKey !== ApiVersionsApi.key)
+      return this.close('login-missing', 'the client did not authenticate')
     // Requests that arrived in time are served, however long the node has held them back.
     if (this.connection.arrivedUs <= this.expiresUs) return true
-    return this.close('login-expired', 'its login has expired, and it did not log in again')
+    return this.close('login-expired', 'the SASL session expired, and the client did not re-authenticate')
   }
 
   /** Called every second. */
   checkTimeout(): void {
     if (this.isLoggedIn || this.isRefused || ++this.checks <= MAX_CHECKS) return
-    this.close('login-missing', `it did not log in within ${MAX_CHECKS} seconds`)
+    this.close('login-missing', `the client did not authenticate within ${MAX_CHECKS} seconds`)
   }
 
   /** The connection is closed. */
@@ -119,7 +120,11 @@ export class Login {
     const { name } = this.connection.caller.principal
     if (step.kind === 'refused') this.refuse(step.user, step.reason, respond)
     else if (this.isLoggedIn && step.user !== name)
-      this.refuse(step.user, `the connection belongs to ${name}, who cannot become another user`, respond)
+      this.refuse(
+        step.user,
+        `the connection is authenticated as ${name}, and re-authentication cannot change the user`,
+        respond,
+      )
     else this.accept(step, respond)
   }
 
@@ -138,7 +143,7 @@ export class Login {
     respond({ ...RESPONSE, authBytes: answer, sessionLifetimeMs: lifetimeMs === Infinity ? 0 : Math.floor(lifetimeMs) })
   }
 
-  /** Every refusal has the same message and the same delay, so that the client does not learn whether the user exists. */
+  /** Every failure has the same message and the same delay, so that the client does not learn whether the user exists. */
   private refuse(user: string, reason: string, respond: Respond): void {
     const { world, authenticator } = this.host
     this.isRefused = true

@@ -3,15 +3,15 @@ import type { ConnectionHost } from './connection-host.ts'
 import { type Exchange, releaseAll, type ResponseMemory } from './exchange.ts'
 
 /**
- * The requests of a connection from their start until their responses are written, in the order of arrival, and what
- * they are charged with in the budgets of the listener.
+ * The requests of a connection from their start until their responses are written, in the order of arrival, and the bytes that
+ * are charged for them to the budgets of the listener.
  */
 export class PendingRequests {
   /** The send buffer of the socket is full. */
   isBlocked = false
   private readonly host: ConnectionHost
   private exchanges: Exchange[] = []
-  /** What the requests had when they started. */
+  /** The size of the requests when they started. */
   private requestBytes = 0
   /** The charge for requests that have just started, or on which the node works. */
   private workingBytes = 0
@@ -71,7 +71,7 @@ export class PendingRequests {
     this.host.requestBudget.charge(exchange.chargedBytes)
   }
 
-  /** Charges the requests with what they keep now. Returns whether one of them has ended or begun to wait. */
+  /** Charges the memory that the requests retain now. Returns whether one of them has finished or started to wait. */
   recount(): boolean {
     let working = 0
     let waiting = 0

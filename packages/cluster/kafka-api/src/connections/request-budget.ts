@@ -4,9 +4,9 @@ import { BUDGETS } from '@millrace/base'
 export interface BudgetWaiter {
   /** Whether it is charged with requests that have started. */
   readonly hasPendingRequests: boolean
-  /** Whether it has begun a large request, and would go on with it if the budget had room. */
+  /** Whether it has begun a large request, and would continue reading it if the budget had room. */
   readonly wantsToRead: boolean
-  /** What it is charged with. */
+  /** The bytes charged to it. */
   readonly heldBytes: number
   /** How much of an incomplete request has arrived. */
   readonly arrivedBytes: number
@@ -14,7 +14,7 @@ export interface BudgetWaiter {
   budgetAvailable(): void
 }
 
-/** For so many checks a request may exceed the budget while others wait. They are seconds, as long as most clients wait for a response. */
+/** For this many checks, one per second, a request may exceed the budget while others wait. Most clients time out after that long. */
 const MAX_CHECKS = 30
 
 const NOBODY: ReadonlySet<BudgetWaiter> = new Set()
@@ -30,7 +30,7 @@ interface Exceeding {
 /**
  * Limits the memory that the requests of all connections of a listener take, incomplete ones included. A charge never
  * fails, because the bytes have already arrived; a connection that finds the budget exhausted stops reading and waits
- * for room. One connection at a time may go on, so that a request that is larger than the whole budget is served too,
+ * for room. One connection at a time may continue, so that a request that is larger than the whole budget is served too,
  * and so are several that fill it together.
  *
  * Requests that wait for others, such as members of their group, records or followers, can do so for minutes, and what
@@ -72,7 +72,7 @@ export class RequestBudget {
 
   /**
    * The connections that hold up the others: the budget was exhausted during the whole time since the previous call, and
-   * they could have gone on with their requests, but nothing has arrived. Call it every second.
+   * they could have continued their requests, but nothing has arrived. Call it every second.
    */
   silent(): ReadonlySet<BudgetWaiter> {
     const wasExhausted = this.stayedExhausted && this.exhausted
@@ -116,7 +116,7 @@ export class RequestBudget {
   }
 
   /**
-   * Whether this connection may go on reading although the budget is exhausted: at once if it is not the others who
+   * Whether this connection may continue reading although the budget is exhausted: at once if it is not the others who
    * exhaust it. Call {@link stopExceeding} when its request was served.
    */
   mayExceed(waiter: BudgetWaiter): boolean {
@@ -125,14 +125,14 @@ export class RequestBudget {
     return this.exceeding?.waiter === waiter || this.probed.get(waiter) === waiter.arrivedBytes
   }
 
-  /** The request was served or given up. The next connection may exceed the budget now. */
+  /** The request was served or abandoned. The next connection may exceed the budget now. */
   stopExceeding(waiter: BudgetWaiter): void {
     if (this.exceeding?.waiter !== waiter) return
     this.exceeding = null
     if (this.exhausted) this.letNextExceed(false)
   }
 
-  /** Nobody can tell whether a connection is alive that does not read, so each one reads once more. */
+  /** A dead connection cannot be detected without reading from it, so each one reads once more. */
   private probe(): void {
     for (const waiter of this.waiters) {
       if (!waiter.wantsToRead) continue

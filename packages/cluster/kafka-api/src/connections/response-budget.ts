@@ -1,11 +1,11 @@
 import { type ByteStream, LIMITS } from '@millrace/base'
 
-/** What a client has to read within the time after which it counts as stalled. */
+/** The bytes that a client must read within the stall timeout. */
 const PROGRESS_BYTES = 256 * 1024
 
 /**
  * Counts the response bytes of all connections of a listener: being read from the log, waiting to be written, or
- * written and not yet taken by the socket. While the budget is exhausted, each response has less, which slows down
+ * written and not yet taken by the socket. While the budget is exhausted, each response is smaller, which slows down
  * clients that read slowly, and clients that read nothing are disconnected.
  */
 export class ResponseBudget {
@@ -28,13 +28,13 @@ export class ResponseBudget {
     this.charged -= bytes
   }
 
-  /** How many bytes a response may have now that could have `bytes`. */
+  /** Reduces a response size limit of `bytes` to what the budget allows now. */
   allowance(bytes: number): number {
     return this.charged + bytes <= this.limit ? bytes : Math.min(bytes, LIMITS.reducedResponseBytes)
   }
 }
 
-/** Notices whether a client reads a large response slowly, or not at all. */
+/** Detects whether a client reads a large response slowly, or not at all. */
 export class ReadProgress {
   private unsentBefore = 0
 

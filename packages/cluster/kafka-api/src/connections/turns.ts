@@ -7,11 +7,11 @@ export const TURN_US = 10_000
 interface Work<T> {
   readonly items: readonly T[]
   take(item: T, at: number): void
-  /** All items were taken. */
+  /** All items were processed. */
   done(): void
 }
 
-/** Works through a client's list, with pauses in which others are served. It ends when the client disconnects, unless somebody else wants to know the result. */
+/** Processes a client's list, yielding to other clients in between. It stops when the client disconnects, unless an observer needs the result. */
 export function inTurns<T>(
   exchange: Pick<Exchange, 'finished' | 'onAnswer' | 'connection'>,
   { items, take, done }: Work<T>,

@@ -5,14 +5,14 @@ import { type Failure, NO_AUTHORIZER, onCluster } from '../access/access.ts'
 import type { Handler } from '../services.ts'
 import { type ErrorResponse, forwardToController } from './forwarding.ts'
 
-/** The most comparisons of filters with rules. The answer has the rules that match for each filter. */
+/** The maximum number of comparisons between filters and ACLs. The response lists the matching ACLs for each filter. */
 const MAX_COMPARISONS = 1_000_000
 const TOO_MANY_FILTERS: Failure = {
   errorCode: ErrorCode.INVALID_REQUEST,
-  errorMessage: 'so many filters cannot be compared with so many rules: send them in several requests',
+  errorMessage: 'too many filters for this number of ACLs: split them across several requests',
 }
 
-/** The controller decides about rules. Without an authorizer they would have no effect, so they are refused. */
+/** The controller creates and deletes ACLs. Without an authorizer they would have no effect, so the requests are rejected. */
 export const createAcls = withAuthorizer(createAclsError)
 export const deleteAcls: Handler<DeleteAclsRequest, DeleteAclsResponse> = (exchange, request, services) => {
   if (request.filters.length > 1 && needsTooMuch(request, services.broker.image.acls))
@@ -34,7 +34,7 @@ function withAuthorizer<Request, Response>(
   }
 }
 
-/** A filter that names a resource is only compared with the rules for that one. */
+/** A filter that names a resource is only compared with the ACLs of that resource. */
 function needsTooMuch({ filters }: DeleteAclsRequest, acls: Acls): boolean {
   let comparisons = 0
   return filters.some(({ resourceTypeFilter: type, resourceNameFilter: name }) => {

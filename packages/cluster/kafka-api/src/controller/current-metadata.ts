@@ -2,7 +2,7 @@ import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
 
 /**
- * Goes on with a request once this broker knows what the controller knows, because another broker may have created a
+ * Continues a request once this broker has caught up with the controller, because another broker may have created a
  * topic a moment ago. Later requests of the connection wait for that, so that none overtakes it. The request must not
  * refer to the bytes that the client has sent.
  */
@@ -11,7 +11,7 @@ export function withCurrentMetadata(exchange: Exchange, { metadataRefresh }: Ser
   const release = exchange.hold()
   metadataRefresh.refresh(() => {
     release()
-    // The client may have gone, and may have sent something newer through another connection.
+    // The client may have disconnected, and may have sent something newer through another connection.
     if (!exchange.finished) exchange.connection.guard(goOn)
   })
 }

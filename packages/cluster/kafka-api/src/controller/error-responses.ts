@@ -1,4 +1,4 @@
-// The responses to forwarded requests that the controller did not decide, one for each forwarded API.
+// The error responses to forwarded requests that the controller did not handle, one for each forwarded API.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type {
   AddRaftVoterResponse,

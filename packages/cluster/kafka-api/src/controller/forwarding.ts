@@ -7,23 +7,23 @@ import type { Handler } from '../services.ts'
 const DEFAULT_TIMEOUT_MS = 30_000
 const MAX_TIMEOUT_MS = 300_000
 
-/** The most topics, resources, rules or users in a request. The controller decides about all of them in one turn. */
+/** The maximum number of topics, resources, ACLs or users in a request. The controller handles all of them in one turn. */
 export const MAX_FORWARDED_ITEMS = 20_000
 
-/** The requests for which the controller has a quota. Their responses begin with the time for which the client must wait. */
+/** The requests for which the controller has a quota. Their responses begin with the throttle time. */
 const LIMITED_BY_CONTROLLER: ReadonlySet<number> = new Set([
   CreateTopicsApi.key,
   DeleteTopicsApi.key,
   CreatePartitionsApi.key,
 ])
 
-/** Why the controller did not decide, as responses carry it. */
+/** Why the controller did not handle a request, as responses carry it. */
 export interface ForwardingError {
   readonly errorCode: ErrorCode
   readonly errorMessage: string
 }
 
-/** Builds the response of one API for a request that the controller did not decide. */
+/** Builds the response of one API for a request that the controller did not handle. */
 export type ErrorResponse<Request, Response> = (request: Request, error: ForwardingError, version: number) => Response
 
 /**
@@ -57,7 +57,7 @@ export function forwardToController<Request, Response>(
 const CARRIED_OUT: ForwardingError = { errorCode: ErrorCode.NONE, errorMessage: '' }
 const TOO_MANY_ITEMS: ForwardingError = {
   errorCode: ErrorCode.INVALID_REQUEST,
-  errorMessage: `more than ${MAX_FORWARDED_ITEMS} at once: send several requests`,
+  errorMessage: `more than ${MAX_FORWARDED_ITEMS} items in one request: split them across several requests`,
 }
 
 function hasTooManyItems(request: unknown): boolean {
@@ -68,7 +68,7 @@ function firstInt32({ buffer, byteOffset }: Uint8Array): number {
   return new DataView(buffer, byteOffset).getInt32(0)
 }
 
-/** A request with a timeout of 0 waits for the decision, too: librdkafka takes its REQUEST_TIMED_OUT for success, and would hide a refusal. */
+/** A request with a timeout of 0 waits for the decision, too: librdkafka takes its REQUEST_TIMED_OUT for success, and would hide a rejection. */
 function timeoutOf(request: unknown): number {
   const { timeoutMs = 0 } = request as { readonly timeoutMs?: number }
   return timeoutMs > 0 ? timeoutMs : DEFAULT_TIMEOUT_MS
@@ -80,9 +80,9 @@ function forwardingError(error: ErrorCode): ForwardingError {
 
 function explain(error: ErrorCode): string {
   if (error === ErrorCode.NOT_CONTROLLER)
-    return 'there is no active controller; try again when the controller quorum has elected one'
+    return 'there is no active controller; retry when the controller quorum has elected one'
   if (error === ErrorCode.REQUEST_TIMED_OUT)
-    return 'the controller did not respond in time; the request may still be carried out'
+    return 'the controller did not respond in time; the request may still be applied'
   if (error === ErrorCode.UNSUPPORTED_VERSION)
     return 'the active controller runs an older release that does not support this request: upgrade it'
   if (error === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)

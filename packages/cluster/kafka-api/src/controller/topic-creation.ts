@@ -37,7 +37,7 @@ export class TopicCreation {
 
   /**
    * The error for a topic that does not exist; LEADER_NOT_AVAILABLE when it can be created. All registered brokers
-   * count for the replication factor, stopped ones too: they create their replicas when they are back. Internal topics
+   * count toward the replication factor, stopped ones too: they create their replicas when they are back. Internal topics
    * are created by their coordinators.
    */
   errorFor(name: string): ErrorCode {
@@ -83,12 +83,12 @@ export class TopicCreation {
     })
   }
 
-  /** The client does not learn the reason: it gets LEADER_NOT_AVAILABLE, and asks again. */
+  /** The client does not learn the reason: it gets LEADER_NOT_AVAILABLE, and retries. */
   private logRefusals({ topics }: CreateTopicsResponse, clientId: string | null): void {
     for (const { name, errorCode, errorMessage } of topics) {
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
       const fields = { topic: name, clientId, error: errorName(errorCode), reason: errorMessage }
-      this.log.warn(fields.error, fields, 'cannot create a topic that a client asked for')
+      this.log.warn(fields.error, fields, 'cannot auto-create a topic that a client requested')
     }
   }
 }

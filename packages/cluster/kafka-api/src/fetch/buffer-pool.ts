@@ -17,7 +17,7 @@ export interface BufferPoolOptions {
 
 /**
  * The buffers into which records are read from the log before they are sent to clients. They are reused because
- * external memory counts for the garbage collector, which would otherwise run after every few megabytes. The pool
+ * external memory adds pressure on the garbage collector, which would otherwise run after every few megabytes. The pool
  * allocates on demand. A buffer that is not returned in time is left to its borrower and replaced, so that slow clients
  * cost memory but do not block others.
  */
@@ -69,7 +69,7 @@ export class BufferPool {
     this.free.push(buffer)
   }
 
-  /** Gives up buffers of slow clients and frees idle ones. Called every second. */
+  /** Abandons the buffers of slow clients and frees idle ones. Called every second. */
   trim(): void {
     const now = this.clock.monotonicUs()
     for (const [buffer, sinceUs] of this.borrowed) {

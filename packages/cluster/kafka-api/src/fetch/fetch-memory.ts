@@ -2,7 +2,7 @@ import { LIMITS } from '@millrace/base'
 import type { ReadMemory } from '@millrace/storage'
 import { type BufferPool, bufferBytes } from './buffer-pool.ts'
 
-/** The most record bytes in one response, unless a single batch is larger. */
+/** The maximum number of record bytes in one response, unless a single batch is larger. */
 export const maxResponseBytes = (): number => LIMITS.buffersPerFetch * LIMITS.fetchPieceBytes
 /** Each read starts at a new cache line. */
 const ALIGNMENT = 64
@@ -15,7 +15,7 @@ const ALIGNMENT = 64
 export class FetchMemory implements ReadMemory {
   private readonly pool: BufferPool
   private buffers: Uint8Array[] = []
-  /** Each ends a loan of the tail cache. */
+  /** Each releases memory that was borrowed from the tail cache. */
   private loans: (() => void)[] = []
   /** How much of the last buffer is taken. */
   private usedBytes = 0
@@ -58,7 +58,7 @@ export class FetchMemory implements ReadMemory {
     if (this.released) this.returnBuffers()
   }
 
-  /** A read was given up while the disk may still write to this memory. So none of it is reused: the pool replaces buffers that are not returned. */
+  /** A read was abandoned while the disk may still write to this memory. So none of it is reused: the pool replaces buffers that are not returned. */
   forfeit(): void {
     this.isForfeited = true
   }

@@ -142,7 +142,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * The most that can be available. It is at least 1, because a limit below the smallest batch still returns one batch.
+   * An upper bound for the available bytes. It is at least 1, because a limit below the smallest batch still returns one batch.
    */
   get maxAvailableBytes(): number {
     return Math.max(1, this.limits.maxBytes)
@@ -209,7 +209,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
 
   private moveBehind(slice: LogSlice): void {
     this.nextOffset = slice.nextOffset
-    // The high watermark may have risen since `refresh`. A response must not contain records above the watermark that
+    // The high watermark may have advanced since `refresh`. A response must not contain records above the watermark that
     // it reports.
     this.highWatermark = Math.max(this.highWatermark, slice.nextOffset)
     if (this.limits.isolation === 1) this.lastStableOffset = Math.max(this.lastStableOffset, slice.nextOffset)
@@ -219,7 +219,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     return Math.max(0, this.maxBytes - this.bytes)
   }
 
-  /** Whether the replica has more records behind those that were read, and is still valid for this fetch. */
+  /** Whether the replica has more records after those that were read, and is still valid for this fetch. */
   get hasMore(): boolean {
     return this.nextOffset < this.highWatermark && this.availableFrom(this.nextOffset) > 0
   }

@@ -42,7 +42,7 @@ export interface FetchResult {
   readonly version: number
   readonly correlationId: number
   readonly error: ErrorCode
-  /** How long the client has to wait before its next request. */
+  /** The throttle time before the client's next request. */
   readonly throttleTimeMs: number
   /** 0: no session. */
   readonly sessionId: number
@@ -56,7 +56,7 @@ export interface FetchResult {
 
 /** The first version that names topics by id (KIP-516). */
 export const TOPIC_IDS_SINCE = 13
-/** The first version that tells clients the current leader (KIP-951). */
+/** The first version that returns the current leader (KIP-951). */
 export const CURRENT_LEADER_SINCE = 16
 const FLEXIBLE_SINCE = FetchApi.flexible ?? 0
 const uuidCodec = uuid.bind({ version: 0, flexible: true, tagged: false })

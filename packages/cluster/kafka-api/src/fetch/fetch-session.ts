@@ -32,7 +32,7 @@ export class SessionPartition extends FetchPartition {
   }
 
   /**
-   * Whether the next response must include the partition because something has changed; it then counts as sent. An
+   * Whether the next response must include the partition because something has changed; it then is treated as sent. An
    * error resets the known high watermark, so that the end of the error is reported too.
    */
   takeChange(): boolean {
@@ -55,7 +55,7 @@ export interface SessionFetch {
 }
 
 /**
- * The partitions that one client fetches again and again (KIP-227), so that requests and responses contain only
+ * The partitions that one client fetches repeatedly (KIP-227), so that requests and responses contain only
  * changes. Fetches read into the partition objects of the session and wait with them, so a waiting fetch allocates
  * nothing per partition.
  */
@@ -133,7 +133,7 @@ export class FetchSession {
   }
 
   /**
-   * The current fetch has ended. Partitions that returned records are read last next time, so that a busy one does not
+   * The current fetch has completed. Partitions that returned records are read last next time, so that a busy one does not
    * starve the others.
    */
   endFetch(): void {

@@ -31,7 +31,7 @@ type State = 'new' | 'waiting' | 'ready' | 'reading' | 'ended'
  * A fetch from its start until everything is read. While fewer than `min.bytes` are available it waits: in the timing
  * wheel for its timeout, and in the watches of its partitions. When a partition changes, only that one is checked
  * again, and everything that changed in one turn is read together at the end of the turn. Batches without records,
- * which compaction leaves, do not count as a result: the fetch reads on behind them, and waits again when nothing
+ * which compaction leaves, do not count as a result: the fetch continues reading after them, and waits again when nothing
  * follows.
  */
 export class PendingFetch extends Deadline implements PartitionFetch {
@@ -47,7 +47,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   /** Some partition must be reported at once: it has an error, or another replica to read from. */
   private needsResponse = false
   private remainingBytes = 0
-  /** What this fetch is charged with in the response budget while it reads. */
+  /** The bytes charged to the response budget while this fetch reads. */
   private chargedBytes = 0
   private activeReads = 0
   /** Whether a partition has already been allowed to exceed the limits with its first batch. */
@@ -266,7 +266,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   }
 
   /**
-   * All batches so far had no records: reads on, or waits for more. Returns false when the response must be sent
+   * All batches so far had no records: continues reading, or waits for more. Returns false when the response must be sent
    * without records.
    */
   private continueBehindSkipped(): boolean {
@@ -289,7 +289,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
 }
 
 /**
- * The nearest error that the version knows, because clients treat unknown errors as fatal. KAFKA_STORAGE_ERROR exists
+ * The nearest error that the version supports, because clients treat unknown errors as fatal. KAFKA_STORAGE_ERROR exists
  * since version 6, OFFSET_NOT_AVAILABLE since version 11.
  */
 function knownError(error: ErrorCode, version: number): ErrorCode {

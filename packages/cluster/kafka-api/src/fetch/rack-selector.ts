@@ -5,7 +5,7 @@ import type { Services } from '../services.ts'
 const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
 /**
- * Selects the replica that a consumer in this rack reads from, as `replica.selector.class` says; null when it is always
+ * Selects the replica that a consumer in this rack reads from, according to `replica.selector.class`; null when it is always
  * the leader.
  */
 export function selectorFor(services: Services, rack: string): ReplicaSelector | null {

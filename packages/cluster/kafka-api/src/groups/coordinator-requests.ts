@@ -20,7 +20,7 @@ export interface CoordinatorRequest<R, Result> {
 /**
  * Asks the coordinator of one group and responds to the client, now or much later. The coordinator request must not
  * refer to the bytes of the client's request, which are released. When the client disconnects, the coordinator request
- * is dropped, unless somebody else wants to know what it has changed.
+ * is dropped, unless an observer needs its result.
  */
 export function askCoordinator<R, Response>(
   exchange: Exchange<Response>,
@@ -33,13 +33,13 @@ export function askCoordinator<R, Response>(
 interface Questions<R, Result, Response> {
   readonly requests: readonly CoordinatorRequest<R, Result>[]
   respond(results: readonly Result[]): Response
-  /** The requests change the groups, so each outcome must be in the answer, which is then about as long as the request. Default false. */
+  /** The requests change the groups, so each outcome must be in the response, which is then about as long as the request. Default false. */
   readonly areChanges?: boolean
 }
 
 /**
  * Asks about several groups, which must be different ones. `respond` gets the results in the order of the requests once all have arrived. The
- * answer has a limit: groups beyond it fail with COORDINATOR_LOAD_IN_PROGRESS, on which clients ask for these again.
+ * response size is limited: groups beyond it fail with COORDINATOR_LOAD_IN_PROGRESS, on which clients retry them.
  */
 export function askCoordinators<R, Result, Response>(
   exchange: Exchange<Response>,

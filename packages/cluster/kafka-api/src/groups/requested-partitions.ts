@@ -51,7 +51,7 @@ export function entriesByTopic<T extends RequestedTopic>(topics: readonly T[]): 
   return [...Map.groupBy(topics, ({ topicId, name }) => `${topicId}/${name}`).values()]
 }
 
-/** Each topic and partition once, with what the request says last. Clients read the answer into a map. */
+/** Each topic and partition once, with its last entry in the request. Clients read the response into a map. */
 function withoutRepeats<P extends RequestedPartition>(
   topics: readonly TopicWithPartitions<P>[],
 ): readonly TopicWithPartitions<P>[] {

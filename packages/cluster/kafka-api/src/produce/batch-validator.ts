@@ -45,7 +45,7 @@ const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
 }
 
 /**
- * What a batch may have when it is decompressed, if the topic does not allow more for a batch without compression. Every record is checked on the main
+ * The maximum decompressed size of a batch, unless the topic allows larger uncompressed batches. Every record is checked on the main
  * thread, and a megabyte can decompress to millions of them.
  */
 const MAX_DECOMPRESSED_BYTES = 32 * 1024 * 1024
@@ -63,7 +63,7 @@ interface Produced {
 
 /**
  * Checks the batches of a Produce request and converts them to what the topic stores. Every record is checked, those of
- * compressed batches too, as in Kafka: retention and searches by time rely on the largest timestamp in the batch
+ * compressed batches too, as in Kafka: retention and lookups by timestamp rely on the largest timestamp in the batch
  * header, which some clients set wrongly, and a batch whose records do not match its header would stop every consumer.
  * A compressed batch is stored as it arrived, unless the topic has another codec.
  */
@@ -120,7 +120,7 @@ export class BatchValidator {
     world.compute.inflate(codec(batch, 0) ?? 'none', recordsSection(batch, 0), limit, done)
   }
 
-  /** Returns true if the records are being compressed anew. */
+  /** Returns true if the records are being recompressed. */
   private checkRecords(produced: Produced, records: Uint8Array): boolean {
     const { partition, batch, topic } = produced
     const result = checkProducedRecords(batch, records, topic.rules, this.request.nowMs)
@@ -171,7 +171,7 @@ export class BatchValidator {
   }
 }
 
-/** The records of a small batch; null when it is large or corrupt, which the other thread finds out. */
+/** The records of a small batch; null when it is large or corrupt, which the other thread detects. */
 function decompressSmall(batch: Uint8Array): Uint8Array | null {
   const current = codec(batch, 0) ?? 'none'
   if (current !== 'none' && batch.length > LIMITS.syncCompressedBytes) return null

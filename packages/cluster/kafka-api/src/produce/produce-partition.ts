@@ -39,7 +39,7 @@ export class ProducePartition {
     this.records = records
   }
 
-  /** Drops the references to the bytes of the request and to the replica. What is counted later remains. */
+  /** Drops the references to the bytes of the request and to the replica. What the metrics need remains. */
   release(): void {
     if (this.batch !== null && this.replica !== null) {
       this.writtenTo = this.replica.topicId

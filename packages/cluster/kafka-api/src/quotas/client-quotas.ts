@@ -6,7 +6,7 @@ import { ClientUsage } from './client-usage.ts'
 import { FetchQuota } from './fetch-quota.ts'
 import { quotaWindows } from './quota-windows.ts'
 
-/** What clients send before the broker knows who they are. One that fails to log in again and again must not delay others. */
+/** The requests that clients send before authentication. A client that keeps failing to authenticate must not delay others. */
 export const BEFORE_LOGIN: ReadonlySet<number> = new Set([
   ApiVersionsApi.key,
   SaslHandshakeApi.key,
@@ -15,8 +15,8 @@ export const BEFORE_LOGIN: ReadonlySet<number> = new Set([
 const NONE: ReadonlyMap<string, ClientQuota> = new Map()
 
 /**
- * How much clients may send, receive and keep this node busy. All listeners of the node count together, and each node
- * for itself, as in Kafka. The limits come from the cluster's metadata.
+ * The produce, fetch and request quotas of clients. They apply across all listeners of a node, and to each node
+ * separately, as in Kafka. The limits come from the cluster's metadata.
  */
 export class ClientQuotas {
   private readonly broker: BrokerContext
@@ -33,7 +33,7 @@ export class ClientQuotas {
     this.windows = quotaWindows(broker.config.properties)
   }
 
-  /** A request has arrived. Finds out who must pay for it, and counts its bytes. Without quotas this is two comparisons. */
+  /** A request has arrived. Finds the quotas that apply to it, and records its bytes. Without quotas this is two comparisons. */
   received(exchange: Exchange, bytes: number): void {
     const { quotas } = this.broker.image
     if (quotas !== this.known) this.changed(quotas)
@@ -42,13 +42,13 @@ export class ClientQuotas {
     if (exchange.api.key === ProduceApi.key) exchange.throttleTimeMs = exchange.usage.produced(bytes)
   }
 
-  /** The clients that had to wait, with the quota that made them wait. */
+  /** The throttled clients, with the quota that throttled them. */
   *throttled(): Iterable<{ readonly quota: string; readonly meter: ClientMeter<unknown> }> {
     for (const meters of [this.produce, this.fetch, this.request])
       for (const meter of meters.all) if (meter.throttledMs > 0) yield { quota: meters.quota, meter }
   }
 
-  /** Call it from time to time. */
+  /** Call periodically. */
   removeIdle(): void {
     for (const meters of [this.produce, this.fetch, this.request]) meters.removeIdle(this.nowMs)
   }
@@ -63,7 +63,7 @@ export class ClientQuotas {
     this.isLimited = this.produce.isLimited || this.fetch.isLimited || this.request.isLimited
   }
 
-  /** The usage of the client is kept with the connection, so that a request does not have to look for it. */
+  /** The usage of the client is cached on the connection, to avoid a lookup per request. */
   private usageOf({ connection, clientId }: Exchange): ClientUsage {
     const { caller, usage } = connection
     const id = clientId ?? ''

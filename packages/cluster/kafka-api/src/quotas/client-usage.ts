@@ -8,17 +8,17 @@ export interface ClientUsageParts {
   readonly clock: Clock
   readonly caller: Caller
   readonly clientId: string
-  /** The version of the meters, which may be others later. */
+  /** The version of the meters, which may be replaced later. */
   readonly version: number
   /** Null where the client has no limit. */
   readonly produce: Meter | null
   readonly fetch: ClientMeter<FetchQuota> | null
   readonly request: Meter | null
-  /** A client that keeps the node too busy waits at most this long for each request. */
+  /** The maximum throttle time per request for a client that exceeds its request quota. */
   readonly longestRequestWaitMs: number
 }
 
-/** Counts what the client of one connection uses of its quotas, and says how long it must wait. Usually in turn with others. */
+/** Records the quota usage of one connection's client, and computes its throttle time. The quotas are usually shared with others. */
 export class ClientUsage {
   private readonly parts: ClientUsageParts
   /** The limit is the one for which the time of the reservation was computed. */
@@ -38,12 +38,12 @@ export class ClientUsage {
     return parts.caller === caller && parts.clientId === clientId && parts.version === version
   }
 
-  /** The client has sent a produce request. Returns how long it must wait before the next request. */
+  /** The client has sent a produce request. Returns its throttle time. */
   produced(bytes: number): number {
     return use(this.parts.produce, bytes, this.nowMs)
   }
 
-  /** Whether records were withheld from the client, and it has not got them yet. */
+  /** Whether records were withheld from the client, and it has not received them yet. */
   get hasReservation(): boolean {
     return this.reserved !== null
   }
@@ -92,7 +92,7 @@ export class ClientUsage {
     this.reserved = null
   }
 
-  /** The node starts to work for this client. Returns false if it already does, or if the time does not count. */
+  /** The node starts to work for this client. Returns false if it already does, or if the time is not measured. */
   begin(): boolean {
     if (this.parts.request === null || this.busySinceUs >= 0) return false
     this.busySinceUs = this.parts.clock.monotonicUs()
@@ -104,7 +104,7 @@ export class ClientUsage {
     this.busySinceUs = -1
   }
 
-  /** A response is ready. Returns how long the client must wait because of the time that the node has worked for it. */
+  /** A response is ready. Returns the throttle time for the processing time that the client has used. */
   answered(): number {
     const { request, longestRequestWaitMs } = this.parts
     if (request === null) return 0
@@ -122,7 +122,7 @@ export class ClientUsage {
   }
 }
 
-/** The longest time that a response can name, which is 24 days. */
+/** The maximum throttle time that a response can carry: 24 days. */
 const LONGEST_WAIT_MS = 0x7fff_ffff
 const SENT_AT_ONCE = { waitMs: 0, isSent: true } as const
 
@@ -134,7 +134,7 @@ function use(meter: Meter | null, amount: number, nowMs: number, longestMs = Inf
   return throttle(meter, Math.min(meter.usage.waitMs(meter.limit, nowMs), longestMs))
 }
 
-/** Counts a wait, and returns it as a response can name it. */
+/** Records a throttle time, and returns it capped to what a response can carry. */
 function throttle(meter: ClientMeter<unknown>, forMs: number): number {
   const waitMs = Math.min(forMs, LONGEST_WAIT_MS)
   meter.throttledMs += waitMs

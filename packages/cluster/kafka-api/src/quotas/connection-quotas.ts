@@ -6,25 +6,25 @@ import { quotaWindows } from './quota-windows.ts'
 
 /** The connections of the node, or of one of its listeners. */
 export interface ConnectionScope {
-  /** In front of the names of its settings. */
+  /** The prefix of its settings. */
   readonly prefix: string
   readonly byHost: Map<string, number>
   readonly rate: UsageRate
   count: number
 }
 
-/** What a new connection may do: be served after `waitMs`, or nothing. */
+/** Whether a new connection is served after `waitMs`, or rejected. */
 export type Admission = { readonly waitMs: number } | { readonly limit: string; readonly refusal: string }
 
 const NO_QUOTAS: ReadonlyMap<string, ClientQuota> = new Map()
 
 /**
- * How many connections a node has, how many come from one address, and how fast new ones come. Every setting also exists
- * for a single listener. A connection that comes a little too fast waits for its turn; all others above a limit are
- * closed at once, because clients recover from that more quickly than from a server that does not answer.
+ * Limits the number of connections of a node, the number per address, and the connection creation rate. Every setting also exists
+ * for a single listener. A connection slightly above the rate is delayed; all others above a limit are
+ * closed at once, because clients recover from that more quickly than from a server that does not respond.
  */
 export class ConnectionQuotas {
-  /** How many connections were refused since the start, by the setting or quota. */
+  /** How many connections were rejected since the start, by the setting or quota. */
   readonly refused = new Map<string, number>()
   readonly listeners = new Map<string, ConnectionScope>()
   private readonly broker: BrokerContext
@@ -42,7 +42,7 @@ export class ConnectionQuotas {
     this.addresses = new ClientMeters('connection_creation_rate', (nowMs) => new UsageRate(this.windows, nowMs))
   }
 
-  /** Decides about a new connection. If it is not refused, `closed` must follow. */
+  /** Admits or rejects a new connection. If it is admitted, `closed` must follow. */
   admit(listener: string, host: string): Admission {
     const scopes = this.scopesOf(listener)
     const admission = this.countProblem(scopes, host) ?? this.start(scopes, host)
@@ -59,7 +59,7 @@ export class ConnectionQuotas {
     for (const scope of this.scopesOf(listener)) add(scope, host, -1)
   }
 
-  /** Call it from time to time. */
+  /** Call periodically. */
   removeIdle(): void {
     this.addresses.removeIdle(this.nowMs)
   }
@@ -89,7 +89,7 @@ export class ConnectionQuotas {
       if (count >= most)
         return {
           limit: 'max.connections',
-          refusal: `there are ${count} connections, and ${prefix}max.connections allows no more`,
+          refusal: `there are ${count} connections, and ${prefix}max.connections is reached`,
         }
       const mostOfHost =
         parseAddressCounts(this.settings.broker(`${prefix}max.connections.per.ip.overrides`)).get(host) ??
@@ -98,13 +98,13 @@ export class ConnectionQuotas {
       if (countOfHost >= mostOfHost)
         return {
           limit: 'max.connections.per.ip',
-          refusal: `this address has ${countOfHost} connections, and ${prefix}max.connections.per.ip allows no more`,
+          refusal: `this address has ${countOfHost} connections, and ${prefix}max.connections.per.ip is reached`,
         }
     }
     return null
   }
 
-  /** Counts the connection as a new one, unless it is refused. */
+  /** Counts the connection as a new one, unless it is rejected. */
   private start(scopes: readonly ConnectionScope[], host: string): Admission {
     const { nowMs } = this
     const rates = scopes.map(({ prefix, rate }) => {
@@ -121,7 +121,7 @@ export class ConnectionQuotas {
     }
     if (slowest.waitMs <= this.windows.lengthMs) return slowest
     for (const { usage } of rates) usage.use(-1, nowMs)
-    return { limit: 'rate', refusal: `new connections come faster than ${slowest.name} allows` }
+    return { limit: 'rate', refusal: `the connection rate exceeds ${slowest.name}` }
   }
 
   private quotaOf(host: string, nowMs: number): ClientMeter<UsageRate> | null {
@@ -133,7 +133,7 @@ export class ConnectionQuotas {
     return this.addresses.isLimited ? this.addresses.find(host, '', nowMs) : null
   }
 
-  /** If neither the listener nor the node has the setting, the listener has the usual limit. */
+  /** If neither the listener nor the node has the setting, the listener has the default limit. */
   private most(prefix: string, name: keyof typeof USUAL_CONNECTIONS): number {
     const isSet = prefix === '' || this.settings.isSet(`${prefix}${name}`) || this.settings.isSet(name)
     return isSet ? this.number(`${prefix}${name}`) : USUAL_CONNECTIONS[name]

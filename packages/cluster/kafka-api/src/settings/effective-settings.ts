@@ -13,7 +13,7 @@ export interface TopicSettings {
 }
 
 /**
- * The settings in force: those of a topic or this broker, then the cluster-wide ones, then server.properties, then the
+ * The effective settings: those of a topic or this broker, then the cluster-wide ones, then server.properties, then the
  * defaults. They are parsed when they change and not for each request. The cluster image replaces the settings of a
  * resource and never modifies them, so comparing references is enough to notice a change.
  */
@@ -22,7 +22,7 @@ export class EffectiveSettings {
   private brokerOverrides: Properties | null = null
   private clusterOverrides: Properties | null = null
   private properties: Properties = new Map()
-  /** By the overrides of a topic, so an entry goes with them. All topics without overrides share one. */
+  /** Keyed by the overrides of a topic, so an entry is collected with them. All topics without overrides share one. */
   private topics = new WeakMap<Properties, TopicSettings>()
 
   constructor(context: BrokerContext) {
@@ -47,7 +47,7 @@ export class EffectiveSettings {
     return brokerConfigValue(this.properties, name)
   }
 
-  /** Whether a broker setting was set, be it to its default. */
+  /** Whether a broker setting was set, even if to its default. */
   isSet(name: string): boolean {
     this.refresh()
     return this.properties.has(name)

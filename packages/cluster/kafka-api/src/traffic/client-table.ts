@@ -1,7 +1,7 @@
 import { LIMITS } from '@millrace/base'
 import { ClientTraffic } from './counts.ts'
 
-/** The traffic of the busiest clients. The others are counted together, and each one begins anew when it comes again. */
+/** The traffic of the busiest clients. The others are aggregated, and their counters restart from zero when they return. */
 export class ClientTable {
   /** By user and client id. */
   private readonly users = new Map<string, Map<string, ClientTraffic>>()

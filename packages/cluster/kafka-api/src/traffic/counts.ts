@@ -1,8 +1,8 @@
-/** The requests that are counted apart. Joins and syncs of groups wait for other members, so their time says little about the node. */
+/** The requests that are counted separately. Joins and syncs of groups wait for other members, so their time says little about the node. */
 export const REQUEST_KINDS = ['produce', 'fetch', 'rebalance', 'other'] as const
 export type RequestKind = (typeof REQUEST_KINDS)[number]
 
-/** How many requests of a kind were answered, and how long that took. */
+/** How many requests of a kind were completed, and how long that took. */
 export interface RequestTimes {
   count: number
   us: number
@@ -18,18 +18,18 @@ export class TrafficCounts {
   readonly fetch: RequestTimes = { count: 0, us: 0 }
 }
 
-/** The traffic of a user's programs with the same client id. */
+/** The traffic of a user's clients with the same client id. */
 export class ClientTraffic extends TrafficCounts {
-  /** Both are empty for the clients that are counted together. */
+  /** Both are empty for the clients that are aggregated. */
   readonly user: string
   readonly clientId: string
   readonly rebalance: RequestTimes = { count: 0, us: 0 }
   readonly other: RequestTimes = { count: 0, us: 0 }
-  /** How long the client was told to wait because of its quotas. */
+  /** The total throttle time of the client. */
   throttledMs = 0
-  /** Its requests, the older ones for less. */
+  /** Its number of requests, with less weight for older ones. */
   activity = 0
-  /** It is counted together with others by now. */
+  /** It has been merged into the aggregate of the other clients. */
   isMerged = false
 
   constructor(user: string, clientId: string) {

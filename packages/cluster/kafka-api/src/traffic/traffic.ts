@@ -10,8 +10,8 @@ import { ClientTable } from './client-table.ts'
 import { type ClientTraffic, type RequestKind, TrafficCounts } from './counts.ts'
 
 /**
- * Counts what each client and each topic reads and writes, and how long the node takes for it. All listeners count together. Topics are known by their id, so
- * that one that comes again under its name begins anew.
+ * Counts what each client and each topic reads and writes, and how long the node takes for it. The counts cover all listeners. Topics are keyed by id, so
+ * that a recreated topic starts from zero.
  */
 export class Traffic {
   private readonly broker: BrokerContext
@@ -34,7 +34,7 @@ export class Traffic {
     client.activity++
   }
 
-  /** The batches of a produce request are written or refused. */
+  /** The batches of a produce request are written or rejected. */
   produced(exchange: Exchange, partitions: readonly ProducePartition[]): void {
     const us = this.nowUs - exchange.startUs
     const client = this.clientOf(exchange)
@@ -89,7 +89,7 @@ export class Traffic {
     return this.table.all()
   }
 
-  /** Call it from time to time. */
+  /** Call periodically. */
   removeDeleted(): void {
     const { topics } = this.broker.image
     for (const id of this.byTopic.keys()) if (!topics.has(id)) this.byTopic.delete(id)
@@ -101,7 +101,7 @@ export class Traffic {
     return counts
   }
 
-  /** Kept with the connection, so that most requests do not have to look for it. */
+  /** Cached on the connection, so that most requests need no lookup. */
   private clientOf({ connection, clientId }: Exchange): ClientTraffic {
     const { name } = connection.caller.principal
     const id = clientId ?? ''

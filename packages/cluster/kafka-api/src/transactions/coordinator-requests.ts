@@ -29,7 +29,7 @@ export function askTransactionCoordinator<R, Response>(
   if (!exchange.finished) exchange.onDisconnect = cancel
 }
 
-/** The error for a fenced producer, which versions before `knownSince` don't know. */
+/** The error for a fenced producer, which versions before `knownSince` do not support. */
 export function fencedError(error: ErrorCode, { version }: Exchange, knownSince: number): ErrorCode {
   return error === ErrorCode.PRODUCER_FENCED && version < knownSince ? ErrorCode.INVALID_PRODUCER_EPOCH : error
 }

@@ -34,7 +34,7 @@ describe('without an authorizer', () => {
   })
 })
 
-test('rules are grouped by the resource to which they apply', () => {
+test('ACLs are grouped by the resource to which they apply', () => {
   const { broker, connect } = harness({
     properties: {
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',

@@ -112,7 +112,7 @@ describe('a client that has not logged in', () => {
     client.send(ListGroupsApi, 5, GROUPS)
     expect(client.receive()).toEqual([])
     expect(client.end.closedByServer).toBe(true)
-    expect(world.log.lines.at(-1)).toMatchObject({ fields: { reason: 'it did not log in' } })
+    expect(world.log.lines.at(-1)).toMatchObject({ fields: { reason: 'the client did not authenticate' } })
   })
 
   test('is disconnected after 30 seconds, and with a request above sasl.server.max.receive.size', () => {
@@ -127,7 +127,7 @@ describe('a client that has not logged in', () => {
     expect(idle.end.closedByServer).toBe(true)
   })
 
-  test('can go on with its login after the node has stood still for a minute', () => {
+  test('can continue to authenticate after the node was paused for a minute', () => {
     const { world, connect } = secured()
     const client = connect()
     expect(handshake(client, 'PLAIN')).toBe(0)
@@ -389,8 +389,14 @@ describe('a client that fails to log in all the time', () => {
     }
     const lines = node.world.log.lines.filter(({ level }) => level === 'warn')
     expect(lines).toHaveLength(6)
-    expect(lines[0]).toMatchObject({ event: 'refused a login', fields: { user: 'alice', reason: 'wrong password' } })
-    expect(lines[5]).toMatchObject({ event: 'refused 500 logins in 10 seconds', fields: { count: 500 } })
+    expect(lines[0]).toMatchObject({
+      event: 'authentication failed',
+      fields: { user: 'alice', reason: 'wrong password' },
+    })
+    expect(lines[5]).toMatchObject({
+      event: '500 authentication attempts failed in 10 seconds',
+      fields: { count: 500 },
+    })
   })
 
   test('can try fifty times a second, and its other connections are closed', () => {
@@ -403,7 +409,10 @@ describe('a client that fails to log in all the time', () => {
     expect(later.filter((isClosed) => !isClosed)).toHaveLength(25)
     node.world.time.pass(9_500)
     const fields = { count: 76, closedConnections: 1924 }
-    expect(node.world.log.lines.at(-1)).toMatchObject({ event: 'refused 76 logins in 10 seconds', fields })
+    expect(node.world.log.lines.at(-1)).toMatchObject({
+      event: '76 authentication attempts failed in 10 seconds',
+      fields,
+    })
     expect(isTurnedAway(node)).toBe(false)
   })
 })

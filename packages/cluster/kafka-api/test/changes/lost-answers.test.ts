@@ -59,7 +59,7 @@ test('elections in all topics are known although the answer of the controller ca
   expect(told).toMatchObject([{ action: 'elect', name: 't', partitions: [{ partition: 1, from: 1, to: 2 }] }])
 })
 
-test('the rules that a filter matched are known to be deleted although the controller was lost', () => {
+test('the ACLs that a filter matched are known to be deleted although the controller was lost', () => {
   const { told, changed } = recorder()
   const properties = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -79,7 +79,7 @@ test('the rules that a filter matched are known to be deleted although the contr
     }),
   ) as [Acl, Acl, Acl]
   for (const acl of [ofAda, ofBob, other]) acls.add(acl)
-  // Somebody else deletes the rule of Bob at the same time.
+  // Somebody else deletes the ACL of Bob at the same time.
   answerLate(of, () => [ofAda, ofBob].forEach((acl) => acls.remove(acl)))
   const filter = { resourceTypeFilter: 2, resourceNameFilter: 'orders', patternTypeFilter: 3, hostFilter: null }
   const filters = [{ ...filter, principalFilter: 'User:ada', operation: 1, permissionType: 1 }]

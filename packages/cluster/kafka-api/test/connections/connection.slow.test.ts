@@ -80,7 +80,7 @@ describe('a connection is closed for', () => {
 })
 
 describe('a connection', () => {
-  test('stays open when the node stands still for a minute in the middle of a request header', () => {
+  test('stays open when the node is paused for a minute in the middle of a request header', () => {
     const { world, connect } = harness()
     const client = connect()
     const frame = client.frame(ApiVersionsApi, 3, ASK_VERSIONS)
@@ -481,7 +481,7 @@ test.each([
   ['::ffff:10.0.0.7:5000', '10.0.0.7'],
   ['[::ffff:10.0.0.7]:5000', '10.0.0.7'],
   ['::1:5000', '::1'],
-])('a client at %s has the address %s, for which rules and quotas apply', (remote, host) => {
+])('a client at %s has the address %s, for which ACLs and quotas apply', (remote, host) => {
   const { listener } = harness()
   expect(new Connection({ remote } as ByteStream, listener as ServingListener).caller.host).toBe(host)
 })

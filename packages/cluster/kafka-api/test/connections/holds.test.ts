@@ -93,7 +93,7 @@ describe('the whole requests of a client that has left are carried out in order'
     expect([replica.batches.length, budget.used > 0, world.log.lines]).toEqual([64, true, []])
     world.time.pass(20_000)
     expect(budget.used).toBe(0)
-    expect(JSON.stringify(world.log.lines)).toContain('the last requests are dropped')
+    expect(JSON.stringify(world.log.lines)).toContain('its remaining requests are dropped')
   })
 })
 

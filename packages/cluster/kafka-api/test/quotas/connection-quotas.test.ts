@@ -32,7 +32,7 @@ describe('the connections of a node', () => {
     admitted('CLIENTS', ...from('b'))
     expect(admitted('CLIENTS', 'c')).toEqual([false])
     expect(all.admit('CLIENTS', 'c')).toMatchObject({
-      refusal: 'there are 20000 connections, and listener.name.clients.max.connections allows no more',
+      refusal: 'there are 20000 connections, and listener.name.clients.max.connections is reached',
     })
   })
 
@@ -54,7 +54,7 @@ describe('the connections of a node', () => {
     expect(admitted('TOOLS', 'c', 'd')).toEqual([true, false])
     expect([...all.refused]).toEqual([['max.connections', 3]])
     expect(all.admit('CLIENTS', 'x')).toMatchObject({
-      refusal: 'there are 2 connections, and max.connections allows no more',
+      refusal: 'there are 2 connections, and max.connections is reached',
     })
   })
 
@@ -118,7 +118,7 @@ it('a refused connection is closed, with the reason in the log', () => {
   const second = connect()
   world.time.turn()
   expect([first.end.closedByServer, second.end.closedByServer]).toEqual([false, true])
-  expect(JSON.stringify(world.log.lines)).toContain('max.connections.per.ip allows no more')
+  expect(JSON.stringify(world.log.lines)).toContain('max.connections.per.ip is reached')
   first.end.hangUp()
   const third = connect()
   world.time.turn()

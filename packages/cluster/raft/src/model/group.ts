@@ -106,7 +106,7 @@ export class Group {
   }
 
   /**
-   * Delivers one message. It is lost if the link is cut, the receiver is down, or the receiver lost its disk and is
+   * Delivers one message. It is lost if the link is partitioned, the receiver is down, or the receiver lost its disk and is
    * another voter now.
    */
   deliver(envelope: Envelope): boolean {

@@ -12,7 +12,7 @@ interface Committed {
   readonly by: number
 }
 
-/** The last known state of a member. Everything but the key and the durable term ends with a restart. */
+/** The last known state of a member. Everything but the key and the durable term is reset by a restart. */
 interface Seen {
   readonly key: string
   durableTerm: number
@@ -103,8 +103,8 @@ export class Invariants {
     if (view === undefined) return
     this.checks++
     const seen = this.#of(member)
-    if (view.term < seen.term) this.#fail(`the term of ${name(member)} fell`)
-    if (view.commitIndex < seen.commitIndex) this.#fail(`the commit index of ${name(member)} fell`)
+    if (view.term < seen.term) this.#fail(`the term of ${name(member)} decreased`)
+    if (view.commitIndex < seen.commitIndex) this.#fail(`the commit index of ${name(member)} decreased`)
     if (view.commitIndex > view.durableIndex)
       this.#fail(`CommittedIsDurable: ${name(member)} committed an entry that is not on its disk`)
     if (view.durableIndex > Math.max(member.disk.lastIndex, view.snapshotIndex))

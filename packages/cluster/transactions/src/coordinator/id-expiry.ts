@@ -18,7 +18,7 @@ export class IdExpiry {
   private readonly all: ReadonlyMap<string, Transaction>
   /** By the later clock. */
   private loadedMs = 0
-  /** The ids that the check under way has not seen yet. */
+  /** The ids that the check in progress has not seen yet. */
   private left: Iterator<Transaction, undefined> | null = null
 
   constructor(config: TransactionsConfig, all: ReadonlyMap<string, Transaction>) {
@@ -50,8 +50,8 @@ export class IdExpiry {
   }
 
   /**
-   * Returns whether it wrote a record. An id that seems to have expired before this coordinator loaded it is dated anew, because the clock of the one
-   * before may have been late, as with committed offsets.
+   * Returns whether it wrote a record. An id that seems to have expired before this coordinator loaded it gets a new timestamp, because the clock of the previous
+   * coordinator may have been behind, as with committed offsets.
    */
   private expire({ transactionalId, log, isOpen }: Transaction, out: DatedDecision): boolean {
     const { expirationMs } = this.config

@@ -14,16 +14,16 @@ export interface InitProducer extends TransactionalProducer {
   readonly reply: Reply<InitProducerIdAnswer>
 }
 
-/** AddPartitionsToTxn and AddOffsetsToTxn, and the question of a partition leader whose producer has sent a first batch. */
+/** AddPartitionsToTxn and AddOffsetsToTxn, and the request of a partition leader whose producer has sent a first batch. */
 export interface AddPartitions extends TransactionalProducer {
   readonly kind: 'addPartitions'
   readonly partitions: TransactionPartitions
-  /** Whether the client ends this transaction with a version that raises the epoch. */
+  /** Whether the client ends this transaction with a version that bumps the epoch. */
   readonly raisesEpoch: boolean
   readonly reply: Reply<{ readonly error: ErrorCode }>
 }
 
-/** The question of a partition leader whether partitions belong to the transaction. Nothing is added. */
+/** A partition leader's request to verify that partitions belong to the transaction. Nothing is added. */
 export interface VerifyPartitions extends TransactionalProducer {
   readonly kind: 'verifyPartitions'
   readonly partitions: TransactionPartitions
@@ -73,11 +73,11 @@ export interface TransactionsConfig {
 
 /** What a state machine of transactions uses of its broker. */
 export interface TransactionsHost {
-  /** Returns an id that no producer has had; null while none is there. */
+  /** Returns an id that no producer has had; null while none is available. */
   takeProducerId(): number | null
   /**
-   * Writes markers, until all are committed, and then sends `markersWritten`. The state machine asks again from time to time, because a call can get lost;
-   * a repetition for the same producer id and epoch changes nothing.
+   * Writes markers, until all are committed, and then sends `markersWritten`. The state machine retries periodically, because a call can get lost;
+   * a duplicate call for the same producer id and epoch changes nothing.
    */
   writeMarkers(markers: TransactionMarkers): void
 }

@@ -53,15 +53,15 @@ const VALUE = message({
     lastUpdateMs: int64,
     /** When the transaction began; -1 before the first one. */
     startMs: int64,
-    /** The producer id before the last change. A producer whose id was replaced repeats its request with it. */
+    /** The producer id before the last change. A producer whose id was replaced retries its request with it. */
     previousProducerId: ignorable(tagged(0, 1, int64, -1)),
-    /** The id that replaces `producerId` when the transaction is complete, because its epochs are used up; else -1. */
+    /** The id that replaces `producerId` when the transaction is complete, because its epochs are exhausted; else -1. */
     nextProducerId: ignorable(tagged(1, 1, int64, -1)),
-    /** 2 if the client ended the last transaction with a version that raises the epoch (KIP-890). */
+    /** 2 if the client ended the last transaction with a version that bumps the epoch (KIP-890). */
     clientVersion: ignorable(tagged(2, 1, int16, 0)),
     nextProducerEpoch: ignorable(tagged(3, 1, int16, -1)),
     /**
-     * Not in Kafka's records, and skipped by Kafka. The epoch before the last change, if its producer may not have got the answer and repeats its request;
+     * Not in Kafka's records, and skipped by Kafka. The epoch before the last change, if its producer may have missed the response and retries its request;
      * -1 if that producer is fenced.
      */
     replacedEpoch: ignorable(tagged(OWN_TAG, 1, int16, NOT_RECORDED)),
@@ -74,7 +74,7 @@ const WRITTEN_VERSION = 1
 type StoredState = TypeOf<typeof VALUE>
 type OwnField = 'replacedEpoch' | 'openMs'
 
-/** What the log holds about a transactional id. Records of earlier versions lack the own fields. */
+/** What the log holds about a transactional id. Records of earlier versions lack Millrace's own fields. */
 export type TransactionState = Omit<StoredState, OwnField> & Partial<Pick<StoredState, OwnField>>
 export type TransactionPartitions = NonNullable<StoredState['partitions']>
 

@@ -30,7 +30,7 @@ const { Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbo
 const MAX_ID_LENGTH = 10_000
 
 /**
- * Collects the result of one call. Dates in the log are those of the later clock, and are compared with the earlier one, so that a clock that is wrong for a
+ * Collects the result of one call. Timestamps in the log are those of the later clock, and are compared with the earlier one, so that a clock that is wrong for a
  * while lets nothing expire.
  */
 class Out extends DecisionBuilder<TransactionRecord> {
@@ -47,7 +47,7 @@ class Out extends DecisionBuilder<TransactionRecord> {
     return Math.max(this.nowMs, this.wallMs)
   }
 
-  /** How old something with this date is at least. */
+  /** A lower bound for the age of something with this timestamp. */
   ageOf(dateMs: number): number {
     return Math.min(this.nowMs, this.wallMs) - dateMs
   }
@@ -56,7 +56,7 @@ class Out extends DecisionBuilder<TransactionRecord> {
 interface TransactionEnd {
   readonly commit: boolean
   readonly raisesEpoch: boolean
-  /** Another instance takes the transactional id, so the present producer must not get the next epoch. */
+  /** Another instance takes the transactional id, so the current producer must not get the next epoch. */
   readonly fences: boolean
 }
 
@@ -80,7 +80,7 @@ export function createTransactionShard(config: TransactionsConfig, host: Transac
  * | PrepareAbort   | CompleteAbort                 | the same, for an abort by the client or by a timeout   |
  * | Complete…      | Ongoing, Empty                | all markers are committed                              |
  *
- * A transaction that is aborted without its producer (timeout, or another instance with the same id) always raises the epoch, so that the old producer
+ * A transaction that is aborted without its producer (timeout, or another instance with the same id) always bumps the epoch, so that the old producer
  * can write nothing more. After a timeout it gets the new epoch when it asks.
  */
 class Shard implements TransactionShard {
@@ -113,7 +113,7 @@ class Shard implements TransactionShard {
     this.expiry.loaded(out)
     for (const transaction of this.open) {
       transaction.knownSince(nowMs)
-      // The markers of the coordinator before may be missing.
+      // The markers of the previous coordinator may be missing.
       if (transaction.isEnding) this.askForMarkers(transaction, out)
     }
     return out
@@ -201,11 +201,11 @@ class Shard implements TransactionShard {
     if (isKnown && !isRepeated && !transaction.isOf(request)) return refused(ErrorCode.PRODUCER_FENCED)
     if (!transaction.isOpen) return this.renew(transaction, request, out)
     if (!transaction.isEnding) {
-      // The producer has begun a transaction in its present epoch, so it has got the answer. This request was delayed, and nobody waits for it.
+      // The producer has begun a transaction in its current epoch, so it has received the response. This request was delayed, and nobody waits for it.
       if (isRepeated) return refused(ErrorCode.PRODUCER_FENCED)
       this.prepare(transaction, isKnown ? ABORT : ABORT_AND_FENCE, out)
     }
-    // The client asks again, and gets its epoch when the markers are written.
+    // The client retries, and gets its epoch when the markers are written.
     return refused(ErrorCode.CONCURRENT_TRANSACTIONS)
   }
 
@@ -219,7 +219,7 @@ class Shard implements TransactionShard {
     return { error: ErrorCode.NONE, producerId, producerEpoch: 0 }
   }
 
-  /** Raises the epoch, which fences all earlier producers with this transactional id. A repeated request gets the epoch of the first one. */
+  /** Bumps the epoch, which fences all earlier producers with this transactional id. A retried request gets the epoch of the first one. */
   private renew(transaction: Transaction, request: InitProducer, out: Out): InitProducerIdAnswer {
     const { producerEpoch: replacedEpoch, timeoutMs } = request
     const change = { status: Empty, partitions: null, startMs: -1, timeoutMs }
@@ -239,7 +239,7 @@ class Shard implements TransactionShard {
 
   // Partitions
 
-  /** Not all clients try again when the markers of the transaction before are still being written, so the request waits for them. */
+  /** Not all clients retry while the markers of the previous transaction are still being written, so the request waits for them. */
   private answerPartitions(request: AddPartitions, out: Out): void {
     const error = this.addPartitions(request, out)
     if (error === ErrorCode.CONCURRENT_TRANSACTIONS) this.all.get(request.transactionalId)?.waiting.push(request)
@@ -281,7 +281,7 @@ class Shard implements TransactionShard {
     const { status } = transaction.log
     const isEnded = status === CompleteCommit || status === CompleteAbort
     const isRepeated = raisesEpoch && (isEnded || transaction.isEnding) && transaction.isRepeatedBy(request)
-    // The producer may already be ending its next transaction, so a different decision is no mistake. It tries again when the markers are written.
+    // The producer may already be ending its next transaction, so a different decision is not an error. It retries when the markers are written.
     const refusal = isRepeated ? ErrorCode.NONE : transaction.refusal(request)
     if (refusal !== ErrorCode.NONE) return refused(refusal)
     if (transaction.isEnding) return refused(ErrorCode.CONCURRENT_TRANSACTIONS)
@@ -295,8 +295,8 @@ class Shard implements TransactionShard {
   }
 
   /**
-   * Decides the end of a transaction. One that is aborted without its producer always raises the epoch. After a timeout that producer can still ask for the new
-   * epoch, or say that it aborts, and goes on.
+   * Decides the end of a transaction. One that is aborted without its producer always bumps the epoch. After a timeout that producer can still ask for the new
+   * epoch, or send an abort, and continue.
    */
   private prepare(transaction: Transaction, end: TransactionEnd, out: Out): InitProducerIdAnswer {
     const { commit, raisesEpoch, fences } = end
@@ -324,7 +324,7 @@ class Shard implements TransactionShard {
   private askForMarkers(transaction: Transaction, out: Out): void {
     const { transactionalId, producerId, producerEpoch, partitions, log } = transaction
     const writeMarkers: Reply<TransactionMarkers> = (markers) => {
-      // All markers may have been written while this answer waited for records of other ids. One more could end the next transaction.
+      // All markers may have been written while this response waited for records of other ids. One more could end the next transaction.
       if (transaction.log === log) this.host.writeMarkers(markers)
     }
     // No marker is written before the decision is committed.
@@ -366,7 +366,7 @@ class Shard implements TransactionShard {
     } else this.checkTimeout(transaction, out)
   }
 
-  /** The time of a long transaction is written at each check, so that it ends however often its coordinator changes. */
+  /** The elapsed time of a long transaction is written at each check, so that it times out however often its coordinator changes. */
   private checkTimeout(transaction: Transaction, out: Out): void {
     const openMs = transaction.openMs(out.nowMs)
     if (openMs >= transaction.timeoutMs) this.prepare(transaction, ABORT, out)

@@ -12,7 +12,7 @@ const NAMES: Record<TransactionStatus, TransactionStateName> = {
   5: 'CompleteAbort',
 }
 
-/** The client raises the epoch at the end of each transaction (KIP-890). */
+/** The client bumps the epoch at the end of each transaction (KIP-890). */
 export const RAISES_EPOCH = 2
 
 /** A transactional id and its last transaction. Only records of the log change `state`. */
@@ -65,7 +65,7 @@ export class Transaction implements TransactionView {
     this.beganMs = nowMs - (this.current.openMs ?? 0)
   }
 
-  /** For how long coordinators have seen the transaction open. `startMs` does not tell that, because their clocks differ. */
+  /** For how long coordinators have seen the transaction open. `startMs` does not show that, because their clocks differ. */
   openMs(nowMs: number): number {
     return nowMs - this.beganMs
   }
@@ -116,14 +116,14 @@ export class Transaction implements TransactionView {
     return producerId === this.producerId && producerEpoch === this.producerEpoch
   }
 
-  /** Whether the producer did not get the answer that gave it its present identity, and repeats the request with the one before. */
+  /** Whether the producer missed the response with its current identity, and retries the request with the previous one. */
   isRepeatedBy({ producerId, producerEpoch }: ProducerIdentity): boolean {
     if (producerEpoch === -1 || producerEpoch !== this.replacedEpoch) return false
     if (producerId === this.producerId) return producerEpoch < this.producerEpoch
     return producerId === this.current.previousProducerId && this.producerEpoch === 0
   }
 
-  /** The epoch of the producer before its present one; -1 if another instance has replaced that producer. */
+  /** The epoch of the producer before its current one; -1 if another instance has replaced that producer. */
   private get replacedEpoch(): number {
     const { replacedEpoch, clientVersion, producerEpoch, status } = this.current
     if (replacedEpoch !== undefined) return replacedEpoch
@@ -133,7 +133,7 @@ export class Transaction implements TransactionView {
     return producerEpoch === 0 ? LAST_EPOCH : producerEpoch - 1
   }
 
-  /** Why a request of this producer about its present transaction is refused; NONE if it isn't. */
+  /** Why a request of this producer about its current transaction is rejected; NONE if it isn't. */
   refusal(producer: ProducerIdentity): ErrorCode {
     if (this.isEnding && this.isOf(producer)) return ErrorCode.CONCURRENT_TRANSACTIONS
     const { producerId, producerEpoch } = producer

@@ -205,7 +205,7 @@ describe('a secure node', () => {
   })
 
   test('writes refused logins into the log, and no password', () => {
-    const lines = log.lines.filter(({ event }) => event === 'refused a login')
+    const lines = log.lines.filter(({ event }) => event === 'authentication failed')
     expect(lines.map(({ fields }) => fields['mechanism'])).toContain('PLAIN')
     expect(lines[0]?.fields).toMatchObject({ host: '127.0.0.1', reason: expect.any(String) })
     expect(JSON.stringify(log.lines)).not.toContain('secret')
@@ -216,7 +216,7 @@ test('a connection counts against the limits before its handshake', async () => 
   const log = new MemoryLogger()
   const node = await start({ ...NODE, ...SECURITY, 'max.connections.per.ip': '1' }, secureWorld(log))
   await node.ready
-  const refused = (): boolean => JSON.stringify(log.lines).includes('max.connections.per.ip allows no more')
+  const refused = (): boolean => JSON.stringify(log.lines).includes('max.connections.per.ip is reached')
   const silent = connect(login, '127.0.0.1')
   await once(silent, 'connect')
   const second = connect(certificates, '127.0.0.1').resume()
