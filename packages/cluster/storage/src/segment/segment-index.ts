@@ -121,7 +121,7 @@ export class SegmentIndex {
     return count === null ? null : this.entry(count - 1)
   }
 
-  /** The position of the last indexed batch that begins at or before `position`; -1 unless it is in memory, and the index goes on after it. */
+  /** The position of the last indexed batch that begins at or before `position`; -1 unless it is in memory, and the index continues after it. */
   startBefore(position: number): number {
     const count = this.offsets.countUpTo(position, 4)
     return count === null || count === this.offsets.count ? -1 : this.entry(count - 1).position
