@@ -956,6 +956,9 @@ importers:
       '@millrace/http-auth':
         specifier: workspace:*
         version: link:../http-auth
+      '@millrace/migration':
+        specifier: workspace:*
+        version: link:../migration
       '@millrace/operations':
         specifier: workspace:*
         version: link:../operations
@@ -965,6 +968,9 @@ importers:
       '@millrace/registry':
         specifier: workspace:*
         version: link:../../sdk/registry
+      '@millrace/settings':
+        specifier: workspace:*
+        version: link:../../core/settings
       diff:
         specifier: ^10.0.1
         version: 10.0.1

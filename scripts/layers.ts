@@ -66,7 +66,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   operations: ['client', 'base'],
   diagnostics: ['client', 'operations', 'base'],
   migration: ['client', 'records', 'settings', 'base'],
-  console: ['client', 'operations', 'registry', 'diagnostics', 'query', 'http-auth', 'base'],
+  console: ['client', 'settings', 'migration', 'operations', 'registry', 'diagnostics', 'query', 'http-auth', 'base'],
   query: ['client', 'registry', 'base'],
   'history-checker': ['base'],
   'sim-world': ['base', 'records', 'runtime', 'history-checker'],

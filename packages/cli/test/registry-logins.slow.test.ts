@@ -5,7 +5,7 @@ import { MemoryLogger } from '@millrace/runtime'
 import { Operation, ResourceType } from '@millrace/security'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
-import { ClusterAccess } from '../src/registry/cluster-access.ts'
+import { ClusterAccess } from '@millrace/registry-server'
 import { runProcess } from './command.ts'
 import { Running } from './running-server.ts'
 

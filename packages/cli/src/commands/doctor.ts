@@ -1,5 +1,5 @@
 import { addressText } from '@millrace/base'
-import type { BrokerDescription, Client, ConfigEntry } from '@millrace/client'
+import type { BrokerDescription, Client } from '@millrace/client'
 import {
   checkAddresses,
   checkCertificates,
@@ -10,8 +10,6 @@ import {
   type CheckResult,
   checkSettings,
   checkVersions,
-  type DiskRules,
-  type NodeReport,
 } from '@millrace/diagnostics'
 import { type ConnectionSettings, connectionSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'
@@ -57,29 +55,20 @@ async function examine(client: Client, connection: ConnectionSettings): Promise<
   const reports = httpAccess(connection).then(async (access) => askNodes(await httpEndpoints(client, access)))
   const settings = settingsOf(client, running)
   // Without these reports and settings the free space is known all the same.
-  const rules = async () =>
-    diskRules(await reports.catch(() => []), await settings.catch(() => new Map<number, readonly ConfigEntry[]>()))
+  const ofDisks = async () => ({
+    settings: await settings.catch(() => new Map()),
+    metrics: new Map((await reports.catch(() => [])).map(({ node, metrics }) => [node, metrics])),
+  })
   const checks: readonly (readonly [CheckResult['check'], () => Promise<readonly CheckResult[]>])[] = [
     ['certificates', async () => certificatesAt(running.map(addressText), connection)],
     ['controllers', () => checkControllers(client.admin)],
-    ['partitions', async () => checkPartitions(await client.admin.listTopics(), brokers)],
+    ['partitions', () => checkPartitions(client.admin, brokers)],
     ['versions', async () => checkVersions(await client.admin.features.describe())],
-    ['disks', async () => checkDisks(await client.admin.logDirs.describe(), await rules())],
+    ['disks', async () => checkDisks(await client.admin.logDirs.describe(), await ofDisks())],
     ['settings', async () => checkSettings(await settings)],
     ['clocks', async () => checkClocks(await reports)],
   ]
   return [...addresses, ...(await Promise.all(checks.map(([check, run]) => run().catch(notChecked(check))))).flat()]
-}
-
-function diskRules(reports: readonly NodeReport[], settings: ReadonlyMap<number, readonly ConfigEntry[]>): DiskRules {
-  const leastFree = [...settings].map(([id, entries]): [number, number] => {
-    const least = entries.find(({ name }) => name === 'log.dir.min.free.bytes')?.value
-    return [id, Number(least ?? 0)]
-  })
-  return {
-    refusals: reports.flatMap(({ node, refusals }) => refusals.map((message) => ({ node, message }))),
-    leastFreeBytes: new Map(leastFree),
-  }
 }
 
 async function settingsOf({ admin }: Client, brokers: readonly BrokerDescription[]) {

@@ -1,9 +1,10 @@
 import { countOf, durationText, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { type LeadersView, leadersViews } from '@millrace/diagnostics'
 import {
   type CopyEnds,
+  type CopyState,
   groupProgress,
+  migrationState,
   moveBack,
   type MovedTopic,
   planMove,
@@ -140,12 +141,12 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
     const all = await namedCopies(target, names)
     const topics = all.filter(({ isPromoted }) => !isPromoted)
     const askedMs = Date.now()
-    const viewOf = leadersViews(await nodeViews(target, connection, options.http))
+    const { copies } = migrationState(topics, await nodeViews(target, connection, options.http))
     const ends = await withProgress('Waiting for replication', () => settledEnds(target, topics))
     if (ends.some(({ isSettled }) => !isSettled)) commandProcess().exitCode = 1
     // First: after the promotion nobody knows it any more, and the command may be cut off.
-    for (const [at, { name, partitions }] of topics.entries()) {
-      const loss = { topic: name, ...(ends[at] as CopyEnds), ...lossBy(viewOf(name, partitions), askedMs) }
+    for (const [at, copy] of copies.entries()) {
+      const loss = { topic: copy.name, ...(ends[at] as CopyEnds), ...lossBy(copy, askedMs) }
       if (options.json === true) printJson(loss)
       else print(lossText(loss))
     }
@@ -160,7 +161,7 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
   })
 }
 
-function lossBy({ missing, behindMs }: LeadersView, askedMs: number): Pick<Loss, 'missing' | 'since'> {
+function lossBy({ missing, behindMs }: CopyState, askedMs: number): Pick<Loss, 'missing' | 'since'> {
   return { missing, since: behindMs === null ? null : new Date(askedMs - behindMs - ANSWER_MS).toISOString() }
 }
 

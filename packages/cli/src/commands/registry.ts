@@ -1,12 +1,11 @@
-import { type Address, type Logger, VERSION } from '@millrace/base'
+import { type Address, type Logger, MillraceError, VERSION } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { processLogger } from '@millrace/runtime/logger'
-import { type Registry, type Serve, startRegistry, topicLog } from '@millrace/registry-server'
+import { ClusterAccess, type Registry, type Serve, startRegistry, topicLog } from '@millrace/registry-server'
 import type { ConnectionSettings } from '../client-settings.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { failWith } from '../failure.ts'
 import { fitInto, memoryLimit } from '../memory.ts'
-import { ClusterAccess } from '../registry/cluster-access.ts'
 import { authorizerSettings } from '../registry/registry-settings.ts'
 import { secureServe } from '../serving/secure-serve.ts'
 import { type ServerSettings, serverSettings } from '../serving/server-settings.ts'
@@ -71,6 +70,11 @@ async function start(client: Client, place: Place): Promise<Registry> {
 }
 
 async function accessOf(client: Client, { log, connection, settings }: Place): Promise<ClusterAccess> {
+  const { sasl } = connection
+  if (!sasl)
+    throw new MillraceError('CONFIG_INVALID', '--login needs a cluster at which users log in.', {
+      fix: 'Give the login of the registry itself with --command-config: security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
+    })
   const ofAuthorizer = await authorizerSettings(client, settings, log)
-  return ClusterAccess.open({ client, log, settings: ofAuthorizer }, connection)
+  return ClusterAccess.open({ client, log, settings: ofAuthorizer }, { ...connection, sasl })
 }

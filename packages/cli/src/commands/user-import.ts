@@ -1,7 +1,7 @@
 import { countOf, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import { DUMP_FIX, type DumpedUsers, readDump } from '@millrace/migration'
 import { type ClusterOptions, withClient } from '../connect.ts'
-import { DUMP_FIX, type DumpedUsers, readDump } from '../migration/metadata-dump.ts'
 import { note, print, printJson } from '../output.ts'
 
 interface ImportOptions extends ClusterOptions {

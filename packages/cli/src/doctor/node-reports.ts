@@ -1,33 +1,22 @@
 import type { NodeReport } from '@millrace/diagnostics'
 import { httpGet } from '../http-access.ts'
 import type { HttpEndpoint } from '../http-endpoints.ts'
-import type { NodeReadiness } from '../nodes/node-process.ts'
 
 const TIMEOUT_MS = 3_000
 
-/** Never rejects: a node that does not answer has a report without a clock. */
-export function askNodes(endpoints: readonly HttpEndpoint[]): Promise<readonly NodeReport[]> {
-  return Promise.all(endpoints.map(async (endpoint) => ({ ...endpoint, ...(await ask(endpoint)) })))
-}
-
-async function ask({ url, access }: HttpEndpoint): Promise<Pick<NodeReport, 'aheadMs' | 'refusals'>> {
-  if (url === null) return NO_ANSWER
-  try {
-    const sent = Date.now()
-    const { date = '', body } = await httpGet(`${url}/readyz`, access, TIMEOUT_MS)
-    const between = (sent + Date.now()) / 2
-    const there = Date.parse(date)
-    return { aheadMs: Number.isNaN(there) ? null : there - between, refusals: refusalsIn(body) }
-  } catch {
-    return NO_ANSWER
-  }
-}
-
-const NO_ANSWER = { aheadMs: null, refusals: [] }
-
-function refusalsIn(body: string): readonly string[] {
-  // A node that asks for another login answers something else.
-  if (!body.startsWith('{')) return []
-  const { reasons = [], warnings = [] } = JSON.parse(body) as Partial<NodeReadiness>
-  return [...reasons, ...warnings].flatMap(({ reason, message }) => (reason === 'disk-full' ? [message] : []))
+/** Never rejects: a node that does not answer has a report without a clock, and no metrics. */
+export function askNodes(
+  endpoints: readonly HttpEndpoint[],
+): Promise<readonly (NodeReport & { readonly metrics: string })[]> {
+  return Promise.all(
+    endpoints.map(async (endpoint) => {
+      const { url, access } = endpoint
+      const get = async (path: string) =>
+        url === null ? null : httpGet(`${url}${path}`, access, TIMEOUT_MS).catch(() => null)
+      const sentMs = Date.now()
+      const there = Date.parse((await get('/readyz'))?.date ?? '')
+      const aheadMs = Number.isNaN(there) ? null : there - (sentMs + Date.now()) / 2
+      return { ...endpoint, aheadMs, metrics: aheadMs === null ? '' : ((await get('/metrics'))?.body ?? '') }
+    }),
+  )
 }

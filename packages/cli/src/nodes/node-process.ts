@@ -17,7 +17,7 @@ const ASK_TIMEOUT_MS = 4_000
 const POLL_MS = 200
 
 /** The answer of a node's `/readyz`. */
-export interface NodeReadiness {
+interface NodeReadiness {
   readonly ready: boolean
   readonly reasons: readonly { readonly reason: string; readonly message: string }[]
   readonly warnings: readonly { readonly reason: string; readonly message: string }[]

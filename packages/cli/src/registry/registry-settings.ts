@@ -1,7 +1,7 @@
 import { ErrorCode, type Logger } from '@millrace/base'
 import { type Client, KafkaError } from '@millrace/client'
+import type { AuthorizerSettings } from '@millrace/registry-server'
 import type { ServerSettings } from '../serving/server-settings.ts'
-import type { AuthorizerSettings } from './cluster-access.ts'
 
 const SUPER_USERS = 'super.users'
 const WITHOUT_RULES = 'allow.everyone.if.no.acl.found'

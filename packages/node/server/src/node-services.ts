@@ -4,7 +4,7 @@ import type { Client } from '@millrace/client'
 import type { ChangeRecord } from '@millrace/kafka-api'
 import type { NodeCluster } from './cluster/node-cluster.ts'
 import type { HealthReason } from './http/health.ts'
-import type { MigrationView } from './migration/migration-view.ts'
+import type { NodeCopies } from '@millrace/migration'
 import { NodeMigration, sourceIn } from './migration/node-migration.ts'
 import { SourceIdentity } from './migration/source-identity.ts'
 import type { NodeConfig } from './node-config.ts'
@@ -67,7 +67,7 @@ export class NodeServices {
   }
 
   /** The topics that this node copies; null before it serves. */
-  get migration(): MigrationView | null {
+  get migration(): NodeCopies | null {
     return this.copies?.view() ?? null
   }
 

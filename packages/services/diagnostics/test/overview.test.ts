@@ -102,7 +102,9 @@ describe('a broker', () => {
       const changed = broker({ fullAtMs: null, directories: [{ ...(directory as object), ...change } as never] })
       return judgeBroker(changed, null, NOW).map(({ kind, message }) => `${kind}: ${message}`)
     }
-    expect(kinds({ freeBytes: 0 })).toEqual(['disk-failed: The log directory /data of broker 3 is full.'])
+    expect(kinds({ freeBytes: 0 })).toEqual([
+      'disk-failed: The log directory /data of broker 3 is full and takes no records.',
+    ])
     expect(kinds({ error: 'KAFKA_STORAGE_ERROR' })).toEqual([expect.stringContaining('cannot be used')])
     expect(kinds({})).toEqual(['disk-low: The log directory /data of broker 3 has only 8 % of its space left.'])
     expect(kinds({ freeBytes: null, totalBytes: null })).toEqual([])

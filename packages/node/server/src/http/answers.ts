@@ -15,7 +15,7 @@ import type { KafkaServer } from '@millrace/kafka-api'
 import { addBrokerMetrics } from './broker-metrics.ts'
 import { addControllerMetrics } from './controller-metrics.ts'
 import { groupDetail, groupRebalances, groupSummary, isoTime } from './group-views.ts'
-import type { MigrationView } from '../migration/migration-view.ts'
+import type { NodeCopies } from '@millrace/migration'
 import { addTrafficMetrics } from './traffic-metrics.ts'
 import { controllerWarnings, type Health, type HealthReason, type Readiness } from './health.ts'
 
@@ -28,7 +28,7 @@ export interface Roles {
   readonly kafka: KafkaServer | null
   readonly services: {
     readonly problems: readonly HealthReason[]
-    readonly migration: MigrationView | null
+    readonly migration: NodeCopies | null
     metrics(into: Exposition): void
   }
   /** Those of its listeners with TLS. */

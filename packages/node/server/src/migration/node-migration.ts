@@ -1,14 +1,13 @@
 import type { Timer, World } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import type { Client } from '@millrace/client'
-import type { CopyStatus, Follower, Mirror } from '@millrace/migration'
+import type { CopyStatus, Follower, Mirror, NodeCopies } from '@millrace/migration'
 import { copyBytesPerSecond, layered, type MirrorSource, mirrorSource } from '@millrace/settings'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
 import { mirrorModule } from '../inside.ts'
 import { ClientActivity } from './client-activity.ts'
 import { LedPartitions } from './led-partitions.ts'
-import type { MigrationView } from './migration-view.ts'
 
 export interface NodeMigrationParts {
   readonly world: World
@@ -54,7 +53,7 @@ export class NodeMigration {
     if (this.parts.openSource !== null) this.look()
   }
 
-  view(): MigrationView {
+  view(): NodeCopies {
     const { running, problem } = this
     const copies = running?.mirror.status() ?? []
     return { node: this.parts.broker.config.nodeId, problem: problem ?? running?.follower.problem ?? this.idle, copies }

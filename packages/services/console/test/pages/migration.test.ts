@@ -36,7 +36,7 @@ it('says how far the copies are, the worst first, and what comes next', async ()
     /^1 copy of 2 stopped\. .*prices old-prices stopped prices-0: the source has lost records 0 .*orders old-orders in step 0/,
   )
   expect(text).toContain('Delete the copies that have stopped')
-  expect(await ask([inStep], ['orders'])).toContain('All copies are in step. Next: move the consumers')
+  expect(await ask([inStep], ['orders'])).toContain('All copies are in step. Move the groups')
   expect(await ask([{ ...inStep, state: 'copying', sourceEnd: 1_070 }], ['orders'])).toMatch(
     /^1 of 1 copies are not in step yet.*copying 1,000/,
   )

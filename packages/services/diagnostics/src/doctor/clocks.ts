@@ -9,8 +9,6 @@ export interface NodeReport {
   readonly failure?: Error
   /** How far the clock of the node is ahead of this machine's; null if it did not answer. */
   readonly aheadMs: number | null
-  /** Why it takes no records into some of its log directories. */
-  readonly refusals: readonly string[]
 }
 
 /** The header `Date` has whole seconds. */

@@ -1,11 +1,16 @@
-import { commandText, ErrorCode, sizeText } from '@millrace/base'
-import type { BrokerDescription, ConfigEntry, Feature, LogDir, TopicMetadata } from '@millrace/client'
+import type { Admin, BrokerDescription, ConfigEntry, Feature, LogDir, TopicMetadata } from '@millrace/client'
+import type { Finding } from '../finding.ts'
+import { judgeBroker } from '../judge/brokers.ts'
+import { gathered, ranked } from '../judge/ranking.ts'
+import { judgeTopic } from '../judge/topics.ts'
+import { directoryState, fullPathsIn, minFreeBytesIn } from '../watch/broker-track.ts'
+import { chunksOf, partly } from '../watch/reading.ts'
+import { settingsIn } from '../watch/topic-details.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 
-/** Below this part of free space a disk needs attention. */
-const FREE_PART = 0.15
-const MAX_NAMES = 5
-const MAKE_ROOM = 'Make room, or lower retention.ms or retention.bytes of large topics.'
+const TOPICS_PER_REQUEST = 500
+/** These findings are about what a failure would do. The replicas are in sync all the same. */
+const RISKS: ReadonlySet<Finding['kind']> = new Set(['one-replica', 'no-spare-replica'])
 /** The settings that differ between healthy brokers. */
 const OWN_SETTINGS = [
   // Who a node is. The voters count only until controllers are added or removed.
@@ -18,104 +23,67 @@ const OWN_SETTINGS = [
   /\.throttled\.rate$|^replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second$/,
 ]
 
-/** Reports brokers that do not run, and partitions without a leader or with replicas that are not in sync. */
-export function checkPartitions(
-  topics: readonly TopicMetadata[],
+/** Reports brokers that do not run, and the worst finding about each topic. */
+export async function checkPartitions(
+  admin: Admin,
   brokers: readonly BrokerDescription[],
-): readonly CheckResult[] {
-  const all = topics.flatMap(({ name, partitions }) =>
-    partitions.map((one) => ({ ...one, name: `${name}-${one.partition}` })),
+): Promise<readonly CheckResult[]> {
+  const topics = await admin.listTopics()
+  const minInSync = await minInSyncOf(admin, topics)
+  const roll = { running: new Set(brokers.flatMap(({ id, fenced }) => (fenced ? [] : id))), count: brokers.length }
+  const ofBrokers = brokers.flatMap(({ id, fenced }) =>
+    judgeBroker({ id, isRunning: !fenced, directories: [], fullAtMs: null }, null, 0),
   )
-  const leaderless = all.filter(({ leader }) => leader === -1)
-  const behind = all.filter(({ leader, isr, replicas }) => leader !== -1 && isr.length < replicas.length)
-  const found: CheckResult[] = brokers
-    .filter(({ fenced }) => fenced)
-    .map(({ id }) => ({
-      check: 'partitions',
-      severity: 'problem',
-      message: `Broker ${id} is registered, but it does not run or cannot reach the controller.`,
-      fix: 'Start it, and see its log.',
-    }))
-  if (leaderless.length > 0)
-    found.push({
-      check: 'partitions',
-      severity: 'problem',
-      message: `${leaderless.length} partitions have no leader and cannot be written or read: ${some(leaderless)}.`,
-      fix: 'Start the brokers of their replicas: millrace topic describe --unavailable-partitions lists them.',
-    })
-  if (behind.length > 0)
-    found.push({
-      check: 'partitions',
-      severity: 'warning',
-      message: `${behind.length} partitions have replicas that are not in sync: ${some(behind)}.`,
-      fix: 'Wait until they have caught up before you stop another broker.',
-    })
-  return [
-    ...orOk('partitions', found, `All replicas of ${all.length} partitions are in sync.`),
-    ...singleReplicas(topics, brokers),
-  ]
+  const ofTopics = topics.flatMap(({ name, partitions: all }, at) => {
+    const partitions = all.map((one) => ({ ...one, leader: one.leader < 0 ? null : one.leader }))
+    return judgeTopic({ name, partitions, leastInSync: minInSync[at] ?? null }, roll) ?? []
+  })
+  const found = [...ofBrokers, ...ranked(gathered(ofTopics))]
+  const results = (areRisks: boolean): readonly CheckResult[] =>
+    resultsOf(
+      'partitions',
+      found.filter(({ kind }) => RISKS.has(kind) === areRisks),
+    )
+  const count = topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
+  return [...orOk('partitions', results(false), `All replicas of ${count} partitions are in sync.`), ...results(true)]
 }
 
-/** With one broker there can be no other replica. */
-function singleReplicas(
-  topics: readonly TopicMetadata[],
-  brokers: readonly BrokerDescription[],
-): readonly CheckResult[] {
-  const single = topics.filter(({ partitions }) => partitions.some(({ replicas }) => replicas.length === 1))
-  const [first] = single
-  if (brokers.length < 2 || first === undefined) return []
-  const which = single.length === 1 ? `Topic ${first.name} has` : `${single.length} topics have`
-  const names = single.length === 1 ? '' : ` They are ${some(single)}.`
-  return [
-    {
-      check: 'partitions',
-      severity: 'warning',
-      message: `${which} only one replica: while its broker is down the records cannot be read, and with its disk they are lost.${names}`,
-      fix: `Add replicas: millrace topic alter ${commandText(first.name)} --replication-factor ${Math.min(3, brokers.length)}`,
-    },
-  ]
+/** `min.insync.replicas` of each topic; null where the settings cannot be read. */
+async function minInSyncOf(admin: Admin, topics: readonly TopicMetadata[]): Promise<readonly (number | null)[]> {
+  const found: (number | null)[] = []
+  for (const chunk of chunksOf(topics, TOPICS_PER_REQUEST)) {
+    const resources = chunk.map(({ name }) => ({ type: 'topic', name }) as const)
+    const described = admin.configs.describe(resources, { documentation: false })
+    const settings = await partly(described, () => undefined).catch(() => [])
+    found.push(...chunk.map((_, at) => settingsIn(settings[at] ?? []).leastInSync))
+  }
+  return found
 }
 
-/** What the nodes say about their disks. */
-export interface DiskRules {
-  /** Why a node takes no records: a quota, for example, can end writes while the disk has free space. */
-  readonly refusals: readonly { readonly node: number; readonly message: string }[]
-  /** `log.dir.min.free.bytes` of each broker. */
-  readonly leastFreeBytes: ReadonlyMap<number, number>
+/** What the brokers report besides their log directories, by id. Those that could not be asked are missing. */
+export interface BrokerReports {
+  readonly settings?: ReadonlyMap<number, readonly ConfigEntry[]>
+  /** The answers at `/metrics`. */
+  readonly metrics?: ReadonlyMap<number, string>
 }
 
 /** Reports log directories that failed, do not answer, take no records or are almost full. */
 export function checkDisks(
-  directories: readonly LogDir[],
-  { refusals, leastFreeBytes }: DiskRules = { refusals: [], leastFreeBytes: new Map() },
+  logDirs: readonly LogDir[],
+  { settings, metrics }: BrokerReports = {},
 ): readonly CheckResult[] {
-  const told = refusals.map(({ node, message }) => disk('problem', `Broker ${node}: ${message}`, MAKE_ROOM))
-  const full = new Set(refusals.map(({ node }) => node))
-  const seen = directories.flatMap(({ broker, path, error, usableBytes, totalBytes }): readonly CheckResult[] => {
-    const where = `log directory ${path} of broker ${broker}`
-    if (error?.code === ErrorCode.REQUEST_TIMED_OUT)
-      return [disk('problem', `The disk of ${where} does not answer.`, 'Check the disk and its mount.')]
-    if (error !== null)
-      return [
-        disk('problem', `The ${where} cannot be used: ${error.message}`, 'Repair its disk and restart the broker.'),
-      ]
-    if (usableBytes === null || totalBytes === null || full.has(broker)) return []
-    const least = leastFreeBytes.get(broker) ?? 0
-    if (usableBytes < least)
-      return [
-        disk(
-          'problem',
-          `The ${where} takes no records, because it has only ${sizeText(usableBytes)} left. It needs ${sizeText(least)} (log.dir.min.free.bytes).`,
-          MAKE_ROOM,
-        ),
-      ]
-    if (usableBytes >= totalBytes * FREE_PART) return []
-    const part = totalBytes === 0 ? 0 : Math.floor((100 * usableBytes) / totalBytes)
-    return [
-      disk(usableBytes === 0 ? 'problem' : 'warning', `The ${where} has only ${part} % of its space left.`, MAKE_ROOM),
-    ]
+  const found = [...Map.groupBy(logDirs, ({ broker }) => broker)].flatMap(([id, own]) => {
+    const limits = {
+      minFreeBytes: minFreeBytesIn(settings?.get(id) ?? []),
+      fullPaths: fullPathsIn(metrics?.get(id) ?? ''),
+    }
+    return judgeBroker(
+      { id, isRunning: true, directories: own.map(directoryState), fullAtMs: null, ...limits },
+      null,
+      0,
+    )
   })
-  return orOk('disks', [...told, ...seen], 'All log directories have free space.')
+  return orOk('disks', resultsOf('disks', found), 'All log directories have free space.')
 }
 
 /** Reports settings with different values on different brokers. */
@@ -153,11 +121,6 @@ export function checkVersions(features: readonly Feature[]): readonly CheckResul
   return orOk('versions', found, `The brokers support the versions in use: ${levels.join(', ') || 'none'}.`)
 }
 
-function disk(severity: CheckResult['severity'], message: string, fix: string): CheckResult {
-  return { check: 'disks', severity, message, fix }
-}
-
-function some(partitions: readonly { readonly name: string }[]): string {
-  const names = partitions.slice(0, MAX_NAMES).map(({ name }) => name)
-  return `${names.join(', ')}${partitions.length > MAX_NAMES ? ', …' : ''}`
+function resultsOf(check: CheckResult['check'], findings: readonly Finding[]): readonly CheckResult[] {
+  return findings.map(({ severity, message, fix }) => ({ check, severity, message, fix }))
 }

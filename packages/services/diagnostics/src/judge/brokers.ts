@@ -9,6 +9,17 @@ const DAY_MS = 24 * HOUR_MS
 const FREE_PART = 0.15
 const MAKE_ROOM = 'Make room, or lower retention.ms or retention.bytes of large topics.'
 
+/** What a broker reports about when its disks take no records. */
+export interface DiskLimits {
+  /** `log.dir.min.free.bytes`; 0 if unknown. */
+  readonly minFreeBytes: number
+  /** The log directories that it treats as full. A quota, for example, can end writes while the disk has free space. */
+  readonly fullPaths: readonly string[]
+}
+
+/** The part of a broker's state that is judged. */
+export type JudgedBroker = Pick<BrokerState, 'id' | 'isRunning' | 'directories' | 'fullAtMs'> & Partial<DiskLimits>
+
 /** The topic that grows most on the disks of a broker. */
 export interface Growing {
   readonly topic: string
@@ -16,7 +27,7 @@ export interface Growing {
 }
 
 /** What is wrong with a broker and its disks. */
-export function judgeBroker(broker: BrokerState, growing: Growing | null, nowMs: number): readonly Finding[] {
+export function judgeBroker(broker: JudgedBroker, growing: Growing | null, nowMs: number): readonly Finding[] {
   if (!broker.isRunning)
     return [
       {
@@ -26,74 +37,65 @@ export function judgeBroker(broker: BrokerState, growing: Growing | null, nowMs:
         fix: 'Start it, and see its log.',
       },
     ]
-  const broken = broker.directories.flatMap((directory) => judgeDirectory(broker, directory))
-  return [...broken, ...filling(broker, growing, nowMs)]
+  const found = broker.directories.flatMap((directory) => failure(broker, directory) ?? space(broker, directory) ?? [])
+  const forecast = filling(broker, growing, nowMs)
+  return forecast === null ? found : [...found.filter(({ kind }) => kind !== 'disk-low'), forecast]
 }
 
-function judgeDirectory(
-  broker: BrokerState,
-  { path, error, freeBytes, isStalled }: DirectoryState,
-): readonly Finding[] {
+function failure(broker: JudgedBroker, { path, error, isStalled }: DirectoryState): Finding | null {
   const where = `log directory ${path} of broker ${broker.id}`
   if (isStalled === true)
-    return [
-      {
-        ...about(broker, 'disk-failed'),
-        message: `The disk of ${where} does not answer.`,
-        brief: 'a disk does not answer',
-        fix: 'Check the disk and its mount.',
-      },
-    ]
-  if (error !== null)
-    return [
-      {
-        ...about(broker, 'disk-failed'),
-        message: `The ${where} cannot be used: ${error}`,
-        brief: 'a log directory has failed',
-        fix: 'Repair its disk and restart the broker.',
-      },
-    ]
-  if (freeBytes !== 0) return []
-  return [{ ...about(broker, 'disk-failed'), message: `The ${where} is full.`, brief: 'disk full', fix: MAKE_ROOM }]
+    return {
+      ...about(broker, 'disk-failed'),
+      message: `The disk of ${where} does not answer.`,
+      brief: 'a disk does not answer',
+      fix: 'Check the disk and its mount.',
+    }
+  if (error === null) return null
+  return {
+    ...about(broker, 'disk-failed'),
+    message: `The ${where} cannot be used: ${error}`,
+    brief: 'a log directory has failed',
+    fix: 'Repair its disk and restart the broker.',
+  }
 }
 
-/** A disk that will be full within a day, or has little space left. */
-function filling(broker: BrokerState, growing: Growing | null, nowMs: number): readonly Finding[] {
-  const { id, fullAtMs } = broker
-  if (fullAtMs !== null && fullAtMs - nowMs < DAY_MS) {
-    const when = futureText(fullAtMs, nowMs)
-    const cause =
-      growing === null ? '' : ` Topic ${growing.topic} grows most, by ${sizeText(growing.bytesPerHour)} an hour.`
-    return [
-      {
-        ...about(broker, 'disk-fills'),
-        severity: 'warning',
-        message: `The disk of broker ${id} will be full ${when}.${cause}`,
-        brief: `full ${when}`,
-        fix: growing === null ? MAKE_ROOM : `Make room, or lower retention.ms or retention.bytes of ${growing.topic}.`,
-        dueMs: fullAtMs,
-      },
-    ]
+function space(broker: JudgedBroker, { path, freeBytes, totalBytes }: DirectoryState): Finding | null {
+  const { id, minFreeBytes = 0, fullPaths = [] } = broker
+  const start = `The log directory ${path} of broker ${id}`
+  const isShort = freeBytes !== null && freeBytes < minFreeBytes
+  if (isShort || freeBytes === 0 || fullPaths.includes(path)) {
+    const why = isShort
+      ? ` It has ${sizeText(freeBytes)} left and needs ${sizeText(minFreeBytes)} (log.dir.min.free.bytes).`
+      : ''
+    const message = `${start} is full and takes no records.${why}`
+    return { ...about(broker, 'disk-failed'), message, brief: 'disk full', fix: MAKE_ROOM }
   }
-  const tight = broker.directories.find(
-    ({ error, freeBytes, totalBytes }) =>
-      error === null && freeBytes !== null && totalBytes !== null && freeBytes < totalBytes * FREE_PART,
-  )
-  if (tight === undefined || tight.freeBytes === 0) return []
-  const part = Math.floor((100 * (tight.freeBytes ?? 0)) / (tight.totalBytes ?? 1))
-  return [
-    {
-      ...about(broker, 'disk-low'),
-      severity: 'warning',
-      message: `The log directory ${tight.path} of broker ${id} has only ${part} % of its space left.`,
-      brief: `${part} % free`,
-      fix: MAKE_ROOM,
-    },
-  ]
+  if (freeBytes === null || totalBytes === null || freeBytes >= totalBytes * FREE_PART) return null
+  const percent = Math.floor((100 * freeBytes) / totalBytes)
+  const message = `${start} has only ${percent} % of its space left.`
+  return { ...about(broker, 'disk-low'), severity: 'warning', message, brief: `${percent} % free`, fix: MAKE_ROOM }
+}
+
+/** A disk that will be full within a day. */
+function filling(broker: JudgedBroker, growing: Growing | null, nowMs: number): Finding | null {
+  const { id, fullAtMs } = broker
+  if (fullAtMs === null || fullAtMs - nowMs >= DAY_MS) return null
+  const when = futureText(fullAtMs, nowMs)
+  const cause =
+    growing === null ? '' : ` Topic ${growing.topic} grows most, by ${sizeText(growing.bytesPerHour)} an hour.`
+  return {
+    ...about(broker, 'disk-fills'),
+    severity: 'warning',
+    message: `The disk of broker ${id} will be full ${when}.${cause}`,
+    brief: `full ${when}`,
+    fix: growing === null ? MAKE_ROOM : `Make room, or lower retention.ms or retention.bytes of ${growing.topic}.`,
+    dueMs: fullAtMs,
+  }
 }
 
 function about(
-  { id }: BrokerState,
+  { id }: JudgedBroker,
   kind: Finding['kind'],
 ): Pick<Finding, 'kind' | 'severity' | 'subject' | 'sinceMs' | 'dueMs'> {
   return { kind, severity: 'problem', subject: { type: 'broker', name: String(id) }, sinceMs: null, dueMs: null }

@@ -1,6 +1,6 @@
 import { commandText, countOf, listText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
-import type { PartitionState, TopicState } from '../snapshot.ts'
+import type { PartitionState } from '../snapshot.ts'
 
 /** What a judgement on topics needs to know about the cluster. */
 export interface BrokerRoll {
@@ -9,7 +9,11 @@ export interface BrokerRoll {
   readonly count: number
 }
 
-export interface JudgedTopic extends Pick<TopicState, 'name' | 'partitions'> {
+type JudgedPartition = Pick<PartitionState, 'partition' | 'leader' | 'replicas' | 'isr'>
+
+export interface JudgedTopic {
+  readonly name: string
+  readonly partitions: readonly JudgedPartition[]
   /** `min.insync.replicas`; null if unknown. */
   readonly leastInSync: number | null
 }
@@ -46,7 +50,7 @@ function withoutLeader({ name, partitions }: JudgedTopic, { running }: BrokerRol
 
 function refusingWrites({ name, partitions, leastInSync }: JudgedTopic, { running }: BrokerRoll): Finding | null {
   // A partition with fewer replicas than the setting needs all of them.
-  const neededOf = ({ replicas }: PartitionState): number => Math.min(leastInSync ?? 0, replicas.length)
+  const neededOf = ({ replicas }: JudgedPartition): number => Math.min(leastInSync ?? 0, replicas.length)
   const refusing = partitions.filter((partition) => partition.isr.length < neededOf(partition))
   const [first] = refusing
   if (first === undefined) return null
@@ -114,11 +118,11 @@ function withoutSpare({ name, partitions, leastInSync }: JudgedTopic): Finding |
   }
 }
 
-function about(name: string, { partition }: PartitionState): Pick<Finding, 'subject' | 'sinceMs' | 'dueMs'> {
+function about(name: string, { partition }: JudgedPartition): Pick<Finding, 'subject' | 'sinceMs' | 'dueMs'> {
   return { subject: { type: 'topic', name, partition }, sinceMs: null, dueMs: null }
 }
 
-function partitionsOf(partitions: readonly PartitionState[], topic: string): string {
+function partitionsOf(partitions: readonly JudgedPartition[], topic: string): string {
   const [first] = partitions
   return partitions.length === 1
     ? `Partition ${first?.partition} of topic ${topic}`
@@ -126,7 +130,7 @@ function partitionsOf(partitions: readonly PartitionState[], topic: string): str
 }
 
 /** The brokers of replicas that are missing and do not run. */
-function stopped(partitions: readonly PartitionState[], running: ReadonlySet<number>): readonly number[] {
+function stopped(partitions: readonly JudgedPartition[], running: ReadonlySet<number>): readonly number[] {
   const missing = partitions.flatMap(({ replicas }) => replicas.filter((id) => !running.has(id)))
   return [...new Set(missing)].toSorted((a, b) => a - b)
 }

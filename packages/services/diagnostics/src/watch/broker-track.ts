@@ -1,7 +1,8 @@
 import { ErrorCode } from '@millrace/base'
-import type { LogDir } from '@millrace/client'
+import type { ConfigEntry, LogDir } from '@millrace/client'
 import type { DirectoryState } from '../snapshot.ts'
 import type { Series } from '../view.ts'
+import { samplesOf } from './metrics-text.ts'
 import { Samples } from './samples.ts'
 import type { Traffic } from './topic-track.ts'
 
@@ -16,6 +17,8 @@ const FORECAST_MS = 365 * 24 * HOUR_MS
 export class BrokerTrack {
   readonly usedSamples = new Samples(MINUTE_MS)
   directories: readonly DirectoryState[] = []
+  minFreeBytes = 0
+  fullPaths: readonly string[] = []
   usedBytes: number | null = null
   totalBytes: number | null = null
   growthBytesPerHour: number | null = null
@@ -26,7 +29,7 @@ export class BrokerTrack {
   private traffic: { readonly atMs: number; readonly counts: Traffic } | null = null
 
   directoriesAt(logDirs: readonly LogDir[], atMs: number): void {
-    this.directories = logDirs.map(toState)
+    this.directories = logDirs.map(directoryState)
     const disks = disksOf(this.directories)
     this.usedBytes = total(disks.map(({ usedBytes }) => usedBytes))
     this.totalBytes = total(disks.map(({ totalBytes }) => totalBytes))
@@ -49,6 +52,7 @@ export class BrokerTrack {
   /** The broker does not answer any more. */
   trafficUnknown(): void {
     this.traffic = this.writtenPerSecond = this.readPerSecond = null
+    this.fullPaths = []
   }
 
   private forecast(
@@ -78,7 +82,7 @@ export function growthPerHour({ stepMs, values }: Series): number | null {
   return spread === 0 ? null : mean((point) => (point.hours - hours) * (point.value - level)) / spread
 }
 
-function toState({ path, error, totalBytes, usableBytes }: LogDir): DirectoryState {
+export function directoryState({ path, error, totalBytes, usableBytes }: LogDir): DirectoryState {
   return {
     path,
     usedBytes: totalBytes === null || usableBytes === null ? null : totalBytes - usableBytes,
@@ -87,6 +91,18 @@ function toState({ path, error, totalBytes, usableBytes }: LogDir): DirectorySta
     error: error === null ? null : error.message,
     ...(error?.code === ErrorCode.REQUEST_TIMED_OUT && { isStalled: true }),
   }
+}
+
+/** `log.dir.min.free.bytes` in the settings of a broker. Apache Kafka has no such limit. */
+export function minFreeBytesIn(settings: readonly ConfigEntry[]): number {
+  return Number(settings.find(({ name }) => name === 'log.dir.min.free.bytes')?.value ?? 0)
+}
+
+/** The log directories that are full according to the metrics of a node. */
+export function fullPathsIn(metrics: string): readonly string[] {
+  return [...samplesOf(metrics, 'millrace_broker_directory_state')].flatMap(({ labels: [path = '', state], value }) =>
+    state === 'full' && value === 1 ? path : [],
+  )
 }
 
 /** One directory of each disk: those on the same disk have the same size and the same space, or nearly, while others write. */

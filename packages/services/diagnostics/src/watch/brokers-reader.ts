@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type BrokerDescription, KafkaError } from '@millrace/client'
-import { BrokerTrack } from './broker-track.ts'
+import { BrokerTrack, minFreeBytesIn } from './broker-track.ts'
 import { askBroker, Chore, type Reading } from './reading.ts'
 
 const MINUTE_MS = 60_000
@@ -42,7 +42,10 @@ export class BrokersReader {
       this.running.map((id) =>
         askBroker(reading, { id, what: 'Disks' }, async () => {
           const directories = await admin.logDirs.describe([id], { ...limits, partitions: [] })
-          this.tracks.get(id)?.directoriesAt(directories, world.wallMs())
+          const track = this.tracks.get(id) ?? new BrokerTrack()
+          track.directoriesAt(directories, world.wallMs())
+          // Without the privilege to read settings, the free space is known all the same.
+          track.minFreeBytes = await admin.brokerConfigs(id, limits).then(minFreeBytesIn, () => track.minFreeBytes)
           const isTold = directories.every(({ totalBytes, error }) => error !== null || totalBytes !== null)
           const why = 'Its brokers do not tell it. Apache Kafka does since version 3.3.'
           gaps.set('Space on the disks', isTold ? null : why)

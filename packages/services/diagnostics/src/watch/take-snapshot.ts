@@ -34,7 +34,8 @@ export async function takeSnapshot(known: Known, { gaps, slices, world }: Readin
   const brokers = await brokerStates(cluster, topics.values(), slices)
   const ofBrokers = brokers.flatMap((broker) => {
     const growing = broker.fullAtMs === null ? null : growingOn(broker.id, known.topics.tracks.values())
-    return judgeBroker(broker, growing, takenMs).map((finding) => {
+    const { minFreeBytes, fullPaths } = cluster.tracks.get(broker.id) ?? new BrokerTrack()
+    return judgeBroker({ ...broker, minFreeBytes, fullPaths }, growing, takenMs).map((finding) => {
       if (finding.kind === 'disk-fills' && growing !== null) blame(topics, growing.topic, finding)
       return finding
     })

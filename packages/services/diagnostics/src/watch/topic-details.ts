@@ -66,7 +66,7 @@ export async function readSettings(
   return defaults
 }
 
-function settingsIn(entries: readonly ConfigEntry[]): TopicSettings {
+export function settingsIn(entries: readonly ConfigEntry[]): TopicSettings {
   const own = new Map<string, string>()
   let leastInSync: number | null = null
   let isCompacted = false

@@ -1,6 +1,6 @@
 import { endingOf } from '../doctor/certificates.ts'
 import type { Finding } from '../finding.ts'
-import type { BrokerTrack } from './broker-track.ts'
+import { type BrokerTrack, fullPathsIn } from './broker-track.ts'
 import type { Timeouts } from '../judge/groups.ts'
 import { samplesOf } from './metrics-text.ts'
 import type { GroupTrack } from './group-track.ts'
@@ -84,6 +84,7 @@ export class TrafficReader {
         continue
       }
       broker.trafficAt(brokerTraffic(text), world.wallMs())
+      broker.fullPaths = fullPathsIn(text)
       const ends = Array.from(samplesOf(text, 'millrace_certificate_end_timestamp_seconds'), ({ value }) => value)
       if (ends.length > 0) ending.push(...endingOf(id, 1_000 * Math.min(...ends), world.wallMs()))
       tellsTopics &&= addTopics(topics, text)

@@ -1,12 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import {
-  type Admin,
-  type BrokerDescription,
-  type ConfigEntry,
-  KafkaError,
-  type LogDir,
-  type TopicMetadata,
-} from '@millrace/client'
+import { type Admin, type BrokerDescription, type ConfigEntry, KafkaError, type LogDir } from '@millrace/client'
 import { describe, expect, it } from 'vitest'
 import { unreachable } from '../../src/doctor/addresses.ts'
 import { checkClocks, clockDifferences } from '../../src/doctor/clocks.ts'
@@ -21,9 +14,12 @@ const broker = (id: number, host: string, port = 9092): BrokerDescription => ({
   fenced: false,
 })
 
+const adminWith = (topics: readonly object[]): Admin =>
+  ({ listTopics: async () => topics, configs: { describe: async () => [] } }) as unknown as Admin
+
 describe('the checks of a cluster', () => {
   it('say which address it cannot reach, and which node has none', () => {
-    const silent = { aheadMs: null, refusals: [] }
+    const silent = { aheadMs: null }
     const found = checkClocks([
       { node: 1, url: 'http://10.0.0.1:8080', ...silent },
       { node: 2, url: null, ...silent },
@@ -62,33 +58,37 @@ describe('the checks of a cluster', () => {
     ])
   })
 
-  it('report partitions without a leader and with replicas out of sync', () => {
-    const partition = { partition: 0, leader: 1, leaderEpoch: 1, replicas: [1, 2], isr: [1], offlineReplicas: [] }
-    const partitions = [partition, { ...partition, partition: 1, leader: -1, isr: [] }]
-    const topics = [{ name: 't', partitions }] as unknown as readonly TopicMetadata[]
-    const found = checkPartitions(topics, [{ ...broker(2, 'b'), fenced: true }])
+  it('report partitions without a leader and with replicas out of sync', async () => {
+    const partition = { partition: 0, leader: 1, replicas: [1, 2], isr: [1] }
+    const topics = [
+      { name: 's', partitions: [partition] },
+      { name: 't', partitions: [partition, { ...partition, partition: 1, leader: -1, isr: [] }] },
+    ]
+    const found = await checkPartitions(adminWith(topics), [broker(1, 'a'), { ...broker(2, 'b'), fenced: true }])
     expect(found.map(({ severity }) => severity)).toEqual(['problem', 'problem', 'warning'])
-    expect(found.map(({ message }) => message).join()).toMatch(/Broker 2.*no leader[^,]*: t-1.*in sync: t-0/)
+    expect(found.map(({ message }) => message).join()).toMatch(
+      /^Broker 2.*Partition 1 of topic t has no leader.*topic s is not in sync/,
+    )
   })
 
-  it('report topics with one replica where there could be more', () => {
+  it('report topics with one replica where there could be more', async () => {
     const partition = { partition: 0, leader: 1, leaderEpoch: 1, isr: [1], offlineReplicas: [] }
     const topic = (name: string, ...replicas: number[]) => ({
       name,
       partitions: [{ ...partition, replicas, isr: replicas }],
     })
-    const topics = [topic('a', 1), topic('b', 1, 2), topic('c', 2)] as unknown as readonly TopicMetadata[]
+    const topics = [topic('b', 1, 2), ...['a', 'c', 'd', 'e'].map((name) => topic(name, 1))]
     const found = (brokers: number) =>
       checkPartitions(
-        topics,
+        adminWith(topics),
         [1, 2, 3].slice(0, brokers).map((id) => broker(id, 'b')),
       )
-    expect(found(1)).toMatchObject([{ severity: 'ok' }])
-    expect(found(3)).toMatchObject([
+    expect(await found(1)).toMatchObject([{ severity: 'ok' }])
+    expect(await found(3)).toMatchObject([
       { severity: 'ok' },
       {
         severity: 'warning',
-        message: expect.stringMatching(/^2 topics have only one replica.* They are a, c\.$/) as string,
+        message: expect.stringMatching(/^4 topics have only one replica.*: a, c, d, e\.$/) as string,
         fix: 'Add replicas: millrace topic alter a --replication-factor 3',
       },
     ])
@@ -105,7 +105,7 @@ describe('the checks of a cluster', () => {
     const directory = { broker: 1, path: '/d', error: null, totalBytes: 100 } as unknown as LogDir
     expect(checkDisks([{ ...directory, usableBytes: 7 }])).toMatchObject([{ severity: 'warning' }])
     expect(checkDisks([{ ...directory, usableBytes: 50 }])).toMatchObject([{ severity: 'ok' }])
-    const rules = { refusals: [], leastFreeBytes: new Map([[1, 60]]) }
+    const rules = { settings: new Map([[1, [{ name: 'log.dir.min.free.bytes', value: '60' } as ConfigEntry]]]) }
     expect(checkDisks([{ ...directory, usableBytes: 50 }], rules)).toMatchObject([{ severity: 'problem' }])
   })
 
@@ -141,14 +141,12 @@ describe('the checks of a cluster', () => {
     const unsupported = () => Promise.reject(new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'DescribeQuorum'))
     const admin = { quorum: { describe: unsupported } } as unknown as Admin
     expect(await checkControllers(admin)).toMatchObject([{ severity: 'ok' }])
-    const reports = [1, 2, 3].map((node) => ({ node, url: null, aheadMs: null, refusals: [] }))
+    const reports = [1, 2, 3].map((node) => ({ node, url: null, aheadMs: null }))
     expect(checkClocks(reports)).toMatchObject([{ severity: 'ok' }])
   })
 
   it('need no clock of a single broker, whose HTTP port may not be published', () => {
-    expect(checkClocks([{ node: 1, url: 'http://a:1', aheadMs: null, refusals: [] }])).toMatchObject([
-      { severity: 'ok' },
-    ])
+    expect(checkClocks([{ node: 1, url: 'http://a:1', aheadMs: null }])).toMatchObject([{ severity: 'ok' }])
   })
 
   it('report clocks that are more than two seconds apart', () => {

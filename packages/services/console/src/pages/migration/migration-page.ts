@@ -1,26 +1,13 @@
 import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
-import {
-  type LeadersView,
-  leadersViews,
-  type NodeCopies,
-  nodeProblems,
-  tellsCopies,
-  type TopicState,
-} from '@millrace/diagnostics'
+import type { TopicState } from '@millrace/diagnostics'
+import { type CopyState, migrationState, nextStep, type NodeCopies } from '@millrace/migration'
+import { mirrorOrigin, mirrorSource } from '@millrace/settings'
 import { footOf, matching, rowsIn } from '../lists.ts'
+import { fixText } from '../overview/finding-line.ts'
 import { addressOf, type Page, type PageRequest } from '../page.ts'
 
-/** A copy of a topic of another cluster. */
-interface Copy extends Omit<LeadersView, 'state'> {
-  readonly name: string
-  readonly source: string
-  readonly state: 'promoted' | LeadersView['state']
-}
-
-const PROMOTED = { state: 'promoted', missing: null, behindMs: null, problems: [], warnings: [] } as const
-
 /** Worst first. */
-const ORDER: readonly Copy['state'][] = ['stopped', 'unknown', 'copying', 'in step', 'promoted']
+const ORDER: readonly CopyState['state'][] = ['stopped', 'unknown', 'copying', 'in step', 'promoted']
 
 /** How far the topics are that are copied from another cluster, and what comes next. */
 export const migrationPage: Page = {
@@ -28,21 +15,22 @@ export const migrationPage: Page = {
   place: 'migration',
   show: async (request) => {
     const { snapshot, query } = request
-    const topics = [...snapshot.topics.values()].filter(isCopy)
-    const nodes = await nodesOf(request)
-    const viewOf = leadersViews(nodes)
-    const copies = topics
-      .map((topic) => copyOf(topic, viewOf(topic.name, topic.partitions.length)))
-      .toSorted(
-        (one, other) => ORDER.indexOf(one.state) - ORDER.indexOf(other.state) || (one.name < other.name ? -1 : 1),
-      )
+    const topics = [...snapshot.topics.values()].filter(isCopy).map(({ name, partitions, settings }) => {
+      const source = mirrorOrigin(settings)?.topic ?? ''
+      return { name, source, partitions: partitions.length, isPromoted: mirrorSource(settings) === null }
+    })
+    const state = migrationState(topics, await askNodes(request))
+    const copies = state.copies.toSorted(
+      (one, other) => ORDER.indexOf(one.state) - ORDER.indexOf(other.state) || (one.name < other.name ? -1 : 1),
+    )
     const found = copies.filter(matching(query['q'] ?? ''))
     const shown = found.slice(0, rowsIn(query))
-    const problems = nodeProblems(nodes)
+    const { problems } = state
     return {
       title: 'Migration',
       main: html`<h1>${headingOf(copies)}</h1>
-        ${problems.map((problem) => html`<p class="gap err is">${problem}</p>`)} ${nextStep(copies, problems)}
+        ${problems.map((problem) => html`<p class="gap err is">${problem}</p>`)}
+        <p class="gap">${fixText(nextStep(state))}</p>
         ${copies.length > 0 && filterForm(query)} ${shown.length > 0 && table(shown)}
         ${copies.length > 0 && footOf('migration', query, { found: found.length, shown: shown.length })}`,
       data: { copies: found, problems },
@@ -52,13 +40,13 @@ export const migrationPage: Page = {
 
 /** Whether the topic copies one of another cluster, or has done so. */
 export function isCopy({ settings }: Pick<TopicState, 'settings'>): boolean {
-  return settings.has('mirror.source')
+  return settings.has('mirror.source') && mirrorOrigin(settings) !== null
 }
 
-async function nodesOf({ cluster, snapshot }: PageRequest): Promise<readonly NodeCopies[]> {
+async function askNodes({ cluster, snapshot }: PageRequest): Promise<readonly (NodeCopies | null)[]> {
   const { nodes } = cluster
   if (nodes === null) return []
-  const answers = await Promise.all(
+  return Promise.all(
     snapshot.brokers
       .filter(({ isRunning }) => isRunning)
       .map(({ id }) =>
@@ -68,17 +56,11 @@ async function nodesOf({ cluster, snapshot }: PageRequest): Promise<readonly Nod
         ),
       ),
   )
-  return answers.filter(tellsCopies)
 }
 
-function copyOf({ name, settings }: TopicState, leaders: LeadersView): Copy {
-  const source = (settings.get('mirror.source') ?? '').replace(/^[^:]*:/, '')
-  return { name, source, ...(settings.get('mirror.promoted') === 'true' ? PROMOTED : leaders) }
-}
-
-function headingOf(copies: readonly Copy[]): string {
+function headingOf(copies: readonly CopyState[]): string {
   if (copies.length === 0) return 'No topic is copied from another cluster.'
-  const countIn = (state: Copy['state']): number => copies.filter((one) => one.state === state).length
+  const countIn = (state: CopyState['state']): number => copies.filter((one) => one.state === state).length
   const [stopped, promoted, inStep] = [countIn('stopped'), countIn('promoted'), countIn('in step')]
   if (stopped > 0) return `${countOf(stopped, 'copy', 'copies')} of ${countText(copies.length)} stopped.`
   if (promoted === copies.length) return 'All copies are promoted.'
@@ -89,22 +71,6 @@ function headingOf(copies: readonly Copy[]): string {
   return inStep === left
     ? 'All copies are in step.'
     : `${countText(left - inStep)} of ${countText(left)} copies are not in step yet.`
-}
-
-function nextStep(copies: readonly Copy[], problems: readonly string[]): Markup | null {
-  const open = copies.filter(({ state }) => state !== 'promoted')
-  if (copies.length === 0)
-    return html`<p class="gap">To begin: <code>millrace migrate plan --from kafka.properties</code></p>`
-  if (open.length === 0)
-    return html`<p class="gap">To compare them with the source: <code>millrace migrate verify</code></p>`
-  if (open.some(({ state }) => state === 'stopped'))
-    return html`<p class="gap">
-      Delete the copies that have stopped, and begin anew: <code>millrace migrate start</code>
-    </p>`
-  if (problems.length > 0 || open.some(({ state }) => state !== 'in step')) return null
-  return html`<p class="gap">
-    Next: move the consumers, give the producers the new address, and then <code>millrace migrate promote</code>
-  </p>`
 }
 
 function filterForm({ q = '' }: PageRequest['query']): Markup {
@@ -122,7 +88,7 @@ function filterForm({ q = '' }: PageRequest['query']): Markup {
   </form>`
 }
 
-function table(copies: readonly Copy[]): Markup {
+function table(copies: readonly CopyState[]): Markup {
   return html`<table class="list gap">
     <thead>
       <tr>

@@ -1,12 +1,18 @@
 import { expect, it } from 'vitest'
-import { type LeadersView, leadersViews, type NodeCopies } from '../src/index.ts'
+import { type CopyState, type CopyStatus, migrationState } from '../src/index.ts'
 
 const IN_STEP = { state: 'in step', endOffset: 9, sourceEnd: 9, behindMs: 0, problem: null, warning: null } as const
 
-function viewOf(partitions: number, ...changes: readonly Partial<NodeCopies['copies'][number]>[]): LeadersView {
-  const copies = changes.map((one, partition) => ({ ...IN_STEP, topic: 'orders', partition, ...one }))
-  return leadersViews([{ node: 1, problem: null, copies }])('orders', partitions)
+function viewOf(partitions: number, ...changes: readonly Partial<CopyStatus>[]): CopyState | undefined {
+  const copies = changes.map((one, partition) => ({ ...IN_STEP, topic: 'orders', source: 'old', partition, ...one }))
+  const topic = { name: 'orders', source: 'old', partitions, isPromoted: false }
+  return migrationState([topic], [{ node: 1, problem: null, copies }]).copies[0]
 }
+
+it('a copy is not in step while something fails, and unknown until its leader has heard from the source', () => {
+  expect(viewOf(1, { problem: 'no answer' })).toMatchObject({ state: 'copying' })
+  expect(viewOf(1, { state: 'copying', sourceEnd: null })).toMatchObject({ state: 'unknown' })
+})
 
 it('a copy that lacks records which the source has deleted is in step, with a warning', () => {
   const warning = 'the source deleted offset 7 before it was copied'

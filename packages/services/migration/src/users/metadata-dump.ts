@@ -9,6 +9,7 @@ export interface DumpedUsers {
   readonly removed: readonly Pick<StoredScramCredential, 'user' | 'mechanism'>[]
 }
 
+/** How to get a file that `readDump` reads. */
 export const DUMP_FIX =
   'Print the newest snapshot of the metadata log and its segments: kafka-dump-log.sh --cluster-metadata-decoder --files … With ZooKeeper: kafka-configs.sh --zookeeper … --describe --entity-type users'
 

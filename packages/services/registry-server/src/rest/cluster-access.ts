@@ -1,14 +1,14 @@
 import { ErrorCode, type Logger, MillraceError } from '@millrace/base'
-import { type Acl as ListedAcl, type Client, KafkaError, type SaslOptions } from '@millrace/client'
-import { type RegistryAccess, RegistryRefusal, type RegistryUser, rulesForSubjects } from '@millrace/registry-server'
+import { type Acl as ListedAcl, type Client, type ClientOptions, KafkaError, type SaslOptions } from '@millrace/client'
 import { type Acl, AclTable, type Authorizer, Operation, ResourceType, StandardAuthorizer } from '@millrace/security'
 import { ClusterLogins } from '@millrace/http-auth'
-import type { ConnectionSettings } from '../client-settings.ts'
+import { RegistryRefusal } from '../subjects/refusal.ts'
+import { type RegistryAccess, type RegistryUser, rulesForSubjects } from './access.ts'
 
-/** How long a change of the rules may take to count. */
+/** How long a change of the ACLs may take to apply. */
 const VALID_MS = 10_000
 
-/** What the authorizer of the nodes knows beside its rules. */
+/** What the authorizer of the nodes knows beside its ACLs. */
 export interface AuthorizerSettings {
   readonly superUsers: readonly string[]
   readonly allowWithoutRules: boolean
@@ -21,10 +21,10 @@ interface ClusterAccessParts {
   readonly settings: AuthorizerSettings
 }
 
-/** Lets the users of a cluster log in, and decides by the rules of the cluster. */
+/** Authenticates the users of a cluster, and authorizes them by its ACLs. */
 export class ClusterAccess implements RegistryAccess {
   private readonly parts: ClusterAccessParts
-  /** Null if the cluster has no rules, so that everybody who can log in may do everything. */
+  /** Null if the cluster has no authorizer, so that every authenticated user may do everything. */
   private authorizer: Authorizer | null = null
   private readUntilMs = 0
   private reading: Promise<void> | null = null
@@ -33,16 +33,16 @@ export class ClusterAccess implements RegistryAccess {
     this.parts = parts
   }
 
-  /** Rejects if the registry itself has no login, or may not read the rules. */
+  /** Rejects if the registry may not read the ACLs. */
   static async open(
     parts: Omit<ClusterAccessParts, 'logins'>,
-    { sasl, ...connection }: ConnectionSettings,
+    connection: ClientOptions & { readonly sasl: SaslOptions },
   ): Promise<ClusterAccess> {
-    if (!sasl)
-      throw new MillraceError('CONFIG_INVALID', '--login needs a cluster at which users log in.', {
-        fix: 'Give the login of the registry itself with --command-config: security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
-      })
-    const access = new ClusterAccess({ ...parts, logins: loginsAt({ ...connection, sasl }) })
+    const logins = new ClusterLogins({
+      connection: { ...connection, clientId: 'schema-registry-logins' },
+      claim: 'sub',
+    })
+    const access = new ClusterAccess({ ...parts, logins })
     await access.read()
     return access
   }
@@ -59,13 +59,13 @@ export class ClusterAccess implements RegistryAccess {
     }
   }
 
-  /** While the cluster does not answer, the rules stay as they were. */
+  /** While the cluster does not answer, the ACLs stay as they were. */
   private async refresh(): Promise<void> {
     if (performance.now() < this.readUntilMs) return
     this.reading ??= this.read()
       .catch((error: unknown) => {
         this.readUntilMs = performance.now() + VALID_MS
-        this.parts.log.warn({ error }, 'the rules of the cluster cannot be read, those read before still count')
+        this.parts.log.warn({ error }, 'the ACLs of the cluster cannot be read, those read before still apply')
       })
       .finally(() => (this.reading = null))
     await this.reading
@@ -84,15 +84,11 @@ function refusalFor(problem: 'needs login' | 'busy'): RegistryRefusal {
     : new RegistryRefusal(401, 401, 'Log in as a user of the cluster: HTTP Basic with its password, or a bearer token.')
 }
 
-function loginsAt(connection: ConnectionSettings & { readonly sasl: SaslOptions }): ClusterLogins {
-  return new ClusterLogins({ connection: { ...connection, clientId: 'schema-registry-logins' }, claim: 'sub' })
-}
-
 function withoutAuthorizer(error: unknown): null {
   if (!(error instanceof KafkaError)) throw error
   if (error.code === ErrorCode.SECURITY_DISABLED) return null
   if (error.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) throw error
-  throw new MillraceError('REQUEST_REFUSED', 'The user of the registry may not read the rules of the cluster.', {
+  throw new MillraceError('REQUEST_REFUSED', 'The user of the registry may not read the ACLs of the cluster.', {
     cause: error,
     fix: 'Allow it to describe the cluster: millrace acl add --cluster --user NAME --allow describe,describe-configs',
   })

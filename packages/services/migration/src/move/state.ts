@@ -1,0 +1,106 @@
+// The state of a migration and its next step, for `millrace migrate status` and the console.
+import type { CopyStatus } from '../copy/copied-partition.ts'
+import type { MovedTopic } from './moved-topics.ts'
+import type { GroupProgress, TopicProgress } from './status.ts'
+
+/** What a node answers at `/migration`. */
+export interface NodeCopies {
+  readonly node: number
+  /** Why this node does not copy what it should, or cannot follow groups and settings; null if nothing is wrong. */
+  readonly problem: string | null
+  /** The partitions that this node leads and copies. */
+  readonly copies: readonly CopyStatus[]
+}
+
+/** How far the copy of a topic is. */
+export interface CopyState extends Pick<MovedTopic, 'name' | 'source' | 'partitions'> {
+  /** `unknown`: neither the source nor the leaders report how many records are missing. */
+  readonly state: CopyStatus['state'] | 'promoted' | 'unknown'
+  readonly missing: number | null
+  /** How long ago the copy had all that the source had; null unless all leaders report it. */
+  readonly behindMs: number | null
+  /** Those of stopped partitions come first. */
+  readonly problems: readonly string[]
+  /** What the source removed before it was copied. The copy goes on. */
+  readonly warnings: readonly string[]
+}
+
+/** The state of all copies. */
+export interface MigrationState {
+  readonly copies: readonly CopyState[]
+  /** Null if the source was not asked. */
+  readonly groups: readonly GroupProgress[] | null
+  /** Those of the source and of whole nodes. */
+  readonly problems: readonly string[]
+}
+
+/** It has `missing` and `problems` if it was compared with the source. */
+type Topic = Pick<MovedTopic, 'name' | 'source' | 'partitions' | 'isPromoted'> & Partial<TopicProgress>
+
+/** Combines what the nodes answer at `/migration`: null for no answer, and `{}` from a node that is starting. */
+export function migrationState(
+  topics: readonly Topic[],
+  answers: readonly (Partial<NodeCopies> | null)[],
+): MigrationState {
+  const nodes = answers.filter((answer): answer is NodeCopies => answer?.copies !== undefined)
+  const byTopic = Map.groupBy(
+    nodes.flatMap(({ copies }) => copies),
+    ({ topic }) => topic,
+  )
+  return {
+    copies: topics.map((topic) => copyState(topic, latestOf(byTopic.get(topic.name) ?? []))),
+    groups: null,
+    problems: nodes.flatMap(({ node, problem }) => (problem === null ? [] : `Node ${node}: ${problem}`)),
+  }
+}
+
+/** One report for each partition, stopped ones first. For a moment the former leader reports a partition, too, with fewer records. */
+function latestOf(reported: readonly CopyStatus[]): readonly CopyStatus[] {
+  const latest = new Map(reported.toSorted((a, b) => a.endOffset - b.endOffset).map((one) => [one.partition, one]))
+  return [...latest.values()].toSorted(
+    (a, b) => Number(b.state === 'stopped') - Number(a.state === 'stopped') || a.partition - b.partition,
+  )
+}
+
+function copyState(topic: Topic, led: readonly CopyStatus[]): CopyState {
+  const { name, source, partitions } = topic
+  const texts = (kind: 'problem' | 'warning'): readonly string[] =>
+    led.flatMap((one) => (one[kind] === null ? [] : `${name}-${one.partition}: ${one[kind]}`))
+  const copy = { name, source, partitions, warnings: texts('warning') }
+  if (topic.isPromoted) return { ...copy, state: 'promoted', missing: null, behindMs: null, problems: [] }
+  const isKnown = led.length >= partitions && led.every(({ sourceEnd }) => sourceEnd !== null)
+  const reported = led.reduce((sum, one) => sum + Math.max(0, (one.sourceEnd ?? 0) - one.endOffset), 0)
+  const { missing = isKnown ? reported : null } = topic
+  const behindMs = isKnown ? led.reduce((max, one) => Math.max(max, one.behindMs), 0) : null
+  const problems = [...texts('problem'), ...(topic.problems ?? [])]
+  const found = { ...copy, missing, behindMs, problems }
+  if (led[0]?.state === 'stopped') return { ...found, state: 'stopped' }
+  if (missing === null) return { ...found, state: 'unknown' }
+  // While producers write, some records are always on their way.
+  const isInStep = topic.missing === 0 || (led.length >= partitions && led.every(({ state }) => state === 'in step'))
+  return { ...found, state: isInStep && problems.length === 0 ? 'in step' : 'copying' }
+}
+
+/** Everything that is wrong, as sentences. */
+export function problemsIn({ copies, groups, problems }: MigrationState): readonly string[] {
+  const ofGroups = (groups ?? []).flatMap(({ group, problem }) =>
+    problem === undefined ? [] : `Group ${group}: ${problem}`,
+  )
+  return [...problems, ...copies.flatMap((copy) => copy.problems), ...ofGroups]
+}
+
+/** What the operator does next. A command is at the end, after a colon. */
+export function nextStep(found: MigrationState): string {
+  const states = new Set(found.copies.map(({ state }) => state))
+  if (states.size === 0) return 'To begin: millrace migrate plan --from kafka.properties'
+  if (states.has('stopped')) return 'Delete the copies that have stopped, and start again: millrace migrate start'
+  if (states.size === 1 && states.has('promoted'))
+    return 'To compare the promoted copies with the source: millrace migrate verify'
+  if (problemsIn(found).length > 0) return 'Fix these problems first.'
+  if (states.has('unknown') && found.groups === null)
+    return 'Not all nodes report their progress. To ask the source: millrace migrate status --from kafka.properties'
+  if (states.has('copying') || states.has('unknown')) return 'Wait until all copies are in step.'
+  if (found.groups?.every(({ state }) => state === 'moved') === true)
+    return 'Give the producers the new address, and then: millrace migrate promote'
+  return 'Move the groups: stop one, wait until it is ready, and start it here. Then the producers, and: millrace migrate promote'
+}
