@@ -107,7 +107,7 @@ describe('millrace connector', () => {
       await connector('delete', 'sink')
     }
     expect((await create([{ name: 'other', config }])).stderr).toContain('has no connector sink, but other.')
-    expect((await create({ ...config, topics: [['orders']] })).stderr).toContain('Write a comma-separated text')
+    expect((await create({ ...config, topics: [['orders']] })).stderr).toContain('Use a comma-separated string')
   })
 
   it('says what is wrong with a configuration, and that no worker answers', async () => {

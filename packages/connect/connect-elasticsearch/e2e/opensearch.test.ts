@@ -124,7 +124,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       await sink.put([record('headers', 'k', { n: 'new' }, at('10'))])
       await sink.put([record('headers', 'k', { n: 'old' }, at(9)), record('headers', 'j', {}, at('x'))])
       expect(await documents('headers')).toEqual({ k: { n: 'new' } })
-      expect(sink.rejected.map(({ error }) => error.message)).toEqual([expect.stringContaining('no whole number')])
+      expect(sink.rejected.map(({ error }) => error.message)).toEqual([expect.stringContaining('not an integer')])
     })
   })
 

@@ -5,14 +5,14 @@ import type { Config } from './config.ts'
 import { type Document, rawNumber } from './document.ts'
 import { type Answer, ClusterBusyError, reasonOf, type SearchServer } from './search-server.ts'
 
-/** What has become of a change. */
+/** The outcome of a change. */
 export type Outcome =
   | { readonly kind: 'stored' }
-  /** The document has a newer version, or is in the data stream already. The version is 0 if the server does not tell it. */
+  /** The document has a newer version, or is already in the data stream. The version is 0 if the server does not report it. */
   | { readonly kind: 'outdated'; readonly version: number }
-  /** The server does not take this document. */
+  /** The server rejects this document. */
   | { readonly kind: 'refused'; readonly error: Error }
-  /** It must be repeated. */
+  /** It must be retried. */
   | { readonly kind: 'busy'; readonly error: Error }
 
 interface Item {
@@ -20,7 +20,7 @@ interface Item {
   readonly error?: { readonly type: string; readonly reason: string; readonly caused_by?: { readonly reason?: string } }
 }
 
-/** A document as it was, without `_source` if there is none. */
+/** A document as it was, without `_source` if it does not exist. */
 interface Found {
   readonly _source?: Document
   readonly error?: unknown
@@ -29,9 +29,9 @@ interface Found {
 type Line = readonly [change: Change, text: string]
 
 const STORED: Outcome = { kind: 'stored' }
-/** States of an index that pass. They say nothing about the document, although a closed index has the status of a malformed one. */
+/** Transient states of an index. They say nothing about the document, although a closed index has the status code of a malformed one. */
 const OF_INDEX = /^(cluster_block|index_not_found|index_closed)/
-/** More of them, which only their reasons tell from the faults of a document. */
+/** More such states, which only their reasons distinguish from document errors. */
 const OF_SETUP = /^(no write index is defined for|pipeline with id \[.*\] does not exist)/
 
 /** Writes changes of different documents with the bulk API. */
@@ -64,7 +64,7 @@ export class BulkWriter {
     })
   }
 
-  /** With several requests at the same time the changes must be of different documents. Rejects if the server refuses the requests themselves. */
+  /** Concurrent requests need changes of different documents. Rejects if the server rejects the requests themselves. */
   async write(changes: readonly Change[], mostRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
     const outcomes = new Map<Change, Outcome>()
     const batches = this.batchesOf(changes)
@@ -105,14 +105,14 @@ export class BulkWriter {
 
   private async send(batch: readonly Line[], outcomes: Map<Change, Outcome>): Promise<void> {
     const path = '/_bulk?filter_path=errors,items.*.status,items.*.error'
-    // After a standstill another task may have written newer values, and not all changes have versions.
+    // After a process pause another task may have written newer values, and not all changes have versions.
     await this.context.certainty()
     const answer = await this.server.ask('POST', path, batch.map(([, text]) => text).join(''))
     if (answer.status === 200)
       return batch.forEach(([change], at) => outcomes.set(change, outcomeOf(change, itemOf(answer, at))))
     if (answer.status !== 400 && answer.status !== 413)
       throw new Error(`Documents cannot be written: ${reasonOf(answer)}`)
-    // One document can spoil the whole request, or it is too large for the server.
+    // One document can fail the whole request, or the request is too large for the server.
     const [first] = batch
     if (batch.length === 1 && first !== undefined)
       return void outcomes.set(first[0], { kind: 'refused', error: new Error(reasonOf(answer)) })
@@ -139,7 +139,7 @@ function itemOf({ body }: Answer, at: number): Item {
   return (
     Object.values(items[at] ?? {})[0] ?? {
       status: 500,
-      error: { type: 'no_result', reason: 'the answer leaves it out' },
+      error: { type: 'no_result', reason: 'the response omits it' },
     }
   )
 }

@@ -16,9 +16,9 @@ export interface Change {
   /** `index` replaces the document, `update` the fields that the change has. */
   readonly action: 'create' | 'index' | 'update' | 'delete'
   readonly document: Document
-  /** Fields that keep their value in the index, because the source did not tell it. */
+  /** Fields that keep their value in the index, because the source did not send it. */
   readonly kept: readonly string[]
-  /** A document is changed only if its version is not larger. Null: it is changed in any case. */
+  /** A document is changed only if its version is not larger. Null: it is changed unconditionally. */
   readonly version: Version | null
 }
 
@@ -27,18 +27,18 @@ export interface Version {
   readonly from: VersionKind | 'header'
 }
 
-/** Tells documents apart. */
+/** Identifies a document. */
 export function placeOf({ target, id }: Pick<Change, 'target' | 'id'>): string {
   return `${target.name}/${id}`
 }
 
-/** Whether the server would not take the second change after the first. Offsets of a partition are always in order. */
+/** Whether the server would reject the second change after the first. Offsets of a partition are always in order. */
 export function isOlder({ version }: Change, { version: before }: Change): boolean {
   if (version === null || before === null || version.from === 'offsets') return false
   return BigInt(version.number) < BigInt(before.number)
 }
 
-/** What two changes of a document amount to. The first one must not be used any more. */
+/** Merges two changes of a document. The first one must not be used afterwards. */
 export function combined(first: Change, second: Change): Change {
   const { records } = first
   records.push(...second.records)
@@ -154,13 +154,13 @@ export class Changes {
     return { document: Object.fromEntries(Object.entries(all).filter(([name]) => !kept.includes(name))), kept }
   }
 
-  /** Documents of data streams need a time. */
+  /** Documents of data streams need a timestamp. */
   private timed(document: Document, { timestamp, value }: SinkRecord): Document {
     const fields = this.config['data.stream.timestamp.field']
     if (fields.length === 0) return { ...document, '@timestamp': timestamp }
     const field = fields.find((name) => name in document)
     if (field === undefined) return document
-    // A number can count days or microseconds, which the server would take for milliseconds.
+    // A number can be days or microseconds, which the server would read as milliseconds.
     const schema = value.schema?.fields?.find(({ name }) => name === field)?.schema
     const ms = typeof document[field] === 'string' ? null : timeOf(schema, (value.value as Document)[field])
     return { ...document, '@timestamp': ms ?? document[field] }
@@ -184,7 +184,7 @@ function numberIn({ headers }: SinkRecord, name: string): string {
   const value = headers.findLast(({ key }) => key === name)?.value
   const text = value instanceof Uint8Array ? Buffer.from(value).toString() : String(value)
   if (/^\d+$/.test(text)) return text
-  throw new InvalidRecordError(`The header ${name}, which is the version of the document, has no whole number.`)
+  throw new InvalidRecordError(`The header ${name}, which is the version of the document, is not an integer.`)
 }
 
 /** Whether a field is a document of its own. Of such a document only a part can be unavailable. */

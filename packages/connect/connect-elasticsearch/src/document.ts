@@ -9,13 +9,13 @@ export class InvalidRecordError extends Error {
   override readonly name = 'InvalidRecordError'
 }
 
-/** Functions of JavaScript that the compiler does not know yet. `JSON.stringify` writes a raw number with exactly its digits. */
+/** JavaScript functions that TypeScript does not declare yet. `JSON.stringify` writes a raw number with exactly its digits. */
 export const { rawJSON: rawNumber, isRawJSON: isRawNumber } = JSON as unknown as {
   rawJSON(text: string): object
   isRawJSON(value: unknown): boolean
 }
 
-/** The longest id that the servers take. */
+/** The maximum ID length that the servers accept. */
 const MAX_ID_BYTES = 512
 
 /** The id of a document from the key of a record: its text, or the fields of the key with a plus between them. */
@@ -36,7 +36,7 @@ function idText(key: KeyPart): string {
   if (key === null || key === undefined) return ''
   if (typeof key !== 'object') return String(key)
   if (key instanceof Uint8Array || Array.isArray(key))
-    throw new InvalidRecordError('The key is neither text nor a number, and has no fields.')
+    throw new InvalidRecordError('The key is not a string or a number, and has no fields.')
   const parts: readonly KeyPart[] = key instanceof Map ? [...key.values()] : Object.values(key)
   if (parts.length === 1) return idText(parts[0])
   // Keys that differ must have ids that differ, also when their fields contain a plus.
@@ -45,7 +45,7 @@ function idText(key: KeyPart): string {
 
 /** Turns values of records into documents. */
 export class DocumentFormat {
-  /** Maps with text keys become objects. */
+  /** Maps with string keys become objects. */
   private readonly compactMaps: boolean
 
   constructor(compactMaps: boolean) {

@@ -20,14 +20,14 @@ interface IndexMapping {
   readonly _meta?: Notes[number]
 }
 
-/** The indices and data streams that the task writes to: it creates them, adds the fields of schemas, and keeps notes in them. */
+/** The indices and data streams that the task writes to: it creates them, adds the fields of schemas, and stores notes in their `_meta`. */
 export class Indices {
   private readonly server: SearchServer
   private readonly context: SinkContext<Config>
   private readonly known = new Map<string, Known>()
   /** Those that were read since `expire`. */
   private readonly current = new Set<string>()
-  /** Those for which the server has refused notes. */
+  /** Those for which the server has rejected notes. */
   private readonly refused = new Set<string>()
 
   constructor(server: SearchServer, context: SinkContext<Config>) {
@@ -35,7 +35,7 @@ export class Indices {
     this.context = context
   }
 
-  /** `prepare` reads each index again. No answer to a write tells that an index was deleted: the server creates another one, without fields and notes. */
+  /** `prepare` reads each index again. No write response reveals that an index was deleted: the server creates another one, without fields and notes. */
   expire(): void {
     this.current.clear()
   }
@@ -57,7 +57,7 @@ export class Indices {
     else
       this.context.log.warn(
         { index: target.name, reason: reasonOf(answer) },
-        'fields cannot be defined, so that the server chooses their types',
+        'cannot update the mapping, so the server infers the field types',
       )
   }
 
@@ -71,7 +71,7 @@ export class Indices {
     return this.known.get(name)?.notes ?? []
   }
 
-  /** Adds entries to the notes that the index has now. Resolves with false if the server refuses that. */
+  /** Adds entries to the current notes of the index. Resolves with false if the server rejects them. */
   async note(target: Target, entries: (notes: Notes) => object): Promise<boolean> {
     const { name } = target
     if (this.refused.has(name)) return false
@@ -84,10 +84,7 @@ export class Indices {
     else {
       this.refused.add(name)
       const fields = { index: name, reason: reasonOf(answer), fix: 'allow the user to change the mapping of the index' }
-      this.context.log.warn(
-        fields,
-        'the index cannot remember its topics: records of one that is created again can be lost',
-      )
+      this.context.log.warn(fields, 'cannot store topic IDs in the index: records of a recreated topic can be lost')
     }
     return answer.status === 200
   }
@@ -100,7 +97,7 @@ export class Indices {
       await this.create(target)
       answer = await this.mapping(target)
     }
-    if (answer.status !== 200) throw new Error(`The fields of ${name} cannot be read: ${reasonOf(answer)}`)
+    if (answer.status !== 200) throw new Error(`The mapping of ${name} cannot be read: ${reasonOf(answer)}`)
     const mappings = mappingsIn(answer)
     const properties = mappings.reduce<Properties>((all, one) => merged(all, one.properties ?? {}), {})
     const notes = mappings.map(({ _meta = {} }) => _meta)
@@ -111,7 +108,7 @@ export class Indices {
     return notes
   }
 
-  /** A read-only index is waited for, unless it is one of several: the older ones of an alias or a data stream can stay so for ever, and get no documents. */
+  /** Waits for a read-only index, unless it is one of several: the older ones of an alias or a data stream can stay read-only forever, and get no documents. */
   private async putMapping(target: Target, mapping: IndexMapping): Promise<Answer> {
     try {
       return await this.server.ask('PUT', `/${target.name}/_mapping`, JSON.stringify(mapping))
@@ -126,7 +123,7 @@ export class Indices {
     return this.server.ask('GET', `/${name}/_mapping`)
   }
 
-  /** Another task may do the same at this moment. */
+  /** Another task may do the same concurrently. */
   private async create({ name, isStream }: Target): Promise<void> {
     const create = (): Promise<Answer> => this.server.ask('PUT', isStream ? `/_data_stream/${name}` : `/${name}`)
     let answer = await create()

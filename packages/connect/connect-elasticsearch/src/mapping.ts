@@ -53,7 +53,7 @@ function mappingOf(schema: Schema, compactMaps: boolean): FieldMapping {
     case 'array':
       return mappingOf(values as Schema, compactMaps)
     case 'map': {
-      // The server finds the fields of an object with any keys by itself.
+      // The server maps the fields of an object with arbitrary keys dynamically.
       if (compactMaps && keys?.type === 'string') return { type: 'object' }
       const entry = { key: keys as Schema, value: values as Schema }
       return {

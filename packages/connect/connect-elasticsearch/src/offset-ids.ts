@@ -7,15 +7,15 @@ import type { Target } from './targets.ts'
 const TOPIC_IDS = 'topic_ids'
 
 /**
- * The ids of documents whose records have no key: topic+partition+offset. A topic that is created again repeats these, so the index remembers the first topic
- * of each name, and documents of later ones have the id of their topic at the end. An index without the entry has its documents from the present topic.
+ * The IDs of documents whose records have no key: topic+partition+offset. A recreated topic reuses these, so the index stores the first topic
+ * of each name, and documents of later ones end with their topic ID. An index without the entry has its documents from the current topic.
  */
 export class OffsetIds {
   private readonly indices: Indices
   private readonly context: SinkContext<Config>
-  /** The partition of a topic that is created again is another object. */
+  /** The partition of a recreated topic is a different object. */
   private readonly topicIds = new WeakMap<TopicPartition, string>()
-  /** By index and topic. It restores the entry in an index that was created again, or where another task has overwritten it. */
+  /** By index and topic. It restores the entry in a recreated index, or where another task has overwritten it. */
   private readonly firstIds = new Map<string, string>()
 
   constructor(indices: Indices, context: SinkContext<Config>) {
@@ -40,7 +40,7 @@ export class OffsetIds {
     const noted = this.indices.notesOf(target).map((one) => idsIn(one)[topic])
     const first = noted.find((id) => typeof id === 'string') ?? this.firstIds.get(place) ?? own
     this.firstIds.set(place, first)
-    // The next index of a data stream begins without the entry, and the older ones are deleted some day.
+    // The next index of a data stream starts without the entry, and the older ones are eventually deleted.
     if (noted.some((id) => id !== first))
       await this.indices.note(target, (notes) => ({ [TOPIC_IDS]: { ...allIdsIn(notes), [topic]: first } }))
     return first

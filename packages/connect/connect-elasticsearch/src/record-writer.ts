@@ -13,9 +13,9 @@ import { Versions } from './versions.ts'
 const MIN_TIMESTAMP = 1e12
 
 /**
- * Writes the records of a task. Records with the same key become one change, the last of them wins, and so the requests can run side by side.
+ * Writes the records of a task. Records with the same key become one change in which the last one wins, so requests can run concurrently.
  *
- * When the cluster is busy or away, `write` rejects with a retriable error, and the worker calls again with the same records. Only what is missing is written then.
+ * When the cluster is busy or unavailable, `write` rejects with a retriable error, and the worker retries with the same records. Only the rest is written then.
  */
 export class RecordWriter {
   private readonly context: SinkContext<Config>
@@ -24,11 +24,11 @@ export class RecordWriter {
   private readonly versions: Versions
   private readonly changes: Changes
   private readonly bulk: BulkWriter
-  /** Records that are stored or left out. */
+  /** Records that are stored or skipped. */
   private done = new WeakSet<SinkRecord>()
   /** The highest offset of each partition in the calls of `write` that have succeeded. */
   private readonly highest = new WeakMap<TopicPartition, number>()
-  /** Documents whose records are written one by one, because the server has refused what they amount to. */
+  /** Documents whose records are written one by one, because the server has rejected their merged change. */
   private readonly single = new Set<string>()
   /** How many records were older than their documents, and how many of them were reported. */
   private readonly outdated = { count: 0, reported: 0 }
@@ -57,7 +57,7 @@ export class RecordWriter {
     this.single.clear()
   }
 
-  /** Partitions were added or taken away. */
+  /** Partitions were assigned or revoked. */
   partitionsChanged(): void {
     this.versions.doubtTopics()
   }
@@ -90,7 +90,7 @@ export class RecordWriter {
     if (busy !== null) throw busy
   }
 
-  /** What the records amount to: one change for each document, except for those in `single`. */
+  /** Merges the records into one change for each document, except for those in `single`. */
   private async changesOf(records: readonly SinkRecord[]): Promise<readonly Change[]> {
     const changes: Change[] = []
     const places = new Map<string, number>()
@@ -109,7 +109,7 @@ export class RecordWriter {
         changes[at] = combined(before, change)
         continue
       }
-      // Fields can only be kept when the change before is in the index.
+      // Fields can only be kept when the previous change is in the index.
       if (before !== undefined && change.kept.length > 0) waiting.add(place)
       if (waiting.has(place)) continue
       places.set(place, changes.length)
@@ -141,7 +141,7 @@ export class RecordWriter {
         const isTruncated = records.some(({ source, offset }) => offset <= (this.highest.get(source) ?? -1))
         // An index that was filled from another one has its versions, but not its notes.
         if (isTruncated || outcome.version >= MIN_TIMESTAMP) await this.versions.useTimestamps(target)
-        // The versions in the index can be those of the topic as it was before.
+        // The versions in the index can be those of the topic before it was recreated.
         if ((await this.versions.kindOf(target, record.source.topic)) === 'timestamps') return
       }
       this.outdated.count += records.length
@@ -157,12 +157,12 @@ export class RecordWriter {
     this.context.log.info({ records: count - reported }, 'the index has newer versions of documents than these records')
   }
 
-  /** `errors.tolerance` decides if the connector has no setting of its own. With `all`, records that are left out go to the dead letter queue. */
+  /** `errors.tolerance` applies if the connector has no setting of its own. With `all`, skipped records go to the dead letter queue. */
   private async leaveOut(record: SinkRecord, error: Error, behavior: 'ignore' | 'warn' | 'fail' | null): Promise<void> {
     if (behavior === 'fail') throw error
     const isTolerant = this.context.properties['errors.tolerance']?.toLowerCase() === 'all'
     if (behavior === null || isTolerant) return this.context.reject(record, error)
     const { source, offset } = record
-    if (behavior === 'warn') this.context.log.warn({ ...source, offset, error }, 'record is left out')
+    if (behavior === 'warn') this.context.log.warn({ ...source, offset, error }, 'record skipped')
   }
 }

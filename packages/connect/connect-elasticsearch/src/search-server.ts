@@ -13,13 +13,13 @@ import type { Config } from './config.ts'
 import { rawNumber } from './document.ts'
 import { tlsOptions } from './tls.ts'
 
-/** An answer of the server: its status and its JSON. */
+/** A response of the server: its status and its JSON. */
 export interface Answer {
   readonly status: number
   readonly body: unknown
 }
 
-/** The cluster does not answer now, or has too much to do. The worker repeats what was asked after a pause. */
+/** The cluster is unavailable or overloaded. The worker retries with backoff. */
 export class ClusterBusyError extends Error {
   override readonly name = 'ClusterBusyError'
   readonly retriable = true
@@ -28,17 +28,17 @@ export class ClusterBusyError extends Error {
 /** Statuses that say nothing about the request itself. */
 const BUSY = new Set([408, 429, 500, 502, 503, 504])
 
-/** The REST API of an Elasticsearch or OpenSearch cluster, through any of its addresses. */
+/** The REST API of an Elasticsearch or OpenSearch cluster, through any of its URLs. */
 export class SearchServer {
   private readonly addresses: readonly URL[]
   private readonly agent: Agent
   private readonly headers: Readonly<Record<string, string>>
   private readonly config: Config
   private readonly signal: AbortSignal
-  /** The address that has answered last. */
+  /** The URL that responded last. */
   private current = 0
 
-  /** Requests end when the signal is aborted. */
+  /** The signal aborts the requests. */
   constructor(config: Config, signal: AbortSignal) {
     this.config = config
     this.signal = signal
@@ -49,7 +49,7 @@ export class SearchServer {
     this.agent = isSecure ? new HttpsAgent({ ...options, ...tlsOptions(config) }) : new HttpAgent(options)
   }
 
-  /** Rejects with a `ClusterBusyError` if no address has an answer to this request. `body` is JSON, or lines of it. */
+  /** Rejects with a `ClusterBusyError` if no URL can serve this request. `body` is JSON or newline-delimited JSON. */
   async ask(method: string, path: string, body?: string): Promise<Answer> {
     const isLines = body?.endsWith('\n') === true
     const type = { 'content-type': isLines ? 'application/x-ndjson' : 'application/json' }
@@ -92,14 +92,14 @@ export class SearchServer {
         socket.once('connect', () => clearTimeout(late)).once('close', () => clearTimeout(late))
       })
       const silentMs = this.config['read.timeout.ms']
-      request.setTimeout(timerMs(silentMs), () => request.destroy(new Error(`no answer within ${silentMs} ms`)))
+      request.setTimeout(timerMs(silentMs), () => request.destroy(new Error(`no response within ${silentMs} ms`)))
       request.end(body)
     })
     const text = await textOf(response)
     const status = response.statusCode ?? 0
     if (BUSY.has(status)) throw new Error(`status ${status}, ${text.slice(0, 300)}`)
     const answer = { status, body: jsonOf(text) }
-    // A blocked index has the status of a missing right, but it passes.
+    // A blocked index has the status code of an authorization error, but is transient.
     if (status === 403 && text.includes('cluster_block_exception')) throw new Error(reasonOf(answer))
     return answer
   }
@@ -111,7 +111,7 @@ async function textOf(response: IncomingMessage): Promise<string> {
   return Buffer.concat(parts).toString()
 }
 
-/** Numbers that JavaScript would round keep their digits. Proxies answer with pages instead of JSON. */
+/** Numbers that JavaScript would round keep their digits. Proxies respond with HTML instead of JSON. */
 function jsonOf(text: string): unknown {
   const exact = (_: string, value: unknown, { source }: { readonly source: string }): unknown =>
     typeof value === 'number' && String(value) !== source ? rawNumber(source) : value
@@ -122,7 +122,7 @@ function jsonOf(text: string): unknown {
   }
 }
 
-/** The addresses in `connection.url`. Throws if one is invalid. */
+/** The URLs in `connection.url`. Throws if one is invalid. */
 export function addressesOf(config: Config): readonly URL[] {
   const urls = config['connection.url'].map((url) => new URL(/^\w+:\/\//.test(url) ? url : `http://${url}`))
   const isSecure = urls.some(({ protocol }) => protocol === 'https:')
@@ -137,7 +137,7 @@ function authorization(config: Config): Readonly<Record<string, string>> {
   return { authorization: `Basic ${Buffer.from(`${name}:${password}`).toString('base64')}` }
 }
 
-/** What an answer says about the reason of a failure. */
+/** The reason for a failure, as the response gives it. */
 export function reasonOf({ status, body }: Answer): string {
   const { error } = (body ?? {}) as { readonly error?: { readonly type?: string; readonly reason?: string } }
   const reason = error?.reason === undefined ? JSON.stringify(body).slice(0, 300) : `${error.type}: ${error.reason}`

@@ -3,7 +3,7 @@ import type { Config } from './config.ts'
 /** An index, a data stream, or an alias of one. */
 export interface Target {
   readonly name: string
-  /** Data streams only grow: documents are neither replaced nor deleted. */
+  /** Data streams are append-only: documents are neither replaced nor deleted. */
   readonly isStream: boolean
 }
 
@@ -58,7 +58,7 @@ export class Targets {
   }
 }
 
-/** Names of indices have lower case, at most 255 bytes, and some first characters are not allowed. */
+/** Index names are lowercase, have at most 255 bytes, and must not start with certain characters. */
 export function indexName(topic: string): string {
   const name = topic.toLowerCase().slice(0, 255).replace(/^[-_]/, '')
   return name === '.' || name === '..' ? name.replaceAll('.', 'dot') : name

@@ -32,7 +32,7 @@ function fileOf(config: Config, key: 'truststore.location' | 'keystore.location'
   return path === null || path === '' ? null : readFileSync(path)
 }
 
-/** Keystores of Java are the usual mistake: the messages say how to convert them. */
+/** Java keystores are the usual mistake: the messages explain how to convert them. */
 export function tlsProblems(config: Config): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = []
   const check = (key: 'truststore.location' | 'keystore.location', advice: string, test: () => void): void => {
@@ -42,14 +42,10 @@ export function tlsProblems(config: Config): readonly ConfigProblem[] {
       problems.push({ key: PREFIX + key, message: `${(error as Error).message}. ${advice}` })
     }
   }
-  check(
-    'truststore.location',
-    'Convert a truststore of Java with: keytool -list -rfc -keystore FILE > FILE.pem',
-    () => {
-      const file = fileOf(config, 'truststore.location')
-      if (file !== null && !PEM.test(pemText(file))) throw new Error('The file has no certificates in PEM format')
-    },
-  )
+  check('truststore.location', 'Convert a Java truststore with: keytool -list -rfc -keystore FILE > FILE.pem', () => {
+    const file = fileOf(config, 'truststore.location')
+    if (file !== null && !PEM.test(pemText(file))) throw new Error('The file has no certificates in PEM format')
+  })
   check(
     'keystore.location',
     'Convert a JKS file with: keytool -importkeystore -srckeystore FILE -destkeystore FILE.p12 -deststoretype PKCS12',

@@ -4,7 +4,7 @@ import { addressesOf, ClusterBusyError, reasonOf, SearchServer } from './search-
 import { namesByTopic, writesStreams } from './targets.ts'
 import { tlsProblems } from './tls.ts'
 
-/** Checks what single keys cannot tell. A cluster that does not answer is no problem: the sink waits for it. */
+/** Checks what cannot be validated key by key. An unreachable cluster is not an error: the sink waits for it. */
 export async function problemsOf(config: Config, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
   const problems = [
     ...addressProblems(config),
@@ -26,10 +26,10 @@ function problem(key: Key, message: string): ConfigProblem {
 function addressProblems(config: Config): readonly ConfigProblem[] {
   try {
     const urls = addressesOf(config)
-    if (urls.length === 0) return [problem('connection.url', 'There must be at least one address.')]
+    if (urls.length === 0) return [problem('connection.url', 'At least one URL is required.')]
     const isOpen = urls.some(({ protocol }) => protocol !== 'https:')
     if (isOpen && config['elastic.security.protocol'] === 'SSL')
-      return [problem('connection.url', 'With elastic.security.protocol=SSL the addresses must begin with https://.')]
+      return [problem('connection.url', 'With elastic.security.protocol=SSL the URLs must begin with https://.')]
     return []
   } catch (error) {
     return [problem('connection.url', (error as Error).message)]
@@ -45,11 +45,11 @@ function loginProblems({
     return [
       problem(
         name === null ? 'connection.username' : 'connection.password',
-        'A login needs both connection.username and connection.password.',
+        'Authentication needs both connection.username and connection.password.',
       ),
     ]
   return name !== null && key !== null
-    ? [problem('api.key.value', 'Use either an API key or a name and a password.')]
+    ? [problem('api.key.value', 'Use either an API key or a username and password.')]
     : []
 }
 
@@ -81,7 +81,7 @@ function nameProblems(config: Config): readonly ConfigProblem[] {
   })
 }
 
-/** How long a new connector may wait for the cluster. */
+/** How long validation waits for the cluster. */
 const ANSWER_MS = 5_000
 
 async function serverProblems(config: Config, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
@@ -89,7 +89,8 @@ async function serverProblems(config: Config, signal: AbortSignal): Promise<read
   const server = new SearchServer(config, ending)
   try {
     const answer = await server.ask('GET', '/')
-    if (answer.status === 401) return [problem('connection.url', `The cluster refuses the login: ${reasonOf(answer)}`)]
+    if (answer.status === 401)
+      return [problem('connection.url', `The cluster rejected the credentials: ${reasonOf(answer)}`)]
     const names = namesByTopic(config['topic.to.external.resource.mapping']).values()
     const missing: string[] = []
     for (const name of names) if ((await server.ask('HEAD', `/${name}`)).status === 404) missing.push(name)

@@ -13,7 +13,7 @@ interface Claim {
   readonly writtenMs: number
 }
 
-/** How long another task may take from its look at an index to its own claim. */
+/** How long another task may take between reading an index and claiming it. */
 const CLAIM_MS = 1_000
 
 /** The entry in `_meta` of an index that says what the versions of its documents are. */
@@ -21,7 +21,7 @@ const VERSIONS = 'document_versions'
 const TIMESTAMPS = 'timestamps'
 
 /**
- * Offsets order the values of a key only as long as the key stays in its partition. So the index remembers the topic and its number of partitions. When
+ * Offsets order the values of a key only as long as the key stays in its partition. So the index stores the topic and its number of partitions. When
  * they have changed, or a second topic writes to the index, timestamps are the versions from then on. They are larger than offsets.
  */
 export class Versions {
@@ -29,7 +29,7 @@ export class Versions {
   private readonly context: SinkContext<Config>
   /** How each topic is named in the entry. */
   private readonly topics = new Map<string, string>()
-  /** The indices whose versions are timestamps. They stay so when an index is created again, because requests under way may already have written to it. */
+  /** The indices whose versions are timestamps. They stay so when an index is recreated, because in-flight requests may already have written to it. */
   private readonly timed = new Set<string>()
   private claims: readonly Claim[] = []
 
@@ -38,7 +38,7 @@ export class Versions {
     this.context = context
   }
 
-  /** Topics may have changed: `kindOf` looks again. */
+  /** Topics may have changed: `kindOf` checks again. */
   doubtTopics(): void {
     this.topics.clear()
   }
@@ -57,13 +57,13 @@ export class Versions {
     if (!says(this.indices.notesOf(target), TIMESTAMPS))
       await this.indices.note(target, () => ({ [VERSIONS]: TIMESTAMPS }))
     if (!this.timed.has(target.name))
-      this.context.log.info({ index: target.name }, 'timestamps are the versions of documents')
+      this.context.log.info({ index: target.name }, 'using timestamps as document versions')
     this.timed.add(target.name)
   }
 
   /**
-   * Two tasks that begin an index together, with different topics, both find it empty. The server keeps only what was written last, so each looks again when the
-   * other must have written. Resolves with false if versions are something else than `kindOf` has said.
+   * Two tasks that start an index concurrently, with different topics, both find it empty. The last write wins, so each checks again when the
+   * other must have written. Resolves with false if the kind of versions differs from what `kindOf` returned.
    */
   async confirm(): Promise<boolean> {
     const { claims } = this
@@ -95,7 +95,7 @@ export class Versions {
     if (!says(before, null)) return says(before, present)
     const isWritten = await this.indices.note(target, () => ({ [VERSIONS]: present }))
     const writtenMs = performance.now()
-    // After longer than that another task may have looked again already, and rely on what this one has overwritten.
+    // After a longer time another task may already have checked again, and rely on what this one has overwritten.
     if (!isWritten || writtenMs - lookedMs >= CLAIM_MS) return false
     this.claims = [...this.claims, { target, present, writtenMs }]
     return true

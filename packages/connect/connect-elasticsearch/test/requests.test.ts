@@ -126,7 +126,7 @@ it('uses the next address when one does not answer', async () => {
 it.each([
   [{ 'connection.username': 'ada', 'connection.password': 'pä:ss' }, 'Basic YWRhOnDDpDpzcw=='],
   [{ 'api.key.value': 'aWQ6a2V5' }, 'ApiKey aWQ6a2V5'],
-])('logs in with %j, behind a path and compressed', async (login, authorization) => {
+])('authenticates with %j, behind a path and compressed', async (login, authorization) => {
   await using cluster = await FakeCluster.start()
   const properties = { 'connection.url': `${cluster.url}/search/`, 'connection.compression': 'true', ...login }
   await using sink = await run(properties)

@@ -16,7 +16,7 @@ afterAll(() => rmSync(folder, { recursive: true }))
 const STREAM = { 'data.stream.type': 'logs', 'data.stream.dataset': 'web' }
 
 it.each<[Properties, string]>([
-  [{ 'connection.url': '' }, 'at least one address'],
+  [{ 'connection.url': '' }, 'At least one URL'],
   [{ 'connection.url': 'http://[' }, 'Invalid URL'],
   [{ 'elastic.security.protocol': 'SSL' }, 'must begin with https://'],
   [{ 'connection.username': 'ada' }, 'needs both'],
@@ -48,7 +48,7 @@ async function start(listener: RequestListener): Promise<{ readonly url: string;
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, server }
 }
 
-it('refuses a login that the cluster refuses', async () => {
+it('rejects credentials that the cluster rejects', async () => {
   const error = { type: 'security_exception', reason: 'unable to authenticate user [ada]' }
   const { url, server } = await start((_, response) => response.writeHead(401).end(JSON.stringify({ error })))
   const login = { 'connection.username': 'ada', 'connection.password': 'wrong' }

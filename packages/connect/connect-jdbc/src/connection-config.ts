@@ -10,14 +10,14 @@ export const CONNECTION_KEYS = {
     type: 'STRING',
     importance: 'HIGH',
     group: 'Connection',
-    doc: 'The database, such as jdbc:postgresql://localhost:5432/shop, jdbc:mysql://localhost/shop or jdbc:sqlite:/var/lib/shop.db. It works without jdbc: as well.',
+    doc: 'The database, such as jdbc:postgresql://localhost:5432/shop, jdbc:mysql://localhost/shop or jdbc:sqlite:/var/lib/shop.db. The jdbc: prefix is optional.',
   },
   'connection.user': {
     type: 'STRING',
     default: null,
     importance: 'HIGH',
     group: 'Connection',
-    doc: 'The user. The URL may name it instead.',
+    doc: 'The database user. It can also be given in the URL.',
   },
   'connection.password': {
     type: 'PASSWORD',
@@ -30,18 +30,18 @@ export const CONNECTION_KEYS = {
     type: 'STRING',
     default: 'UTC',
     group: 'Connection',
-    doc: 'The time zone of columns with a date and a time but without a time zone, such as Europe/Paris. Dates are never shifted.',
+    doc: 'The time zone of timestamp columns without a time zone, such as Europe/Paris. Dates are never shifted.',
   },
   'quote.sql.identifiers': {
     type: 'STRING',
     default: 'always',
     oneOf: ['always', 'never'],
-    doc: 'With never, the names of tables are written in small letters, as PostgreSQL reads names without quotes.',
+    doc: 'With never, table names are converted to lowercase, as PostgreSQL does with unquoted identifiers.',
   },
-  'connection.attempts': ignored('INT', 'the connector tries again until the database answers'),
-  'connection.backoff.ms': ignored('LONG', 'the pauses between attempts grow by themselves'),
+  'connection.attempts': ignored('INT', 'the connector retries until the database responds'),
+  'connection.backoff.ms': ignored('LONG', 'the backoff between retries grows automatically'),
   'dialect.name': ignored('STRING', 'the URL names the database'),
-  'date.calendar.system': ignored('STRING', 'dates are those of the Gregorian calendar'),
+  'date.calendar.system': ignored('STRING', 'dates use the Gregorian calendar'),
   'date.timezone': ignored('STRING', 'a date is the same day everywhere'),
   'trim.sensitive.log': ignored('BOOLEAN', 'rows are not written to the log'),
 } as const satisfies ConfigKeys
@@ -69,7 +69,7 @@ export function addressOf(config: ConnectionConfig): Address {
   return parseConnectionUrl(url, { user, password })
 }
 
-/** What is wrong with the connection, without a look at the database. */
+/** Validates the connection settings without connecting to the database. */
 export function connectionProblems(config: ConnectionConfig): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = []
   const check = (key: string, test: () => unknown): void => {
@@ -84,13 +84,13 @@ export function connectionProblems(config: ConnectionConfig): readonly ConfigPro
   return problems
 }
 
-/** How long a new connector may wait for its database. */
+/** How long validation waits for the database. */
 const LOGIN_MS = 5_000
 
-/** What the database says against the login. One that does not answer is no problem, because tasks wait for it. */
+/** Reports it if the database rejects the connection. An unreachable one is not an error, because tasks wait for it. */
 export async function loginProblems(config: ConnectionConfig): Promise<readonly ConfigProblem[]> {
   const address = addressOf(config)
-  // A file has no login, and opening it would create it.
+  // A file has no authentication, and opening it would create it.
   if (address.product === 'sqlite') return []
   const session = new Session(address)
   const opened = session.open().then(
@@ -100,5 +100,5 @@ export async function loginProblems(config: ConnectionConfig): Promise<readonly 
   void opened.then(() => session.close())
   const error = await Promise.race([opened, sleep(LOGIN_MS, null, { ref: false })])
   if (error === null || ['lost', 'conflict'].includes(session.faultOf(error))) return []
-  return [{ key: 'connection.url', message: `The database refuses the connection: ${error.message}` }]
+  return [{ key: 'connection.url', message: `The database rejected the connection: ${error.message}` }]
 }

@@ -7,7 +7,7 @@ export interface Moment {
 }
 
 const DAY_MS = 86_400_000
-/** Sources write the last numbers of 64 bits for infinity, in their unit, or what Java makes of it. Databases have no later times of their own. */
+/** Sources write the extreme 64-bit values for infinity, in their unit, or what Java makes of it. Databases have no later times of their own. */
 const ENDLESS_MS = 9_223_372_036_854_776
 const ENDLESS_DAYS = 2_146_033_979
 /** What `Date` can hold. */
@@ -25,17 +25,17 @@ export function momentAfter(units: number | bigint, perMs: 1 | 1_000 | 1_000_000
   return { ms: Number((all - rest) / per), nanos: Number(rest) * (1_000_000 / perMs) }
 }
 
-/** The units since 1970, with those that are not whole left out. */
+/** The number of complete units since 1970. */
 export function unitsOf({ ms, nanos }: Moment, perMs: 1 | 1_000 | 1_000_000): number | bigint {
   if (perMs === 1 && Number.isSafeInteger(ms)) return ms
   const units = BigInt(ms) * BigInt(perMs) + BigInt(Math.floor(nanos / (1_000_000 / perMs)))
   return Number.isSafeInteger(Number(units)) ? Number(units) : units
 }
 
-/** The day of the last text. Most times of a batch are from the same day, and `toISOString` takes long. */
+/** Caches the day of the last text. Most times of a batch are from the same day, and `toISOString` is slow. */
 const lastDay = { days: Number.NaN, text: '' }
 
-/** `2024-02-12 10:11:12.123456`, as the clocks of the zone show the moment. */
+/** `2024-02-12 10:11:12.123456`: the moment as a local time in the zone. */
 export function dateTimeText({ ms, nanos }: Moment, zone = 'UTC'): string {
   if (Math.abs(ms) >= ENDLESS_MS) return ms > 0 ? 'infinity' : '-infinity'
   const local = ms + offsetMs(zone, ms)
@@ -71,7 +71,7 @@ const LONG_TIME_MS = 839 * 3_600_000
 /** `10:11:12.123456` for the time since midnight. As MySQL has them, it may be negative or longer than a day. */
 export function timeText(time: Moment): string {
   const { ms, nanos } = time
-  // Some programs write the whole moment, of which only the clock counts.
+  // Some applications write a full timestamp, of which only the time of day is used.
   if (Math.abs(ms) >= LONG_TIME_MS) return dateTimeText(time).slice(11)
   if (ms >= 0) return clockText(ms, nanos)
   return `-${nanos === 0 ? clockText(-ms, 0) : clockText(-ms - 1, 1_000_000 - nanos)}`
@@ -81,7 +81,7 @@ const DATE_TIME =
   /^([+-]?\d{4,})-(\d\d)-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9})\d*)?)?)?\s*(Z|[+-]\d\d(?::?\d\d){0,2})?( BC)?$/i
 
 /**
- * Reads a date with or without a time, as databases and ISO 8601 write it: the latter has a year 0, and negative ones before it. Text without an offset is a time on the clocks of `zone`. Null if it is something
+ * Reads a date with or without a time, as databases and ISO 8601 write it: the latter has a year 0, and negative ones before it. Text without an offset is a local time in `zone`. Null if it is something
  * else, or a day that does not exist.
  */
 export function parseDateTime(text: string, zone = 'UTC'): Moment | null {
@@ -115,7 +115,7 @@ function offsetOf(offset: string | undefined, localMs: number, zone: string): nu
   return offset.startsWith('-') ? -ms : ms
 }
 
-/** The offset that holds when clocks of the zone show this time. An hour that comes twice in autumn is the first one. */
+/** The offset that applies at this local time. An ambiguous time at the end of daylight saving time resolves to the earlier one. */
 function localOffsetMs(zone: string, localMs: number): number {
   if (zone === 'UTC') return 0
   const before = offsetMs(zone, localMs - DAY_MS)
@@ -126,7 +126,7 @@ function localOffsetMs(zone: string, localMs: number): number {
 
 interface Clock {
   readonly format: Intl.DateTimeFormat
-  /** The last answer: most records of a batch are from the same quarter of an hour, in which offsets do not change. */
+  /** Caches the last result: most records of a batch are from the same quarter of an hour, in which offsets do not change. */
   quarter: number
   offsetMs: number
 }
@@ -134,7 +134,7 @@ interface Clock {
 const QUARTER_MS = 900_000
 const clocks = new Map<string, Clock>()
 
-/** How far the clocks of a zone are ahead of UTC. Throws `RangeError` if there is no such zone. */
+/** The UTC offset of a zone. Throws `RangeError` if there is no such zone. */
 export function offsetMs(zone: string, ms: number): number {
   if (zone === 'UTC') return 0
   const known = clocks.get(zone)

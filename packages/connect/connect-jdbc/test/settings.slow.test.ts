@@ -127,7 +127,7 @@ describe('the settings', () => {
     await expect(source({ mode: 'bulk', query: 'SELECT 1', 'table.whitelist': 'a' })).rejects.toThrow(
       /cannot be combined/,
     )
-    await expect(source({ mode: 'bulk', 'table.include.list': '(' })).rejects.toThrow(/not a regular expression/)
+    await expect(source({ mode: 'bulk', 'table.include.list': '(' })).rejects.toThrow(/not a valid regular expression/)
   })
 
   it('may be those of the connector of Debezium, which joins the parts of a topic', async () => {
@@ -167,7 +167,7 @@ describe('a new connector', () => {
 
   it('is refused when the database refuses its login', async () => {
     const { server, url } = await start('28P01')
-    const refusal = 'connection.url: The database refuses the connection: password authentication failed'
+    const refusal = 'connection.url: The database rejected the connection: password authentication failed'
     await expect(runSink(jdbcSink, { 'connection.url': url })).rejects.toThrow(refusal)
     const source = { 'connection.url': url, 'topic.prefix': '', mode: 'bulk', query: 'SELECT 1' }
     await expect(runSource(jdbcSource, source)).rejects.toThrow(refusal)
@@ -185,7 +185,7 @@ describe('a new connector', () => {
 it('splits the names of tables at dots outside of quotes', () => {
   expect(nameParts('sales."my.table"')).toEqual(['sales', 'my.table'])
   expect(nameParts('`a``b`.c')).toEqual(['a`b', 'c'])
-  expect(() => nameParts('sales.')).toThrow(/not the name of a table/)
+  expect(() => nameParts('sales.')).toThrow(/not a valid table name/)
 })
 
 it('writes and reads times before 1970, before Christ, after 9999 and in other zones', () => {

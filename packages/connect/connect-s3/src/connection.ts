@@ -16,59 +16,59 @@ export const CONNECTION_KEYS = {
     default: null,
     importance: 'LOW',
     group: 'S3',
-    doc: 'The address of another service with the protocol of S3, such as http://127.0.0.1:9000. Default: AWS.',
+    doc: 'The endpoint URL of an S3-compatible service, such as http://127.0.0.1:9000. Default: AWS.',
   },
   's3.path.style.access.enabled': {
     type: 'BOOLEAN',
     default: true,
     group: 'S3',
-    doc: 'Name the bucket in the path of requests, not in the name of the host.',
+    doc: 'Use path-style requests, with the bucket in the path instead of the hostname.',
   },
   'aws.access.key.id': {
     type: 'STRING',
     default: '',
     importance: 'HIGH',
     group: 'S3',
-    doc: "The access key. Without it the credentials come from the environment, the files of the AWS command line, or the machine's role.",
+    doc: "The access key ID. If not set, the credentials come from the environment, the AWS CLI's files, or the machine's role.",
   },
   'aws.secret.access.key': { type: 'PASSWORD', default: '', importance: 'HIGH', group: 'S3', doc: 'The secret key.' },
   's3.credentials.provider.sts.role.arn': {
     type: 'STRING',
     default: null,
     group: 'S3',
-    doc: 'A role to assume: requests to S3 then have the credentials that STS gives for it.',
+    doc: 'An IAM role to assume: requests to S3 then use the credentials that STS issues for it.',
   },
   's3.credentials.provider.sts.role.external.id': {
     type: 'STRING',
     default: null,
     group: 'S3',
-    doc: 'The external id that the role asks for.',
+    doc: 'The external ID that the role requires.',
   },
   's3.credentials.provider.sts.role.session.name': {
     type: 'STRING',
     default: 'millrace',
     group: 'S3',
-    doc: 'The name of the session, which the logs of AWS show.',
+    doc: 'The role session name, which appears in the AWS logs.',
   },
   's3.credentials.provider.sts.url': {
     type: 'STRING',
     default: null,
     group: 'S3',
-    doc: 'The address of STS, where it is not that of AWS. Only Millrace has it.',
+    doc: 'The endpoint URL of STS, if it is not that of AWS. Specific to Millrace.',
   },
   's3.part.retries': {
     type: 'INT',
     default: 3,
     least: 0,
     group: 'S3',
-    doc: 'How often a failed request is repeated at once. After that the task repeats it after pauses, for as long as S3 cannot be reached.',
+    doc: 'The maximum number of immediate retries of a failed request. After that the task retries with backoff, for as long as S3 is unreachable.',
   },
   's3.credentials.provider.class': {
     type: 'CLASS',
     default: null,
     ignored: true,
     group: 'S3',
-    doc: 'It has no effect: without aws.access.key.id all usual places are searched for credentials, and sts.role.arn names a role.',
+    doc: 'It has no effect: without aws.access.key.id the default credential provider chain is used, and sts.role.arn names a role.',
   },
 } as const satisfies ConfigKeys
 
@@ -86,7 +86,7 @@ export function s3Client(config: ConnectionConfig): S3Client {
     maxAttempts: config['s3.part.retries'] + 1,
     requestHandler: { connectionTimeout: CONNECT_MS, socketTimeout: SILENCE_MS },
     ...(credentials !== null && { credentials }),
-    // Not all other services know the newer checksums.
+    // Not all S3-compatible services support the newer checksums.
     ...(endpoint !== null && {
       endpoint,
       requestChecksumCalculation: 'WHEN_REQUIRED',
@@ -97,7 +97,7 @@ export function s3Client(config: ConnectionConfig): S3Client {
   return client
 }
 
-/** `$metadata` tells a failed request from a damaged object. The SDK leaves it out if a request fails before it is sent, for example without credentials. */
+/** `$metadata` distinguishes a failed request from a corrupt object. The SDK omits it if a request fails before it is sent, for example without credentials. */
 function throwAsS3Error(error: S3Error): never {
   throw Object.assign(error, { $metadata: error.$metadata ?? {} })
 }
@@ -130,7 +130,7 @@ export function connectionProblems(config: ConnectionConfig): readonly ConfigPro
   if (url !== null && !/^https?:$/.test(URL.parse(url)?.protocol ?? ''))
     problems.push({
       key: 'store.url',
-      message: `store.url must be an address such as http://127.0.0.1:9000, not ${url}.`,
+      message: `store.url must be a URL such as http://127.0.0.1:9000, not ${url}.`,
     })
   if ((id === '') !== (secret === ''))
     problems.push({
@@ -140,7 +140,7 @@ export function connectionProblems(config: ConnectionConfig): readonly ConfigPro
   return problems
 }
 
-/** Asks S3 for the bucket. Only a clear answer is a problem: S3 may be away for a while, and the right to ask is not needed for anything else. */
+/** Checks the bucket. Only a definite response is a problem: S3 may be temporarily unavailable, and nothing else needs the permission for this request. */
 export async function bucketProblems(config: ConnectionConfig, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
   const client = s3Client({ ...config, 's3.part.retries': 0 })
   const { 's3.bucket.name': Bucket, 's3.region': region } = config
@@ -156,20 +156,20 @@ export async function bucketProblems(config: ConnectionConfig, signal: AbortSign
   }
 }
 
-/** An error of the SDK. Errors of the network have no status. */
+/** An error of the SDK. Network errors have no status. */
 export interface S3Error extends Error {
   readonly $metadata?: { readonly httpStatusCode?: number }
 }
 
-/** Errors that pass, also where the answer has a status such as 400 or 200: S3 finds some only after it has begun to answer. */
+/** Transient errors, even if the response has a status such as 400 or 200: S3 detects some only after it has begun to respond. */
 const PASSING = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|OperationAborted|Throttl.*)$/
-/** Errors without an answer that stay until somebody changes something: wrong settings, and certificates that are not accepted. */
+/** Errors without a response that are not retriable: invalid settings, and untrusted certificates. */
 const LASTING =
   /^(?:CredentialsProviderError|AbortError|TypeError|ERR_INVALID_URL|ERR_TLS_CERT.*|CERT_.*|.*SELF_SIGNED.*|UNABLE_TO_.*)$/
-/** What the service does not do. */
+/** Operations that the service does not implement. */
 const UNSUPPORTED = [501, 505]
 
-/** Whether the same request may succeed later. */
+/** Whether the request is retriable. */
 export function isTemporary(error: unknown): boolean {
   const { name, code = '', $metadata } = error as S3Error & { readonly code?: string }
   if (PASSING.test(name)) return true
@@ -178,7 +178,7 @@ export function isTemporary(error: unknown): boolean {
   return (status >= 500 && !UNSUPPORTED.includes(status)) || status === 408 || status === 429
 }
 
-/** What people need to know about a failed request: the SDK's message alone is sometimes only `UnknownError`. */
+/** Describes a failed request: the SDK's message alone is sometimes only `UnknownError`. */
 export function reasonOf(error: unknown): string {
   const { name, message, $metadata, code } = error as S3Error & { readonly code?: string }
   const status = $metadata?.httpStatusCode

@@ -1,12 +1,12 @@
 import { crc32 } from 'node:zlib'
 
-/** What the name of an object of the sink tells, apart from its folder and format. */
+/** What the name of a sink object encodes, apart from its directory and format. */
 export interface ObjectName {
   readonly topic: string
   readonly partition: number
   /** That of the first record. */
   readonly offset: number
-  /** Tells the objects of a topic from those of an earlier one with its name. Empty for the first of them. */
+  /** Distinguishes the objects of a topic from those of an earlier one with its name. Empty for the first of them. */
   readonly mark: string
 }
 
@@ -15,12 +15,12 @@ interface Delimiters {
   readonly 'file.delim': string
 }
 
-/** The entry in the metadata of objects that tells which topic their records are from. */
+/** The object metadata entry that identifies the topic of the records. */
 export const TOPIC_ID = 'topic-id'
 /** The entry in the metadata of objects, or in the files themselves, with the offsets of their records. */
 export const OFFSETS = 'record-offsets'
 
-/** A folder with the end of its name, or the whole bucket. */
+/** A directory with its trailing delimiter, or the whole bucket. */
 export function placeOf(bucket: string, folder: string): string {
   return `s3://${bucket}/${folder}`
 }
@@ -29,12 +29,12 @@ export function markOf(topicId: string): string {
   return crc32(topicId).toString(16).padStart(8, '0')
 }
 
-/** How the names of the objects of a partition begin. */
+/** The name prefix of the objects of a partition. */
 export function nameStart({ topic, partition }: Pick<ObjectName, 'topic' | 'partition'>, plus: string): string {
   return topic + plus + partition + plus
 }
 
-/** The start of the names of the objects with the same records, such as `orders+0+0000000010`. Their ends tell the formats. */
+/** The name prefix of the objects with the same records, such as `orders+0+0000000010`. Their extensions identify the formats. */
 export function objectName(
   { offset, mark, ...place }: ObjectName,
   { plus, width }: { plus: string; width: number },

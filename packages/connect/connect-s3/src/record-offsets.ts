@@ -1,12 +1,12 @@
-/** An object remembers so many turns with others. Later records count as if they followed each other. */
+/** The maximum number of offset ranges that an object stores. Later records are treated as consecutive. */
 const MAX_TURNS = 10_000
 
 /**
- * The offsets of the records of an object, as ranges. Objects of several schemas or folders are written side by side, so that their offsets take turns. With these
- * ranges the source finds the order again.
+ * The offsets of the records of an object, as ranges. Objects of several schemas or directories are written concurrently, so their offsets interleave. With these
+ * ranges the source restores the order.
  */
 export class RecordOffsets {
-  /** Pairs: how many offsets are left out, and how many follow. */
+  /** Pairs: how many offsets are skipped, and how many follow. */
   private readonly steps: number[] = []
   private next: number
 
@@ -14,7 +14,7 @@ export class RecordOffsets {
     this.next = first
   }
 
-  /** Whether none is left out. */
+  /** Whether there are no gaps. */
   get isWhole(): boolean {
     return this.steps.length <= 2
   }
@@ -31,12 +31,12 @@ export class RecordOffsets {
   }
 }
 
-/** Tells the offsets of the records of an object, one after the other. What the text does not tell follows without a gap. */
+/** Iterates over the offsets of the records of an object. Offsets that the text does not cover are consecutive. */
 export class OffsetReader {
   private readonly steps: number[]
   private at = 0
   private left = 0
-  /** That of the present record. */
+  /** That of the current record. */
   offset: number
 
   constructor(first: number, text = '') {
@@ -45,7 +45,7 @@ export class OffsetReader {
     this.enter()
   }
 
-  /** Goes on to the next record. */
+  /** Advances to the next record. */
   pass(): void {
     this.offset++
     this.left--

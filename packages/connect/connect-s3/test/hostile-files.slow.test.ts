@@ -48,8 +48,8 @@ const zeros = (bytes: number): Buffer => Buffer.alloc(bytes)
 const FASTEST = { level: 1 }
 const gzip = (content: Buffer | string): Buffer => gzipSync(content, FASTEST)
 const EMPTY = { type: 'record', name: 'Empty', fields: [] }
-const BLOCK = /a block has more bytes.* set avro.block.max.bytes/
-const GROUP = /a group of rows needs more bytes of memory.* set parquet.group.max.bytes/
+const BLOCK = /block has more bytes.* set avro.block.max.bytes/
+const GROUP = /a row group needs more bytes of memory.* set parquet.group.max.bytes/
 const LONG_RUN = /a run of equal values is longer than its page/
 
 const FILES: readonly (readonly [what: string, name: string, content: () => Buffer, error: RegExp])[] = [
@@ -113,7 +113,7 @@ const FILES: readonly (readonly [what: string, name: string, content: () => Buff
       `a page that grows more than it claims, with ${codec}`,
       'parquet',
       file,
-      /a page has more bytes .* than it claims/,
+      /a decompressed page has more bytes than its header declares/,
     ] as const
   }),
   [
@@ -129,7 +129,7 @@ const FILES: readonly (readonly [what: string, name: string, content: () => Buff
     'metadata that claim many elements',
     'parquet',
     () => withFooter(zeros(0), Buffer.from(`29${'f9ffffff0f'.repeat(50)}`, 'hex')),
-    /metadata are damaged/,
+    /metadata are corrupt/,
   ],
 ]
 

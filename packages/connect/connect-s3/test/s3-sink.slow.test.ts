@@ -438,7 +438,7 @@ describe('the S3 sink', () => {
     await using run = await runSink(s3Sink, config({ 'flush.size': '1' }), { log })
     await run.put(records(1))
     await expect.poll(() => server.keys).toEqual(['topics/orders/partition=0/orders+0+0000000000.json'])
-    expect(events).toContain('objects of an earlier topic cannot be looked for')
+    expect(events).toContain('cannot check for objects of an earlier topic')
   })
 
   it('gives objects tags with their offsets', async () => {
@@ -487,7 +487,7 @@ describe('the S3 sink', () => {
     await run.put(records(1))
     await expect
       .poll(() => run.flush().then(() => '', String))
-      .toMatch(`S3 has refused a request: Injected (Injected, status ${status})`)
+      .toMatch(`S3 rejected a request: Injected (Injected, status ${status})`)
   })
 
   it('repeats requests while S3 has errors', async () => {

@@ -389,7 +389,7 @@ describe('the S3 source', () => {
 
   it.each([
     ['Stock,,\n,,\nid,name,price\n1,Pen,2\n', /record 2 of in\/a.csv .* line 3 has values in columns without a name/],
-    ['id,name\n1,Pen\n2,Ink,blue\n', /record 2 of in\/a.csv .* line 3 has 3 fields, but the line with the names has 2/],
+    ['id,name\n1,Pen\n2,Ink,blue\n', /record 2 of in\/a.csv .* line 3 has 3 fields, but the header has 2/],
     ['sep=;\nid;name\n1\n', /record 1 of in\/a.csv .* line 3 has 1 field, /],
   ])('names the line of %j that does not fit', async (content, message) => {
     server.put('in/a.csv', content)
@@ -450,7 +450,7 @@ describe('the S3 source', () => {
     const archived = server.objects.get('in/2.json') as StoredObject
     archived.isArchived = true
     const failing = await runSource(s3Source, generic('.*'))
-    await expect(failing.take(3)).rejects.toThrow(/in\/2.json is in an archive of S3/)
+    await expect(failing.take(3)).rejects.toThrow(/in\/2.json is in an archival storage class/)
     await failing.stop().catch(() => undefined)
     const own = generic('.*', { 'behavior.on.error': 'ignore' })
     const first = await runSource(s3Source, own)
@@ -527,7 +527,7 @@ describe('the S3 source', () => {
     [{ 'format.class': 'XmlFormat' }, /There is no format XmlFormat/],
     [{ 'csv.separator.char': '||' }, /must be one character/],
     [{ 'file.charset': 'latin-99' }, /There is no encoding latin-99/],
-    [{ 'store.url': 'localhost:9000' }, /store.url must be an address/],
+    [{ 'store.url': 'localhost:9000' }, /store.url must be a URL/],
   ])('refuses %j', async (more, message) => {
     await expect(runSource(s3Source, config(more as unknown as Record<string, string>))).rejects.toThrow(message)
   })

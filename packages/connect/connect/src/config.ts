@@ -4,10 +4,10 @@ export type ConfigType = 'BOOLEAN' | 'STRING' | 'INT' | 'SHORT' | 'LONG' | 'DOUB
 /** The definition of a configuration key. */
 export interface ConfigKey {
   readonly type: ConfigType
-  /** Missing: the key is required. Null: there is no default, but the key may be left out. */
+  /** Missing: the key is required. Null: the key is optional and has no default. */
   readonly default?: string | number | boolean | readonly string[] | null
   readonly doc: string
-  /** The allowed values. Upper and lower case make no difference; the task gets the value as it is written here. */
+  /** The allowed values. They are case-insensitive; the task gets the value as it is written here. */
   readonly oneOf?: readonly string[]
   readonly least?: number
   readonly most?: number
@@ -16,7 +16,7 @@ export interface ConfigKey {
   readonly group?: string
   /** The label of the key in consoles. Default: the key. */
   readonly displayName?: string
-  /** A key that other implementations know, and that has no effect here. One warning names all that are set. */
+  /** A key of other implementations that has no effect here. One warning lists all that are set. */
   readonly ignored?: boolean
 }
 

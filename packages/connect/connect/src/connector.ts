@@ -11,10 +11,10 @@ import type {
 } from './record.ts'
 import type { SinkVerifier, SourceVerifier } from './verifier.ts'
 
-/** A configuration as Kafka Connect's REST API has it. */
+/** A configuration as Kafka Connect's REST API represents it. */
 export type Properties = Readonly<Record<string, string>>
 
-/** A problem of a configuration. */
+/** A validation error in a configuration. */
 export interface ConfigProblem {
   readonly key: string
   readonly message: string
@@ -22,22 +22,22 @@ export interface ConfigProblem {
 
 /** What the functions of a connector get besides the configuration. */
 export interface ConfigContext {
-  /** The configuration as text, for keys whose names are not fixed, such as `column.mask.with.8.chars`. */
+  /** The raw configuration, for keys whose names are not fixed, such as `column.mask.with.8.chars`. */
   readonly properties: Properties
-  /** Aborted when nobody waits for the result any more. */
+  /** Aborted when the result is no longer needed. */
   readonly signal: AbortSignal
 }
 
 interface ConnectorClass<Keys extends ConfigKeys> {
   /** The short name in `connector.class`, such as `postgres`. */
   readonly name: string
-  /** Other names, such as the Java class whose keys it understands. */
+  /** Aliases, such as the Java class whose keys it understands. */
   readonly aliases?: readonly string[]
   readonly version: string
   readonly config: Keys
   /** Whether a key that `config` lacks has an effect, because its name is not fixed, such as `column.mask.with.8.chars`. The worker warns of the others. */
   hasKey?(key: string): boolean
-  /** Checks what single keys cannot tell, for example that the database answers. The REST API calls it to validate a configuration, and the worker before the start. */
+  /** Checks what cannot be validated key by key, for example that the database responds. Called by the REST API's validation, and by the worker before the start. */
   validate?(
     config: ConfigOf<Keys>,
     context: ConfigContext,
@@ -55,9 +55,9 @@ interface ConnectorClass<Keys extends ConfigKeys> {
 /** Reads from a system and writes to topics. */
 export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends ConnectorClass<Keys> {
   readonly kind: 'source'
-  /** Whether a restart from the last offset repeats no record and leaves none out, so that the worker can write exactly once. Default: no. */
+  /** Whether a restart from the last offset neither duplicates nor skips records, so that the worker can write exactly once. Default: false. */
   exactlyOnce?(config: ConfigOf<Keys>): boolean
-  /** Whether its records say where the transactions of the source end (`endsTransaction`). Default: no. */
+  /** Whether its records mark the transaction boundaries of the source (`endsTransaction`). Default: false. */
   endsTransactions?(config: ConfigOf<Keys>): boolean
   /** Checks a position that a user sets through the REST API. Throws if the connector could not start there. */
   checkPosition?(position: SourcePosition): void
@@ -79,69 +79,69 @@ export type Connector<Keys extends ConfigKeys = ConfigKeys> = SourceConnector<Ke
 /** What every task gets. */
 export interface TaskContext<Config> {
   readonly config: Config
-  /** The configuration as text, for keys whose names are not fixed. */
+  /** The raw configuration, for keys whose names are not fixed. */
   readonly properties: Properties
   readonly connector: string
   readonly task: number
   readonly log: Logger
-  /** Aborted when the task must end. What `poll` or `put` waits for should end then; an error that it throws afterwards does not count. */
+  /** Aborted when the task must stop. `poll` and `put` should then stop waiting; errors that they throw afterwards are ignored. */
   readonly signal: AbortSignal
-  /** How many bytes this task should keep in its own buffers at most: its part of the worker's memory. It changes when tasks come and go. */
+  /** The maximum number of bytes that this task should buffer: its share of the worker's memory. It changes when tasks start and stop. */
   readonly bufferBytes: number
-  /** Tells people what the task does or waits for, such as `waiting for the transaction of pid 4711 since 12:04`. It is part of the task's status. */
+  /** Reports what the task is doing or waiting for, such as `waiting for the transaction of pid 4711 since 12:04`. It is part of the task's status. */
   status(text: string): void
   /** Sets a metric of the task. */
   gauge(name: string, value: number): void
-  /** Lets the worker call `taskConfigs` again, for example because there is a new table. The tasks start again if the result differs. */
+  /** Asks the worker to call `taskConfigs` again, for example because there is a new table. The tasks restart if the result differs. */
   requestTaskConfigs(): void
 }
 
 export interface SourceContext<Config> extends TaskContext<Config> {
-  /** The last committed offset of a source partition; null if there is none. It is never older than what `committed` has told the task. */
+  /** The last committed offset of a source partition; null if there is none. It is never older than what `committed` has reported to the task. */
   offset(partition: SourceMap): Promise<SourceMap | null>
   /** All committed offsets of the connector. Those that tasks on other workers have just committed may show later. */
   offsets(): Promise<readonly SourcePosition[]>
 }
 
 /**
- * Reads from a system. Its methods are called one after the other, except `committed`, which may be called while `poll` waits.
+ * Reads from a system. Its methods are never called concurrently, except `committed`, which may be called while `poll` waits.
  *
- * When a method throws an error whose `retriable` is true, it is called again after a pause. Any other error fails the task: the worker stops it and
- * starts another one after a pause, from the last committed offsets.
+ * When a method throws an error whose `retriable` is true, it is retried with backoff. Any other error fails the task: the worker stops it and
+ * starts a new one after a backoff, from the last committed offsets.
  */
 export interface SourceTask<Config> {
   start?(context: SourceContext<Config>): Promise<void> | void
   /**
    * Returns the next records in order, and waits while there are none. A {@link SourcePosition} among them moves the offset without a record, and a
-   * {@link SourceRemoval} deletes it. An empty array lets the worker ask again. The worker does not ask while too much is in flight.
+   * {@link SourceRemoval} deletes it. After an empty array the worker polls again. It does not poll while too much is in flight.
    */
   poll(): Promise<readonly (SourceRecord | SourcePosition | SourceRemoval)[]>
-  /** The records up to these positions are in their topics, and the offsets are committed: the source may now forget them. */
+  /** The records up to these positions are in their topics, and the offsets are committed: the source may now discard them. */
   committed?(positions: readonly SourcePosition[]): Promise<void> | void
   /** Called once at the end, also when `start` has failed. */
   stop?(): Promise<void> | void
 }
 
-/** A topic as it is now. The id changes when a topic is deleted and created again, where its offsets begin again, too. */
+/** The current state of a topic. The ID changes when a topic is deleted and recreated, which also resets its offsets. */
 export interface TopicDescription {
   readonly id: string
   readonly partitions: number
 }
 
 export interface SinkContext<Config> extends TaskContext<Config> {
-  /** Gives no more records of these partitions, or all again. */
+  /** Pauses the delivery of records from these partitions, or resumes it. */
   pause(partitions: readonly TopicPartition[]): void
   resume(partitions: readonly TopicPartition[]): void
-  /** Reads on from another offset. */
+  /** Continues reading from another offset. */
   seek(position: SinkOffset): void
-  /** Hands over a record that cannot be stored. By the connector's settings it goes to the dead letter queue, is left out, or the task fails: then this rejects. */
+  /** Reports a record that cannot be stored. Depending on the settings it goes to the dead letter queue, is skipped, or fails the task: then this rejects. */
   reject(record: SinkRecord, error: Error): Promise<void>
   topic(name: string): Promise<TopicDescription>
   /**
-   * Resolves when the task certainly still has its partitions: at once, unless the process has stood still for long. `put` and `flush` are called only then. A task
-   * calls it again before a write that comes later, after a wait or in the background, and could replace what another task has written meanwhile.
+   * Resolves when the task is sure to still own its partitions: immediately, except after a long process pause. `put` and `flush` are called only then. A task
+   * calls it again before a write that comes later, after a wait or in the background, and could overwrite what another task has written meanwhile.
    *
-   * Rejects with a retriable error if the group has excluded the task, until `close` has taken its partitions. When `put` throws that error, it is called again
+   * Rejects with a retriable error if the task was removed from the group, until `close` has revoked its partitions. If `put` throws that error, it is retried
    * without their records.
    */
   certainty(): Promise<void>
@@ -150,24 +150,24 @@ export interface SinkContext<Config> extends TaskContext<Config> {
 }
 
 export interface SinkClosing {
-  /** The group has excluded the task, for example because the process stood still. Another task may have its partitions already, and the returned offsets are not committed. */
+  /** The task was removed from the group, for example after a process pause. Another task may own its partitions, and the returned offsets are not committed. */
   readonly isLate: boolean
   /**
-   * The topic was deleted, and another one has its name. Its records do not come again: what is not stored now is lost. The returned offsets are not committed,
-   * and `open` is called for the partition of the new topic, which begins again at its first offset.
+   * The topic was deleted and recreated. Its records are not redelivered: what is not stored now is lost. The returned offsets are not committed,
+   * and `open` is called for the partition of the new topic, which starts at its first offset.
    */
   readonly isDeleted?: boolean
 }
 
 /**
- * Writes to a system. Its methods are called one after the other.
+ * Writes to a system. Its methods are never called concurrently.
  *
- * When `put` throws an error whose `retriable` is true, it is called again with the same records after a pause, or as soon as offsets are committed. Any other
- * error fails the task: the worker stops it and starts another one after a pause, from the last committed offsets.
+ * When `put` throws an error whose `retriable` is true, it is retried with the same records after a backoff, or as soon as offsets are committed. Any other
+ * error fails the task: the worker stops it and starts a new one after a backoff, from the last committed offsets.
  */
 export interface SinkTask<Config> {
   start?(context: SinkContext<Config>): Promise<void> | void
-  /** The task now has these partitions, besides those that it had. */
+  /** These partitions were assigned to the task, in addition to those that it had. */
   open?(partitions: readonly TopicPartition[]): Promise<void> | void
   /**
    * Stores records, which are in order per partition. Their offsets go back only when an unclean leader election has truncated it. A task with `flush` may
@@ -176,12 +176,12 @@ export interface SinkTask<Config> {
   put(records: readonly SinkRecord[]): Promise<void>
   /**
    * Returns the offsets up to which everything is stored, of the partitions where they have changed. Called at the interval `offset.flush.interval.ms`,
-   * also when there are no new records. Without `flush` all records count as stored when `put` resolves.
+   * also when there are no new records. Without `flush` all records are treated as stored when `put` resolves.
    */
   flush?(): Promise<readonly SinkOffset[]> | readonly SinkOffset[]
-  /** The group has these offsets: the next task starts there or later. */
+  /** The group has committed these offsets: the next task starts there or later. */
   committed?(offsets: readonly SinkOffset[]): void
-  /** The task loses these partitions, or ends. It stores what can be stored now, and returns the offsets as `flush` does: the next task reads on there. */
+  /** These partitions are revoked, or the task stops. It stores what it can now, and returns the offsets as `flush` does: the next task resumes there. */
   close?(
     partitions: readonly TopicPartition[],
     how: SinkClosing,

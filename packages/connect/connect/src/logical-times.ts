@@ -17,7 +17,7 @@ const TYPES: Readonly<Record<string, (value: number | bigint) => number>> = {
   'io.debezium.time.NanoTimestamp': parts(1_000_000),
 }
 
-/** The milliseconds since 1970 that a number with this schema means; null if its type does not tell. */
+/** The milliseconds since 1970 that a number with this schema represents; null if its type does not specify that. */
 export function timeOf(schema: Schema | null | undefined, value: unknown): number | null {
   const read = TYPES[schema?.name ?? '']
   return read === undefined || (typeof value !== 'number' && typeof value !== 'bigint') ? null : read(value)

@@ -4,13 +4,13 @@ import { LONGEST_TIMER_MS, timerMs } from '@millrace/base'
 export interface PauseOptions {
   /** Ends the pause early. */
   readonly signal?: AbortSignal
-  /** False: the pause does not keep the process running. */
+  /** False: the pause does not keep the process alive. */
   readonly ref?: boolean
 }
 
 /**
- * Resolves after a time of any length, or when the signal is aborted. Never rejects. People write a year or more for "never", which is more than a timer of
- * Node can count: it would end at once.
+ * Resolves after a delay of any length, or when the signal is aborted. Never rejects. Users write a year or more for "never", which overflows a
+ * Node timer: it would fire immediately.
  */
 export async function pause(ms: number, options: PauseOptions = {}): Promise<void> {
   for (let leftMs = ms; ; leftMs -= LONGEST_TIMER_MS) {

@@ -9,7 +9,7 @@ import { fileSource } from './file/file-source.ts'
 /** The names of packages with connectors. */
 const PACKAGE = /^(?:@[^/]+\/connect-.+|millrace-connect-.+)$/
 
-/** Finds connectors by the name in `connector.class`: the built-in ones, those of the program, and those of packages. */
+/** Finds connectors by the name in `connector.class`: the built-in ones, those of the application, and those of packages. */
 export class Plugins {
   private readonly log: Logger
   private readonly paths: readonly string[]
@@ -76,7 +76,7 @@ export function namesOf({ name, aliases = [] }: Connector): readonly string[] {
   return [name, ...aliases]
 }
 
-/** The Java class that a connector stands for, or its own name. */
+/** The Java class that a connector is compatible with, or its own name. */
 export function classOf(connector: Connector): string {
   return namesOf(connector).find((name) => name.includes('.')) ?? connector.name
 }
@@ -97,7 +97,7 @@ function likelyFirst(packages: ReadonlyMap<string, string>, connector: string): 
   return sorted.map(([, file]) => file)
 }
 
-/** The packages with connectors in the `node_modules` of the program and of the working directory: their names, and the files to import. */
+/** The packages with connectors in the `node_modules` of the application and of the working directory: their names, and the files to import. */
 function installedPackages(): ReadonlyMap<string, string> {
   const starts = [process.cwd(), dirname(process.argv[1] ?? ''), import.meta.dirname]
   const folders = new Set(starts.flatMap(above).map((folder) => join(folder, 'node_modules')))

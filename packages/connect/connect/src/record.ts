@@ -6,7 +6,7 @@ export interface Data {
   readonly value: unknown
 }
 
-/** No key, or the value of a tombstone. To recognize one, compare its `value` with null: the worker has its own copy of this object. */
+/** No key, or the value of a tombstone. To detect one, compare its `value` with null: the worker has its own copy of this object. */
 export const NOTHING: Data = Object.freeze({ schema: null, value: null })
 
 /** A header of a record. A record can have several with the same key. */
@@ -14,10 +14,10 @@ export interface Header extends Data {
   readonly key: string
 }
 
-/** A JSON object that identifies a part of a source, such as a table, or a position in it. The order of its fields makes no difference. */
+/** A JSON object that identifies a source partition, such as a table, or an offset in it. The order of its fields makes no difference. */
 export type SourceMap = Readonly<Record<string, string | number | bigint | boolean | null>>
 
-/** How far a part of a source was read. */
+/** How far a source partition was read. */
 export interface SourcePosition {
   readonly sourcePartition: SourceMap
   readonly sourceOffset: SourceMap
@@ -25,14 +25,14 @@ export interface SourcePosition {
   readonly endsTransaction?: boolean
 }
 
-/** A part of a source that is gone, such as a file. Its offset is deleted. */
+/** A source partition that no longer exists, such as a deleted file. Its offset is deleted. */
 export interface SourceRemoval {
   readonly sourcePartition: SourceMap
   readonly sourceOffset: null
   readonly endsTransaction?: boolean
 }
 
-/** The header of records that were copied from another system, with the place there. */
+/** The header of records that were copied from another system, with their location there. */
 export const COPIED_FROM = '__connect.copied.from'
 
 /** A record that a source connector has read. After a restart the connector gets the last offset of each source partition whose records are in the topic. */
@@ -45,7 +45,7 @@ export interface SourceRecord extends SourcePosition {
   readonly headers?: readonly Header[]
   /** In milliseconds since 1970; the time of the write if it is missing. */
   readonly timestamp?: number
-  /** Where sinks may have stored the record. It is written as the header {@link COPIED_FROM}, by which a sink leaves out what comes from its own place. */
+  /** Where sinks may have stored the record. It is written as the header {@link COPIED_FROM}, by which a sink skips records from its own location. */
   readonly copiedFrom?: string
 }
 
@@ -57,7 +57,7 @@ export interface TopicPartition {
 
 /** A record of a topic for a sink connector. */
 export interface SinkRecord {
-  /** The topic as the transformations of the connector have left it. It chooses the table, index or file. */
+  /** The topic after the transformations of the connector. It determines the table, index or file. */
   readonly topic: string
   readonly partition: number
   readonly offset: number
@@ -74,19 +74,19 @@ export interface SinkOffset extends TopicPartition {
   readonly offset: number
 }
 
-/** Debezium writes it where the database has not told a large value, because the change did not touch it. */
+/** Debezium's placeholder for a large value that the database did not send, because the change did not touch it. */
 const TEXT = '__debezium_unavailable_value'
 const isDefaultPlaceholder = placeholderTest(TEXT)
 
 /**
- * Whether a change event lacks the value of this column, so that a sink must leave it as it is. Where the type of the column has no place for Debezium's
- * text, it is in a part of the value: in a field, a list or a map, or as the numbers of its bytes, or as its bits.
+ * Whether a change event lacks the value of this column, so that a sink must leave it unchanged. Where the type of the column cannot hold Debezium's
+ * placeholder, it is in a part of the value: in a field, a list or a map, or as the numbers of its bytes, or as its bits.
  */
 export function isUnavailable(value: unknown): boolean {
   return isDefaultPlaceholder(value)
 }
 
-/** Makes `isUnavailable` for a source that writes another text. */
+/** Creates `isUnavailable` for a source that uses another placeholder. */
 export function placeholderTest(text: string): (value: unknown) => boolean {
   const bytes = Buffer.from(text)
   const bits = [...bytes].flatMap((byte) => Array.from({ length: 8 }, (_, bit) => ((byte >> (7 - bit)) & 1) === 1))

@@ -15,15 +15,15 @@ export type SchemaType =
 
 /**
  * The schema of a key, a value, a header or a field, as in Kafka Connect. Schemas are frozen and shared: a connector creates one for each version of a table,
- * not for each record, and converters remember what they made of it.
+ * not for each record, and converters cache what they derive from it.
  *
- * | type | value in the program |
+ * | type | JavaScript value |
  * |---|---|
  * | `int8` to `int32`, `float32`, `float64` | `number` |
  * | `int64` | `number` where it is exact, else `bigint` |
  * | `bytes` | `Uint8Array` |
  * | `array`, `map`, `struct` | array, `Map`, object by field |
- * | with the name {@link DECIMAL} | text such as `"12.50"` |
+ * | with the name {@link DECIMAL} | a string such as `"12.50"` |
  * | with another name, such as {@link TIMESTAMP} | that of its type |
  */
 export interface Schema {
@@ -56,7 +56,7 @@ export function orDefault(schema: Schema, value: unknown, { nullIsDefault }: Nul
   return value ?? schema.default ?? null
 }
 
-/** What becomes of a null in an optional field with a default. */
+/** How a null in an optional field with a default is handled. */
 export interface NullRule {
   /** A null becomes the default of its schema. */
   readonly nullIsDefault: boolean
@@ -71,6 +71,6 @@ export const TIME = 'org.apache.kafka.connect.data.Time'
 /** Milliseconds since 1970, as `int64`. */
 export const TIMESTAMP = 'org.apache.kafka.connect.data.Timestamp'
 
-/** Text, and text that may be null. */
+/** Required and optional strings. */
 export const STRING: Schema = Object.freeze({ type: 'string' })
 export const OPTIONAL_STRING: Schema = Object.freeze({ type: 'string', optional: true })

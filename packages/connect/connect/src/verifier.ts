@@ -1,9 +1,9 @@
 import type { Data, SinkRecord, SourceRecord } from './record.ts'
 
-/** Tells what is still awaited, such as `the connector is at 0/16B3748`; null when the wait is over. The worker asks again and again. */
+/** Describes what is still pending, such as `the connector is at 0/16B3748`; null when the wait is over. The worker polls it. */
 export type Wait = () => Promise<string | null>
 
-/** What a source lends to `millrace connector verify`. It has a connection of its own, and may run in another worker than the task. */
+/** What a source provides for `millrace connector verify`. It has its own connection, and may run in another worker than the task. */
 export interface SourceVerifier {
   tables(): Promise<readonly SourceTable[]>
   /** Waits until queries see all changes that are in the log of the database now. */
@@ -12,9 +12,9 @@ export interface SourceVerifier {
   delivery(): Promise<Wait>
   /** Why the connector cannot repair; null if it can. */
   readonly repairProblem: string | null
-  /** What records have for a value that a change has not touched, if it is not `__debezium_unavailable_value`. */
+  /** The placeholder for a value that a change has not touched, if it is not `__debezium_unavailable_value`. */
   readonly placeholder?: string
-  /** Makes one text of a JSON value for which the log and queries have different ones. */
+  /** Normalizes a JSON value whose text differs between the log and queries. */
   readonly comparedJson?: (text: string) => string
   close(): Promise<void>
 }
@@ -29,32 +29,32 @@ export interface SourceTable {
 /** A row as the record that a snapshot would make of it. */
 export interface SourceRow {
   readonly record: SourceRecord
-  /** By this text `reread` finds the row. */
+  /** The text by which `reread` finds the row. */
   readonly place: string
 }
 
 /** Reads and repairs a table of a source. */
 export interface OpenSourceTable {
-  /** The record of any row, made up if the table is empty. */
+  /** The record of an arbitrary row, synthesized if the table is empty. */
   readonly example: SourceRecord
-  /** The records that the deletion of a row has; of the example without a key. */
+  /** The records for the deletion of a row; without a key, those of the example. */
   deletion(key?: Data): readonly SourceRecord[]
   /** All rows, in key ranges. Each key is read once. */
   rows(): AsyncIterable<readonly SourceRow[]>
-  /** Orders the task to write these rows again; null for all rows. */
+  /** Signals the task to write these rows again; null for all rows. */
   reread(places: readonly string[] | null): Promise<void>
-  /** Orders the task to note which keys change from this position of the log on. */
+  /** Signals the task to track which keys change from this log position on. */
   watch(): Promise<KeyWatch>
 }
 
-/** Orders to a task that notes which keys of a table change. */
+/** Signals to a task that tracks which keys of a table change. */
 export interface KeyWatch {
-  /** Orders the deletion records of those keys that have not changed. */
+  /** Requests delete events for those keys that have not changed. */
   remove(keys: readonly Data[]): Promise<void>
   end(): Promise<void>
 }
 
-/** A value as text that is the same whenever the value is; `false` where a record says that the value is as it was. */
+/** A value as canonical text; `false` where a record indicates that the value is unchanged. */
 export type Cell = string | null | false
 
 /** A column of rows that are compared. */
@@ -84,13 +84,13 @@ export type RowChange =
   | { readonly kind: 'delete'; readonly table: string; readonly key: string }
   | { readonly kind: 'truncate'; readonly table: string }
 
-/** What a sink lends to `millrace connector verify`. It changes nothing. */
+/** What a sink provides for `millrace connector verify`. It changes nothing. */
 export interface SinkVerifier {
   /** What the sink does with a record, or why its table cannot be compared. Keys are JSON objects. */
   changesOf(record: SinkRecord): readonly SinkChange[] | Promise<readonly SinkChange[]>
   /** All rows of a table that `changesOf` has named, in key ranges. */
   rows(table: string): AsyncIterable<readonly KeyedRow[]>
-  /** Why a table may rightly differ from what the records so far have built; null if it may not. */
+  /** Why a table may legitimately differ from what the records so far have built; null if it may not. */
   doubtOf?(table: string): string | null
   close(): Promise<void>
 }

@@ -1,4 +1,4 @@
-// What a worker had begun when it lost its tasks or the lead. Here only the wall clock stands still: `standstill.slow.test.ts` stops whole processes.
+// What a worker had begun when it lost its tasks or the lead. Here only the wall clock jumps: `process-pause.slow.test.ts` stops whole processes.
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { SinkClosing, SinkContext, SourceConnector } from '../src/connector.ts'
@@ -10,7 +10,7 @@ import { LOG } from './logs.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
 /** For longer than the session of a worker. */
-function standStill(): void {
+function simulatePause(): void {
   const now = Date.now.bind(Date)
   const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 120_000)
   onTestFinished(() => clock.mockRestore())
@@ -22,12 +22,12 @@ function listSource(items: SourceItem[] = []): SourceConnector {
   return { kind: 'source', name: 'list', version: '1', config: {}, createTask: () => ({ poll }) }
 }
 
-it('a restart right after a standstill leaves no task behind', async () => {
+it('a restart right after a process pause leaves no task behind', async () => {
   await using cluster = await startCluster()
   await using worker = await startTestWorker(cluster, { connectors: [listSource()] })
   await create(worker, 'list', { 'connector.class': 'list' })
   const lost = worker.assignments.runner('list', 0)
-  standStill()
+  simulatePause()
   lost?.restart()
   await expect
     .poll(() => worker.assignments.tasks.some(({ runner }) => runner !== lost && runner.state === 'RUNNING'))
@@ -49,7 +49,7 @@ it('a source that has lost its task does not write the offsets that it could not
   await cluster.stop(3)
   items.push({ topic: 'values', value: NOTHING, sourcePartition: {}, sourceOffset: { id: 1 } })
   await expect.poll(() => writes.mock.calls.length).toBeGreaterThan(0)
-  standStill()
+  simulatePause()
   // So that the task asks for its lease before a heartbeat is answered.
   lost?.restart()
   await expect.poll(() => worker.assignments.runner('list', 0) === lost).toBe(false)
@@ -129,7 +129,7 @@ it.each(['STARTED', 'STOPPED'])(
         get: () => stored,
         putTasks: async (_: string, tasks: object) => void (lead.isLost && late.push(tasks)),
         putFencing: async () => undefined,
-        // The answer to the second one comes after a standstill.
+        // The answer to the second one comes after a process pause.
         topic: { readToEnd: async () => (target === 'STOPPED' && ++lead.reads === 2 ? lose() : undefined) },
       },
       statuses: { connector: () => null, putConnector: async () => undefined },

@@ -90,7 +90,7 @@ it('shows no password, and keeps it when a changed configuration is sent back', 
   await ask(worker, 'PATCH', '/connectors/kept/config', { 'sea.name': '[hidden]', count: 3 })
   await expect.poll(() => seen.at(-1)).toMatchObject({ 'sea.name': PASSWORD, url, count: 3 })
   const other = await ask(worker, 'POST', '/connectors', { name: 'other', config: { ...changed, name: 'other' } })
-  const message = expect.stringMatching(/sea.name has \[hidden\] in it.*Give the secret itself/) as string
+  const message = expect.stringMatching(/sea.name contains \[hidden\].*Provide the secret itself/) as string
   expect(other).toMatchObject({ status: 400, body: { message } })
   const classless = await ask(worker, 'PUT', '/connectors/kept/config', { 'db.password': '[hidden]', 'sea.name': '1' })
   expect(JSON.stringify(classless)).not.toContain(PASSWORD)

@@ -196,7 +196,7 @@ it('joins lists in the settings of a connector with commas, and refuses those th
   // Connectors of users may read such a setting as JSON.
   const parts = await ask(worker, 'PATCH', '/connectors/lists/config', { parts: [{ from: 'a', to: 'b' }, 'c'] })
   expect(parts).toMatchObject({ status: 200, body: { config: { parts: '[{"from":"a","to":"b"},"c"]' } } })
-  const refusal = { status: 400, body: { message: expect.stringContaining('Write a comma-separated text') as string } }
+  const refusal = { status: 400, body: { message: expect.stringContaining('Use a comma-separated string') as string } }
   for (const topics of [['a,b', 'c'], [['a']], [null]]) {
     expect(await ask(worker, 'PATCH', '/connectors/lists/config', { topics })).toMatchObject(refusal)
     expect(await ask(worker, 'PUT', '/connectors/lists/config', { ...config, topics })).toMatchObject(refusal)

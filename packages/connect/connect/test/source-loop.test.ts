@@ -11,5 +11,5 @@ it('gives up a task that does not stop, and says so', async () => {
   const delivery = { deliver: never, finish: async () => undefined }
   const started = (): void => ending.abort()
   await runSourceTask({ task: { poll: never, stop: never }, context, delivery, graceMs: 10, started })
-  expect(warnings).toEqual(['task has not stopped in time, and is given up'])
+  expect(warnings).toEqual(['task did not stop in time and was abandoned'])
 })

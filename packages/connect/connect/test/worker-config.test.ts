@@ -13,7 +13,7 @@ it.each(['listeners.https.ssl.keystore.location', 'rest.extension.classes'])(
   'a worker whose file protects the REST API with %s does not start',
   (key) => {
     const read = (value: string): unknown => readWorkerConfig({ ...SETTINGS, [key]: value })
-    expect(() => read('some')).toThrow(`neither TLS nor logins, but these settings ask for them: ${key}`)
+    expect(() => read('some')).toThrow(`neither TLS nor authentication, but these settings ask for them: ${key}`)
     expect(() => read('')).not.toThrow()
   },
 )

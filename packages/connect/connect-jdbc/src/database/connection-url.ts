@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { pemText } from '@millrace/base'
 import { withoutPasswords } from '@millrace/connect'
 
-/** Where a database is, and how to get in. */
+/** The address of a database, and the credentials for it. */
 export interface Address {
   readonly product: 'postgresql' | 'mysql' | 'sqlite'
   readonly host: string
@@ -17,11 +17,11 @@ export interface Address {
 }
 
 export interface Tls {
-  /** Servers without encryption will do. */
+  /** Servers without TLS are accepted. */
   readonly isOptional: boolean
   readonly rejectUnauthorized: boolean
   readonly ca?: string
-  /** False: any certificate that the authority has signed will do. */
+  /** False: any certificate that the CA has signed is accepted. */
   readonly checksHost: boolean
 }
 
@@ -39,13 +39,13 @@ export interface Login {
   readonly password?: string | null
 }
 
-/** A password with a slash or a question mark, at which the host of a URL would end. Digits before one of these are a port and no password. */
+/** A password with a slash or a question mark, which would end the host of a URL. Digits before one of these are a port, not a password. */
 const PASSWORD = /(?<=^\/\/[^/?@:[]*:)(?!\d*(?:[/?]|$))[^@/?]*[/?][^@]*(?=@)/
 
-/** What the drivers of Java write before the hosts when they share the work. */
+/** What JDBC drivers accept before the hosts for load balancing and failover. */
 const SHARED = /^(?:loadbalance|replication|failover|sequential|aurora|load-balance-read):(?=\/\/)/i
 
-/** Reads a JDBC URL, such as `jdbc:postgresql://localhost/shop?user=ada`, or the same without `jdbc:`. Throws an error that says what is wrong. */
+/** Reads a JDBC URL, such as `jdbc:postgresql://localhost/shop?user=ada`, or the same without `jdbc:`. Throws an error that describes the problem. */
 export function parseConnectionUrl(given: string, login: Login = {}): Address {
   const url = given.trim().replace(/^jdbc:/i, '')
   const file = /^sqlite:(?:\/\/(?=\/))?(.*)$/i.exec(url)?.[1]
@@ -64,7 +64,7 @@ export function parseConnectionUrl(given: string, login: Login = {}): Address {
   // `jdbc:postgresql:shop` is a database on this machine.
   const parsed = parsedUrl(rest.startsWith('//') ? `x:${rest}` : `x://localhost/${rest}`, given)
   const parameters = new Map(parsed.searchParams)
-  // Where it is used, an error would look like one of the connection.
+  // Otherwise the error would later look like a connection error.
   isTrue(parameters, 'allowPublicKeyRetrieval')
   return {
     product,
@@ -78,7 +78,7 @@ export function parseConnectionUrl(given: string, login: Login = {}): Address {
   }
 }
 
-/** A percent sign that stands for itself is no mistake. */
+/** A literal percent sign is not an error. */
 function decoded(text: string): string {
   return text.replaceAll(/(?:%[\da-f]{2})+/gi, (codes) => Buffer.from(codes.replaceAll('%', ''), 'hex').toString())
 }
@@ -86,7 +86,7 @@ function decoded(text: string): string {
 function parsedUrl(url: string, given: string): URL {
   if (/^x:\/\/[^/?]*[,(]/.test(url))
     throw new Error(
-      'It names several hosts. Give the address of one, such as a proxy or a name that moves with the primary.',
+      'It names several hosts. Specify a single one, such as a proxy or a DNS name that follows the primary.',
     )
   if (!URL.canParse(url)) throw new Error(`"${withoutPasswords(given)}" is not a URL.`)
   return new URL(url)
@@ -122,7 +122,7 @@ function tlsOf(product: keyof typeof PORTS, parameters: Parameters): Tls | null 
   const mode = tlsModeOf(parameters)
   if (mode === 'none') return null
   const path = parameterOf(parameters, 'sslrootcert') ?? parameterOf(parameters, 'serverSslCert')
-  // PostgreSQL's own clients read these two so.
+  // PostgreSQL's own clients interpret these two this way.
   const isOfSystem = path === 'system'
   const isChecked = mode === 'ca' || (mode === 'encrypted' && product === 'postgresql' && path !== undefined)
   const checksHost = mode === 'host' || isOfSystem
@@ -146,13 +146,13 @@ function tlsModeOf(parameters: Parameters): TlsMode {
   return mode
 }
 
-/** The drivers of MySQL and MariaDB read the names of parameters in upper and lower case. */
+/** The MySQL and MariaDB drivers treat parameter names as case-insensitive. */
 function parameterOf(parameters: Parameters, name: string): string | undefined {
   const small = name.toLowerCase()
   return parameters.get(name) ?? [...parameters].find(([one]) => one.toLowerCase() === small)?.[1]
 }
 
-/** How the drivers write truth values. A parameter without a value is on. */
+/** How the drivers write booleans. A parameter without a value is true. */
 const TRUTH: Readonly<Record<string, boolean>> = {
   '': true,
   true: true,
@@ -165,7 +165,7 @@ const TRUTH: Readonly<Record<string, boolean>> = {
   0: false,
 }
 
-/** Undefined if it is not there. Throws if it is something else than a truth value: a guess could send a password in clear text. */
+/** Undefined if it is absent. Throws if it is not a boolean: a guess could send a password in cleartext. */
 export function isTrue(parameters: Parameters, name: string): boolean | undefined {
   const text = parameterOf(parameters, name)
   if (text === undefined) return undefined

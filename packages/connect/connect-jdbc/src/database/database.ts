@@ -1,7 +1,7 @@
 import type { Schema } from '@millrace/connect'
 import type { Address } from './connection-url.ts'
 
-/** What a column can hold, in words that all databases share. `instant` is a timestamp with a time zone, `interval` and `bits` are PostgreSQL's. */
+/** What a column can hold, in terms that all databases share. `instant` is a timestamp with a time zone, `interval` and `bits` are PostgreSQL's. */
 export type ColumnKind =
   | 'boolean'
   | 'integer'
@@ -25,29 +25,29 @@ export interface Column {
   /** The type as the database names it, for casts and messages. */
   readonly type: string
   readonly isOptional: boolean
-  /** The database counts it up when a row is inserted without it. */
+  /** An auto-increment column: the database generates the value when an insert omits it. */
   readonly isAutomatic: boolean
-  /** The database makes the value itself, from other columns or from the time, and refuses any other. */
+  /** A generated column: the database computes the value, from other columns or from the time, and rejects any other. */
   readonly isComputed?: true
   /** The value can be chosen when a row is inserted, and not be changed later. */
   readonly isFixed?: true
-  /** As a key, texts that differ can be the same, for example in upper and lower case. */
+  /** As a key, different strings can compare equal, for example with a case-insensitive collation. */
   readonly isLoose?: true
   /** Of an interval: it can be infinite. */
   readonly hasInfinity?: true
   /** The bits of an integer or a float, the digits of a decimal, the length of a bit string. */
   readonly size?: number
-  /** The digits after the point, also of the seconds of times. */
+  /** The number of fractional digits, also for the seconds of times. */
   readonly scale?: number
-  /** The most characters of a text. */
+  /** The maximum length of a string, in characters. */
   readonly length?: number
-  /** The declared type limits nothing, as in SQLite. */
+  /** The declared type is not enforced, as in SQLite. */
   readonly keepsDigits?: true
   /** Of an array. */
   readonly element?: Column
 }
 
-/** What a column must hold. Integers and floats get 64 bits, and times six digits of a second. */
+/** What a column must hold. Integers and floats get 64 bits, and times microsecond precision. */
 export interface WiderType {
   readonly kind: 'integer' | 'decimal' | 'float' | 'text' | 'time' | 'timestamp' | 'instant'
   /** The digits of a decimal before and after the point. */
@@ -58,7 +58,7 @@ export interface WiderType {
 }
 
 export interface TableName {
-  /** The schema, or the database of MySQL. Null: where the connection looks first. */
+  /** The schema, or the database in MySQL. Null: the default of the connection. */
   readonly schema: string | null
   readonly name: string
 }
@@ -77,7 +77,7 @@ export type ReadValue = string | Uint8Array | null | readonly ReadValue[]
  *
  * | | a row with its key exists | there is none |
  * |---|---|---|
- * | `insert` | the database refuses | inserted |
+ * | `insert` | rejected | inserted |
  * | `upsert` | updated | inserted |
  * | `update` | updated | nothing |
  * | `add` | nothing | inserted |
@@ -97,7 +97,7 @@ export interface Write {
 
 export interface Read {
   readonly sql: string
-  /** What the query selects. It may select more behind them, which is read as text. */
+  /** The select list. Additional columns may follow, which are read as text. */
   readonly columns: readonly Column[]
   readonly pageRows: number
 }
@@ -105,14 +105,14 @@ export interface Read {
 /**
  * Why a statement has failed:
  *
- * - `lost`: the database is away, or cannot work at present. The same may succeed later, on a new connection.
- * - `conflict`: another transaction was in the way. The same can be tried again at once.
- * - `refused`: the database does not accept these rows.
- * - `setup`: no row would succeed, for example because a right is missing.
+ * - `lost`: the database is unreachable or temporarily unavailable. A retry may succeed later, on a new connection.
+ * - `conflict`: it conflicted with another transaction. It can be retried immediately.
+ * - `refused`: the database rejects these rows.
+ * - `setup`: no row would succeed, for example because a privilege is missing.
  */
 export type Fault = 'lost' | 'conflict' | 'refused' | 'setup'
 
-/** An error that concerns a whole table, so that no record is to blame for it. */
+/** An error that concerns a whole table and is not caused by a record. */
 export class SetupError extends Error {
   override readonly name = 'SetupError'
 }
@@ -127,15 +127,15 @@ export interface Database {
   quote(name: string): string
   /** The statement that begins a transaction. */
   readonly begin: string
-  /** Runs a statement that changes tables. */
+  /** Runs a DDL statement. */
   execute(sql: string): Promise<void>
-  /** What a query with a star returns. Null if there is no such table. */
+  /** The columns of `SELECT *`. Null if there is no such table. */
   describe(selection: Selection): Promise<readonly Column[] | null>
-  /** All columns of a table for rows that are written, also those that a star leaves out. Null if there is no such table. In a transaction they stay so until it ends. */
+  /** All columns of a table for writing, including invisible ones. Null if there is no such table. In a transaction they cannot change until it ends. */
   target(table: TableName): Promise<readonly Column[] | null>
   /** Whether the order of changes to different rows matters: foreign keys from or to the table, a second unique index, triggers, or the table behind a view. */
   noticesOrder(table: TableName): Promise<boolean>
-  /** Changes when the name gets another table, and perhaps at other times. Null if the database cannot tell. */
+  /** Changes when the table is replaced, and possibly at other times. Null if the database does not provide it. */
   identity(table: TableName): Promise<string | null>
   /** Whether the table has a row with the key, which is the only one of `rows`. */
   has(key: Omit<Write, 'action'>): Promise<boolean>
@@ -143,7 +143,7 @@ export interface Database {
   empty(table: TableName): Promise<void>
   /** The statement that changes the type of a column and nothing else; null if the database has no such type. */
   widenSql(table: TableName, column: Column, wider: WiderType): Promise<string | null>
-  /** Whether a foreign key or a unique index has refused a row, so that it may fit when other rows have changed. */
+  /** Whether a row violated a foreign key or a unique index, so that it may fit when other rows have changed. */
   isConflictOfRows(error: Error): boolean
   /** All tables of the database that users have created. */
   tables(types: readonly string[]): Promise<readonly TableName[]>
@@ -152,20 +152,20 @@ export interface Database {
   read(read: Read): AsyncIterable<readonly (readonly ReadValue[])[]>
   /** The time of the database in UTC, such as `2024-02-12 10:11:12.123456`. */
   now(): Promise<string>
-  /** The SQL expression for a column of times that compares as time does. */
+  /** The SQL expression for a timestamp column that compares chronologically. */
   timeExpression(column: Column): string
   /** The type for a new column. */
   typeFor(schema: Schema, isKey: boolean): string
-  /** The value as it stands behind `DEFAULT`; null if the server knows no default for such a column. */
+  /** The literal for a `DEFAULT` clause; null if the server does not support defaults for such a column. */
   defaultSql(value: SqlValue, column: Column): string | null
   close(): Promise<void>
 }
 
-/** What a file in this folder exports for its database. */
+/** What a file in this directory exports for its database. */
 export interface Driver {
   open(address: Address): Promise<Database>
   faultOf(error: unknown): Fault
-  /** Whether the connection failed because the server knows no encryption. */
+  /** Whether the connection failed because the server does not support TLS. */
   lacksTls(error: unknown): boolean
 }
 
@@ -173,7 +173,7 @@ export function isTable(selection: Selection): selection is TableName {
   return 'name' in selection
 }
 
-/** Drivers put the statement and the refused row into the error, which would bring them into logs. */
+/** Drivers put the statement and the rejected row into the error, which would leak them into logs. */
 export function withoutRows(error: unknown): never {
   for (const name of ['sql', 'detail', 'where']) delete (error as Record<string, unknown>)[name]
   throw error
@@ -190,7 +190,7 @@ export function written<Item extends { readonly column: Column }>(items: readonl
   return items.filter(({ column }) => column.isComputed !== true)
 }
 
-/** Those of them that can be changed in a row that exists. */
+/** Those of them that can be updated in an existing row. */
 export function changed<Item extends { readonly column: Column }>(
   items: readonly Item[],
   keyLength: number,
@@ -198,11 +198,11 @@ export function changed<Item extends { readonly column: Column }>(
   return written(items.slice(keyLength)).filter(({ column }) => column.isFixed !== true)
 }
 
-/** An upsert has met a row whose key is only the same for the database. */
+/** An upsert matched a row whose key differs, but compares equal in the database. */
 export function sameKeyError(columns: readonly Column[]): RefusedError {
   const names = columns.filter(({ isLoose }) => isLoose).map(({ name }) => name)
   return new RefusedError(
-    `The key differs from that of another row, but ${names.join(' and ')} takes both for the same, because of the collation or type of the column. Use one that tells all texts apart, for example in upper and lower case and with spaces at the end.`,
+    `The key differs from that of another row, but ${names.join(' and ')} treats both as equal, because of the collation or type of the column. Use one that distinguishes all strings, including case and trailing spaces.`,
   )
 }
 
@@ -214,16 +214,16 @@ export async function inTransaction<T>(database: Database, work: () => Promise<T
     await database.execute('COMMIT')
     return result
   } catch (error) {
-    // After some errors, such as a full disk, the database has undone it already.
+    // After some errors, such as a full disk, the database has already rolled back.
     await database.execute('ROLLBACK').catch(() => undefined)
     throw error
   }
 }
 
-/** The failure of a part, which is the cause, has ended the whole transaction, as `RAISE(ROLLBACK)` does in SQLite. */
+/** The failure of a part (the cause) has rolled back the whole transaction, as `RAISE(ROLLBACK)` does in SQLite. */
 export class UndoneError extends Error {}
 
-/** Runs a part of a transaction, and undoes only this part if it fails. Throws `UndoneError` if that is impossible. */
+/** Runs a part of a transaction in a savepoint, and rolls back only this part if it fails. Throws `UndoneError` if that is impossible. */
 export async function inSavepoint(database: Database, work: () => Promise<void>): Promise<void> {
   await database.execute('SAVEPOINT part')
   try {
@@ -231,7 +231,7 @@ export async function inSavepoint(database: Database, work: () => Promise<void>)
     await database.execute('RELEASE SAVEPOINT part')
   } catch (error) {
     await database.execute('ROLLBACK TO SAVEPOINT part; RELEASE SAVEPOINT part').catch(() => {
-      throw new UndoneError('The transaction was undone.', { cause: error })
+      throw new UndoneError('The transaction was rolled back.', { cause: error })
     })
     throw error
   }
@@ -242,7 +242,7 @@ export function tableSql(database: Pick<Database, 'quote'>, { schema, name }: Ta
   return schema === null ? database.quote(name) : `${database.quote(schema)}.${database.quote(name)}`
 }
 
-/** What stands after `FROM`. */
+/** The `FROM` clause. */
 export function fromSql(database: Pick<Database, 'quote'>, selection: Selection): string {
   return isTable(selection) ? tableSql(database, selection) : `(${selection.query}\n) AS ${database.quote('rows')}`
 }

@@ -27,7 +27,7 @@ export function hasConstraints(definition: string): boolean {
   return (definition.match(/^\s*(?:PRIMARY|UNIQUE) KEY/gm) ?? []).length > 1
 }
 
-/** InnoDB gives a table, or each of its partitions, another id when it is created, truncated or rebuilt. The view has another name in MariaDB, and needs the right PROCESS. */
+/** InnoDB assigns a new ID to a table or partition that is created, truncated or rebuilt. The view needs the PROCESS privilege; MariaDB names it differently. */
 export function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
   const path = `CONCAT(${schemaSql(schema)}, '/', ${mysql.escape(name)})`
   return `SELECT table_id FROM information_schema.${isMariadb ? 'innodb_sys_tables' : 'innodb_tables'}
@@ -38,7 +38,7 @@ export function creationSql(table: TableName): string {
   return `SELECT create_time FROM information_schema.tables WHERE ${isNamed('table_schema', 'table_name', table)}`
 }
 
-/** `MODIFY COLUMN` forgets what it does not repeat, so all but the type is taken from the result of `SHOW CREATE TABLE`. */
+/** `MODIFY COLUMN` drops attributes that are not restated, so all but the type is taken from the result of `SHOW CREATE TABLE`. */
 export function widerColumn(definition: string, quotedName: string, wider: WiderType): string | null {
   const line = definition.split('\n').find((one) => one.trimStart().startsWith(`${quotedName} `))
   const [, former, rest] = /^ (\w+)(?:\([\d,]+\))?(.*?),?$/.exec(line?.trimStart().slice(quotedName.length) ?? '') ?? []
@@ -48,7 +48,7 @@ export function widerColumn(definition: string, quotedName: string, wider: Wider
 
 const MAX_DIGITS = 65
 const MAX_SCALE = 30
-/** The longest text that an index takes whole. */
+/** The maximum length of a string that an index covers completely. */
 const INDEXED_LENGTH = 768
 
 function typeOf({ kind, whole = 0, scale = 0, length = 0 }: WiderType, former: string): string | null {

@@ -5,10 +5,10 @@ import { bitsType, type Column, type ColumnKind, type ReadValue } from './databa
 /** A row of `SHOW`, by the names of its columns. */
 export type NamedRow = Readonly<Record<string, string | null>>
 
-/** The collations that tell all texts apart. */
+/** The collations that distinguish all strings. */
 const EXACT = /^(?:binary|utf8mb4_0900_bin|\w+_nopad_bin)$/
 
-/** A column without a sign holds what one with a bit more holds. */
+/** An unsigned column holds as much as a signed one with one more bit. */
 const SMALL_INTEGERS: Readonly<Record<string, number>> = { tinyint: 8, smallint: 16, mediumint: 24, int: 32 }
 
 export function targetColumn(column: Column, { Type: type, Collation: collation, Extra: extra }: NamedRow): Column {
@@ -63,7 +63,7 @@ export function columnOf(field: mysql.FieldPacket): Column {
     isAutomatic: (flags & FLAGS.automatic) !== 0,
   }
   if (kind === 'bits') return columnLength > 1 ? { ...base, size: columnLength } : { ...base, kind: 'integer', size: 8 }
-  // The length counts the sign and the point.
+  // The length includes the sign and the decimal point.
   if (kind === 'decimal')
     return { ...base, scale: decimals, size: columnLength - (decimals > 0 ? 1 : 0) - (isUnsigned ? 0 : 1) }
   if (/^(time|timestamp|instant)$/.test(kind)) return { ...base, scale: Math.min(decimals, 6) }
@@ -123,14 +123,14 @@ const NAMED_TYPES: Readonly<Record<string, string>> = {
 
 const MAX_BITS = 64
 
-/** The type for a new column. One for a key gets the collation, which tells texts apart. */
+/** The type for a new column. A key column gets the collation that distinguishes all strings. */
 export function newType(schema: Schema, keyCollation: string | null): string {
   const type =
     schema.type === 'bytes' && schema.name === DECIMAL
       ? decimalType(schema)
       : (bitsType(schema, MAX_BITS) ?? NAMED_TYPES[schema.name ?? ''])
   if (keyCollation !== null && schema.type === 'string' && type === undefined)
-    // Indexes need a length. The usual collations would take "A" and "a" for the same key.
+    // Indexes need a length. The usual collations would treat "A" and "a" as the same key.
     return `VARCHAR(255) CHARACTER SET utf8mb4 COLLATE ${keyCollation}`
   if (keyCollation !== null && schema.type === 'bytes' && type === undefined) return 'VARBINARY(255)'
   return type ?? TYPES[schema.type]

@@ -13,14 +13,14 @@ export const TABLE_ACCESS_DENIED = 1142
 export const OUT_OF_RANGE = 1690
 /** Deadlock, lock wait timeout, and a row or a table that has changed since the transaction began. */
 const CONFLICTS = new Set([1213, 1205, 1020, 1412])
-/** A duplicate, and foreign keys. */
+/** Duplicate key and foreign key violations. */
 export const CONFLICTS_OF_ROWS = new Set([1062, 1216, 1217, 1451, 1452])
-/** Shutdown, too many connections of all or of the user, a host with too many failures, a full disk, a lack of memory, a node of a cluster that is not ready, a server that only reads since another one leads, and queries and connections that somebody has ended. */
+/** Shutdown, too many connections (total or per user), a blocked host, a full disk, out of memory, a cluster node that is not ready, a read-only server after a failover, and killed queries and connections. */
 const LOSSES = new Set([1053, 1040, 1203, 1226, 1129, 1021, 1114, 1037, 1041, 1047, 1290, 1836, 1317, 1927, 3024, 4031])
-/** Missing rights, databases and tables, a trigger or view whose user is gone, and a table that is read-only or damaged. */
+/** Missing privileges, databases and tables, a trigger or view whose definer is gone, and a table that is read-only or corrupt. */
 const SETUPS = new Set([1044, 1045, 1049, TABLE_ACCESS_DENIED, 1143, 1227, 1698, NO_SUCH_TABLE, 1449, 1036, 1194, 1195])
 
-/** The number of an error of the server; null for errors of the connection. */
+/** The error number of the server; null for connection errors. */
 export function numberOf(error: unknown): number | null {
   const { errno, sqlState } = error as { readonly errno?: number; readonly sqlState?: string }
   return errno !== undefined && errno > 0 && sqlState !== undefined ? errno : null

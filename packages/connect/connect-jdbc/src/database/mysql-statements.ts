@@ -74,20 +74,20 @@ function changeSql(key: readonly WrittenColumn[], [first, ...others]: readonly W
   return [guarded, ...others.map((other) => `${other.name} = VALUES(${other.name})`)].join()
 }
 
-/** Whether a row has the key. The column alone finds it in the index; the bytes tell texts apart that its collation takes for the same. */
+/** Whether a row has the key. The column alone uses the index; the bytes distinguish strings that its collation treats as equal. */
 function sameSql(key: readonly WrittenColumn[], literals: readonly string[]): string {
   return key
     .map(({ column, name, at }) => {
       const value = literals[at] ?? ''
       if (column.isLoose !== true || !value.startsWith("'")) return `${name} = ${value}`
-      // CHAR has no spaces at the end.
+      // CHAR has no trailing spaces.
       const text = column.type === 'char' ? `RTRIM(${value})` : value
       return `${name} = ${value} AND CAST(CONVERT(${name} USING utf8mb4) AS BINARY) = CAST(${text} AS BINARY)`
     })
     .join(' AND ')
 }
 
-/** Tells for each row whether there is one with its key. */
+/** Reports for each row whether its key exists. */
 export function countOf(database: Database, { table, columns, keyLength }: Write): Statement {
   const key = writtenColumns(database, columns.slice(0, keyLength))
   return statements((literals) => `SELECT COUNT(*) FROM ${tableSql(database, table)} WHERE ${sameSql(key, literals)}`)
@@ -102,9 +102,9 @@ export function literal(value: SqlValue, { name, kind }: Column): string {
   if (value instanceof Uint8Array) return `X'${Buffer.from(value).toString('hex')}'`
   if (typeof value === 'number' && !Number.isFinite(value))
     throw new RefusedError(
-      `The column ${name} cannot hold ${value}: MySQL has only finite numbers. Replace the value before the sink, or leave such records out with errors.tolerance=all.`,
+      `The column ${name} cannot hold ${value}: MySQL has only finite numbers. Replace the value before the sink, or skip such records with errors.tolerance=all.`,
     )
-  // MySQL compares a column of text with a number as floats, and one of numbers with text: '0123' and neighbours of large numbers would be the same key.
+  // MySQL compares strings with numbers as floats, whichever is the column: '0123' and adjacent large numbers would be the same key.
   if (typeof value === 'number' || typeof value === 'bigint')
     return kind === 'text' || kind === 'bytes' ? `'${value}'` : String(value)
   if (typeof value !== 'string') return String(value)

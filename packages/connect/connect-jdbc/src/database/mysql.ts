@@ -33,23 +33,23 @@ import {
 } from './mysql-errors.ts'
 import { countOf, literal, type Statement, statementOf } from './mysql-statements.ts'
 
-/** How long the end of a connection may wait for a statement. */
+/** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 1_000
 
-/** Refuses values that do not fit, as other databases do, stores a zero in an automatic column as it is, and returns all rows. */
+/** Rejects values that do not fit, as other databases do, stores a zero in an auto-increment column as it is, and returns all rows. */
 const SESSION = `SET time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION', net_write_timeout = 31536000,
   sql_select_limit = 18446744073709551615, sql_big_selects = 1`
 
-/** Limits for other programs, which would end long queries again and again. MySQL has one, MariaDB the other; 0 lifts them. */
+/** Statement timeouts meant for other applications would abort long queries on every retry. MySQL has one, MariaDB the other; 0 disables them. */
 const LIMITS = "'max_statement_time', 'max_execution_time'"
 
-/** What the server can do, and its limits. */
+/** The capabilities and limits of the server. */
 interface Abilities {
-  /** The longest statement that it takes. */
+  /** The maximum size of a statement. */
   readonly mostBytes: number
   /** Whether columns of long text, bytes and JSON may have a default, as an expression. */
   readonly hasLongDefaults: boolean
-  /** A collation for keys that tells all texts apart, also those that differ in spaces at the end. Old servers have none for the latter. */
+  /** A collation for keys that distinguishes all strings, even by trailing spaces. Old servers have none for the latter. */
   readonly keyCollation: string
   readonly isMariadb: boolean
 }
@@ -83,7 +83,7 @@ async function rowsOf(connection: mysql.Connection, sql: string): Promise<readon
 function explained(error: unknown): never {
   if ((error as { readonly code?: string }).code !== 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED') throw error
   throw new SetupError(
-    'MySQL asks for the password in a form that is only safe with encryption. Add sslMode=REQUIRED to connection.url, or better VERIFY_CA or VERIFY_IDENTITY.',
+    'MySQL requires an authentication method that is only safe with TLS. Add sslMode=REQUIRED to connection.url, or better VERIFY_CA or VERIFY_IDENTITY.',
     { cause: error },
   )
 }
@@ -117,7 +117,7 @@ class MysqlDatabase implements Database {
           ...(tls.ca !== undefined && { ca: tls.ca }),
         },
       }),
-      // Off by default, as in the driver of Java: the key could come from somebody else on the network, who would learn the password.
+      // Disabled by default, as in the JDBC driver: the key could come from a man in the middle, who would learn the password.
       allowPublicKeyRetrieval: isTrue(parameters, 'allowPublicKeyRetrieval') === true,
       charset: 'utf8mb4',
       connectTimeout: 30_000,
@@ -125,7 +125,7 @@ class MysqlDatabase implements Database {
       rowsAsArray: true,
       typeCast: false,
     })
-    // The next query reports a lost connection. Without a listener the error would end the process.
+    // The next query reports a lost connection. Without a listener the error would crash the process.
     connection.on('error', () => undefined)
     try {
       await connection.promise().connect().catch(explained)
@@ -160,14 +160,14 @@ class MysqlDatabase implements Database {
     // A query keeps others from changing the table until the transaction ends, and SHOW does not.
     if ((await this.describe(table)) === null) return null
     const shown = await this.show(`SHOW FULL COLUMNS FROM ${tableSql(this, table)}`)
-    // A star would leave out invisible columns.
+    // `SELECT *` would omit invisible columns.
     const names = shown.map(({ Field: name }) => this.quote(name ?? ''))
     const [, fields] = await this.promised.query(`SELECT ${names.join()} FROM ${tableSql(this, table)} LIMIT 0`)
     return fields.map((field, at) => targetColumn(columnOf(field), shown[at] as NamedRow))
   }
 
   async noticesOrder(table: TableName): Promise<boolean> {
-    // Who may write into a view, or into some columns, need not have the right to see the definition.
+    // A user who may write to a view, or to some columns, may lack the privilege to see the definition.
     const mayNotice = await this.definitionOf(table).then(hasConstraints, (error: unknown) => {
       if (numberOf(error) !== TABLE_ACCESS_DENIED) throw error
       return true
@@ -190,7 +190,7 @@ class MysqlDatabase implements Database {
     return String((await this.run(write, countOf(this, write)))[0]) !== '0'
   }
 
-  /** InnoDB checks after each row, so that rows which point to each other could not be deleted together. */
+  /** InnoDB checks after each row, so rows that reference each other could not be deleted together. */
   async empty(table: TableName): Promise<void> {
     const referrers = (await rowsOf(this.connection, referrersSql(table))).map(([name]) => String(name))
     const isOwn = referrers.length > 0 && referrers.every((name) => name === table.name)
@@ -235,7 +235,7 @@ class MysqlDatabase implements Database {
   async write(write: Write): Promise<void> {
     if (write.action === 'upsert') return this.upsert(write)
     if (write.action !== 'add') return void (await this.run(write, statementOf(this, write)))
-    // An insert that leaves out a column without a default is refused, even if the row exists and there is nothing to insert.
+    // An insert that omits a column without a default is rejected, even if the row exists and there is nothing to insert.
     const counts = await this.run(write, countOf(this, write))
     const rows = write.rows.filter((_, at) => String(counts[at]) === '0')
     if (rows.length > 0) await this.write({ ...write, action: 'insert', rows })
@@ -251,7 +251,7 @@ class MysqlDatabase implements Database {
     }
   }
 
-  /** An upsert has met the row of another key. A plain insert fails at the same index, and names it. Of several rows, the sink looks for the one that is to blame. */
+  /** An upsert matched the row of another key. A plain insert fails at the same index, and names it. Among several rows, the sink finds the offending one. */
   private async explain(write: Write, cause: unknown): Promise<void> {
     if (write.rows.length > 1) throw new RefusedError('An upsert would change the row of another key.', { cause })
     try {
@@ -263,13 +263,13 @@ class MysqlDatabase implements Database {
       const key = write.columns.slice(0, write.keyLength)
       if ((await this.indexesOf(write.table, key)).includes(index)) throw sameKeyError(key)
       throw new RefusedError(
-        `Another row has the same value in the unique index ${index}, and MySQL would overwrite it. Remove the index, or leave such records out with errors.tolerance=all.`,
+        `Another row has the same value in the unique index ${index}, and MySQL would overwrite it. Remove the index, or skip such records with errors.tolerance=all.`,
         { cause: error },
       )
     }
   }
 
-  /** Runs a statement for all rows, in as few parts as the server takes. Returns the values that it selects. */
+  /** Runs a statement for all rows, in as few parts as the server allows. Returns the values that it selects. */
   private async run(write: Write, { start, row, between, end }: Statement): Promise<readonly unknown[]> {
     const results: unknown[] = []
     let rows: string[] = []
@@ -297,7 +297,7 @@ class MysqlDatabase implements Database {
 
   async *read({ sql, columns, pageRows }: Read): AsyncGenerator<readonly (readonly ReadValue[])[]> {
     const rows: Readable = this.connection.query(sql).stream({ highWaterMark: pageRows })
-    // The driver tells only callbacks that the connection is lost: a stream would wait forever.
+    // The driver reports a lost connection only to callbacks: a stream would wait forever.
     const { stream: socket } = this.connection as unknown as { readonly stream: Duplex }
     const lost = (): void => void rows.destroy(new Error('the connection to the database was lost'))
     if (socket.destroyed) lost()
@@ -314,7 +314,7 @@ class MysqlDatabase implements Database {
       isComplete = true
     } finally {
       socket.off('close', lost)
-      // The server would send the other rows first, whatever is asked next.
+      // The server would send the remaining rows before it responds to the next query.
       if (!isComplete) this.connection.destroy()
     }
     if (page.length > 0) yield page
@@ -339,7 +339,7 @@ class MysqlDatabase implements Database {
     return this.abilities.hasLongDefaults ? `(${text})` : null
   }
 
-  /** Statements that still run, for example because somebody has locked the rows, end with the connection. */
+  /** Statements that are still running, for example waiting for row locks, are aborted with the connection. */
   async close(): Promise<void> {
     await Promise.race([this.promised.end(), sleep(CLOSE_MS, undefined, { ref: false })]).finally(() =>
       this.connection.destroy(),
@@ -386,11 +386,11 @@ export const mysqlAndMariadb: Driver = {
   lacksTls: (error) => (error as { readonly code?: string }).code === 'HANDSHAKE_NO_SSL_SUPPORT',
 }
 
-/** The server would close the connection instead of an answer. */
+/** The server would close the connection instead of responding. */
 function checkSize(sql: string, most: number): void {
   const bytes = Buffer.byteLength(sql)
   if (bytes >= most)
     throw new RefusedError(
-      `The row needs a statement of ${bytes} bytes, but the server takes at most ${most}: see its variable max_allowed_packet.`,
+      `The row needs a statement of ${bytes} bytes, but the server accepts at most ${most}: see its variable max_allowed_packet.`,
     )
 }

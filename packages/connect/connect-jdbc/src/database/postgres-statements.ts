@@ -41,7 +41,7 @@ export function writeSql(database: Database, { action, table, columns, keyLength
   return `${insert} ON CONFLICT (${key.map(({ name }) => name).join()}) DO ${conflictSql(key, others)}`
 }
 
-/** Without a column to change, one of the key is set to what it is, where the statement must tell whether the keys are the same. */
+/** Without a column to update, a key column is set to itself, where the statement must report whether the keys are equal. */
 function conflictSql(key: readonly WrittenColumn[], others: readonly WrittenColumn[]): string {
   const loose = key.filter(({ column }) => column.isLoose)
   const set = others.length === 0 ? loose.slice(0, 1) : others
@@ -89,7 +89,7 @@ export const WIDEST: Readonly<Record<WiderType['kind'], string>> = {
   instant: 'TIMESTAMPTZ',
 }
 
-/** An array inside of the array of a column is sent as text. */
+/** An array nested in the array of a column is sent as text. */
 function elementText(value: SqlValue): string {
   return Array.isArray(value) ? quoted(valueText(value)) : valueText(value)
 }

@@ -21,7 +21,7 @@ const TYPES: Readonly<Record<Exclude<Schema['type'], 'array'>, string>> = {
   struct: 'JSONB',
 }
 
-/** Sources give bit strings without a limit the length of the largest number. */
+/** Sources give unbounded bit strings the maximum integer as their length. */
 const MAX_BITS = 83_886_080
 
 const NAMED_TYPES: Readonly<Record<string, string>> = {

@@ -54,12 +54,12 @@ const BITS: Readonly<Record<string, number>> = { int2: 16, int4: 32, int8: 64, o
 /** Dates and numbers must arrive as the database writes them, whatever its settings are. */
 const SESSION = `SET TIME ZONE 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'iso_8601'; SET bytea_output = 'hex'; SET standard_conforming_strings = on`
 
-/** Limits for other programs would end a long query, which would begin again each time. Older versions do not have all of them. */
+/** Timeouts meant for other applications would abort a long query on every retry. Older versions do not have all of them. */
 const UNLIMITED = `SELECT set_config(name, '0', true) FROM pg_settings
   WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')`
 
 class PostgresDatabase implements Database {
-  // A worker that stands still must not keep its locks from the task that takes over.
+  // A stalled worker must not keep its locks from the task that takes over.
   readonly begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'`
   private readonly client: Client
 
@@ -81,7 +81,7 @@ class PostgresDatabase implements Database {
       types: { getTypeParser: () => (text: string) => text },
       ssl: tls === null ? false : { ...tls, ...(!tls.checksHost && { checkServerIdentity: () => undefined }) },
     })
-    // The next query reports a lost connection. Without a listener the error would end the process.
+    // The next query reports a lost connection. Without a listener the error would crash the process.
     client.on('error', () => undefined)
     try {
       await client.connect()
@@ -125,7 +125,7 @@ class PostgresDatabase implements Database {
   }
 
   async target(table: TableName): Promise<readonly Column[] | null> {
-    // The query for the columns of a missing table would end the transaction.
+    // The query for the columns of a missing table would abort the transaction.
     if ((await this.identity(table)) === null) return null
     const columns = await this.columnsOf(table, 'write')
     if (columns === null) throw new Error(`the table ${tableSql(this, table)} was dropped or renamed`)
@@ -225,7 +225,7 @@ export const postgres: Driver = {
 }
 
 function faultOf(error: unknown): Fault {
-  // An error that does not come from the server is one of the connection.
+  // An error that does not come from the server is a connection error.
   if (!(error instanceof DatabaseError)) return 'lost'
   const { code = '' } = error
   if (/^(40|55P03)/.test(code)) return 'conflict'
@@ -242,7 +242,7 @@ const TABLE_KINDS: Readonly<Record<string, readonly string[]>> = {
 }
 
 interface TypeRow {
-  /** The type without its length. `varchar(3)` would cut longer text off in a cast, where the column itself refuses it. */
+  /** The type without its length. A cast to `varchar(3)` would truncate a longer string, whereas the column itself rejects it. */
   readonly type: string
   readonly name: string
   readonly modifier: string
@@ -259,7 +259,7 @@ interface TypeRow {
   readonly version: string
 }
 
-/** A domain counts as the type that it is made from. Boxes, and types such as `int2vector`, have elements without commas between them: they remain text. */
+/** A domain is treated as its base type. Boxes, and types such as `int2vector`, have elements without commas between them: they remain text. */
 const COLUMNS = `
   SELECT format_type(t.oid, -1) AS type, coalesce(base.typname, t.typname) AS name,
     modifier, CASE WHEN base.oid IS NULL THEN modifier ELSE t.typtypmod END AS inner_modifier,
@@ -281,7 +281,7 @@ const COLUMNS = `
 
 const INTERVALS_WITH_INFINITY = 170_000
 
-/** The limits of domains and of the elements of arrays count when rows are written. The schemas of the source do not depend on them. */
+/** The limits of domains and of the elements of arrays apply when rows are written. The schemas of the source do not depend on them. */
 type Use = 'read' | 'write'
 
 function columnOf(name: string, row: TypeRow, use: Use): Column {
@@ -331,7 +331,7 @@ const arrayOf = (parsers.getTypeParser as (type: number) => (text: string) => re
 
 function readValue(value: string | null, column: Column | undefined): ReadValue {
   if (value === null) return null
-  // Topics have no type for several dimensions: they become one list.
+  // Connect schemas have no multidimensional arrays: they are flattened.
   if (column?.kind === 'array')
     return arrayOf(value)
       .flat(MAX_DIMENSIONS)

@@ -8,17 +8,17 @@ import { sqlite } from './sqlite.ts'
 const DRIVERS: Readonly<Record<Address['product'], Driver>> = { postgresql: postgres, mysql: mysqlAndMariadb, sqlite }
 
 export interface Retries {
-  /** How often a step is repeated when the database is away. Conflicts with other transactions do not count. */
+  /** How often a step is retried while the database is unavailable. Conflicts with other transactions do not count. */
   readonly most: number
   readonly pauseMs: number
   readonly signal: AbortSignal
-  /** Called before each pause. */
+  /** Called before each backoff. */
   readonly failed: (error: Error, pauseMs: number) => void
 }
 
 const LONGEST_CONFLICT_PAUSE_MS = 200
 
-/** A connection of a task, which is opened when it is needed, and again after it was lost. */
+/** The connection of a task, which is opened on demand, and reopened after it was lost. */
 export class Session {
   private readonly address: Address
   private readonly driver: Driver
@@ -32,7 +32,7 @@ export class Session {
   async open(): Promise<Database> {
     this.database ??= await this.opened().catch((error: unknown) => {
       if (this.faultOf(error) !== 'refused') throw error
-      // No record is to blame when there is no connection.
+      // A connection failure is not caused by a record.
       throw new SetupError((error as Error).message, { cause: error })
     })
     return this.database
@@ -53,7 +53,7 @@ export class Session {
     return error instanceof RefusedError ? 'refused' : this.driver.faultOf(error)
   }
 
-  /** Repeats a step while the database is away, or other transactions are in its way. */
+  /** Retries a step while the database is unavailable, or it conflicts with other transactions. */
   async retried<T>(step: (database: Database) => Promise<T>, { most, pauseMs, signal, failed }: Retries): Promise<T> {
     for (let losses = 0; ;)
       try {
@@ -74,7 +74,7 @@ export class Session {
   async close(): Promise<void> {
     const { database } = this
     this.database = null
-    // The end of a lost connection may fail, which makes no difference.
+    // Closing a lost connection may fail, which makes no difference.
     await database?.close().catch(() => undefined)
   }
 }

@@ -21,7 +21,7 @@ import {
   written,
 } from './database.ts'
 
-/** SQLite runs inside of this process: each call returns when it is done. */
+/** SQLite runs in this process: its calls are synchronous. */
 class SqliteDatabase implements Database {
   // A transaction that begins to write later could find that others have written since.
   readonly begin = 'BEGIN IMMEDIATE'
@@ -32,7 +32,7 @@ class SqliteDatabase implements Database {
   }
 
   static async open({ database: file }: Address): Promise<SqliteDatabase> {
-    // Only those who use it see the warning of older versions of Node that the module is experimental.
+    // Imported lazily, because older versions of Node warn that the module is experimental.
     const { DatabaseSync } = await import('node:sqlite')
     return new SqliteDatabase(new DatabaseSync(file))
   }
@@ -102,7 +102,7 @@ class SqliteDatabase implements Database {
     return /^(?:FOREIGN KEY|UNIQUE) constraint failed/.test(message)
   }
 
-  /** The columns that a unique index compares without regard to case or to spaces at the end. */
+  /** The columns that a unique index compares ignoring case or trailing spaces. */
   private looseColumns({ schema, name }: TableName): ReadonlySet<unknown> {
     const of = schema === null ? '' : `${this.quote(schema)}.`
     const ask = (pragma: string): readonly Record<string, unknown>[] =>
@@ -155,7 +155,7 @@ class SqliteDatabase implements Database {
     return String(this.database.prepare(`SELECT strftime('%Y-%m-%d %H:%M:%f', 'now') AS now`).get()?.['now'])
   }
 
-  /** Times are text, or milliseconds since 1970 as Java's driver writes them. */
+  /** Times are text, or milliseconds since 1970 as the JDBC driver writes them. */
   timeExpression({ name }: Column): string {
     const column = this.quote(name)
     const text = `strftime('%Y-%m-%d %H:%M:%f', ${column}`
@@ -189,11 +189,11 @@ export const sqlite: Driver = { open: (address) => SqliteDatabase.open(address),
 
 function faultOf(error: unknown): Fault {
   const code = (error as { readonly errcode?: number }).errcode
-  // The numbers above 255 are finer kinds of the same errors.
+  // The numbers above 255 are extended result codes of the same errors.
   return code === undefined ? 'setup' : (FAULTS[code & 0xff] ?? 'refused')
 }
 
-/** Busy and locked; an error of the disk, a full disk; a file that cannot be opened, written or understood. */
+/** Busy and locked; an I/O error, a full disk; a file that cannot be opened, written or parsed. */
 const FAULTS: Readonly<Record<number, Fault>> = {
   5: 'conflict',
   6: 'conflict',
@@ -245,7 +245,7 @@ function inputOf(value: SqlValue, { kind }: Column): SQLInputValue {
   return isInteger && kind !== 'float' ? BigInt(value) : (value as SQLInputValue)
 }
 
-/** What the declared type of a column contains. The first match counts. */
+/** What the declared type of a column contains. The first match wins. */
 const KINDS: readonly (readonly [RegExp, ColumnKind, number?])[] = [
   [/BOOL/i, 'boolean'],
   [/INT/i, 'integer', 64],
@@ -274,7 +274,7 @@ function columnOf({ name, type, notnull, pk, hidden }: Record<string, unknown>):
     ...(Number(hidden) > HIDDEN && { isComputed: true as const }),
   }
   if (kind === 'decimal' && digits !== undefined) return { ...base, size: Number(digits), scale: Number(scale) }
-  // Most programs write times without fractions of seconds.
+  // Most applications write times without fractional seconds.
   if (kind === 'timestamp' || kind === 'time') return { ...base, scale: 0 }
   return size === undefined ? base : { ...base, size }
 }
@@ -294,7 +294,7 @@ const TYPES: Readonly<Record<Schema['type'], string>> = {
   struct: 'TEXT',
 }
 
-/** A number with a point would become a float in any column but one of text. */
+/** A number with a decimal point would become a float in any column but a text column. */
 const NAMED_TYPES: Readonly<Record<string, string>> = {
   [DECIMAL]: 'TEXT',
   [DATE]: 'DATE',

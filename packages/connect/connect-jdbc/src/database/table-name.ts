@@ -8,7 +8,7 @@ const PART = /"(?:[^"]|"")+"|`(?:[^`]|``)+`|[^."`]+/g
 /** Splits `schema."my table"` at the dots that are not quoted. Quotes are `"` or those of MySQL. */
 export function nameParts(text: string): readonly string[] {
   const parts = text.match(PART) ?? []
-  if (parts.length === 0 || parts.join('.') !== text) throw new Error(`"${text}" is not the name of a table.`)
+  if (parts.length === 0 || parts.join('.') !== text) throw new Error(`"${text}" is not a valid table name.`)
   return parts.map((part) => {
     const quote = part.charAt(0)
     return quote === '"' || quote === '`' ? part.slice(1, -1).replaceAll(quote + quote, quote) : part

@@ -12,7 +12,7 @@ export interface ChangeEvent {
   readonly schema: Schema | null
   /** The row before the change, where the source knows it. */
   readonly before: Fields | null
-  /** Where the change comes from, of an event of Debezium. */
+  /** The `source` block of a Debezium change event. */
   readonly source: Fields | null
   /** It is the change of one row, and not a row that a snapshot has read. */
   readonly isFromLog: boolean
@@ -26,7 +26,7 @@ export function changeEvent({ schema, value }: Data): ChangeEvent {
   if (value === null || value === undefined) return { ...PLAIN, operation: 'delete', row: null, schema: null }
   if (!isFields(value) || (schema !== null && schema.type !== 'struct'))
     throw new RefusedError(
-      `The value is no struct or JSON object, but ${schema?.type ?? typeof value}. The transformation HoistField makes a struct of a single value.`,
+      `The value must be a struct or JSON object, but is ${schema?.type ?? typeof value}. Use the HoistField transformation to wrap a single value in a struct.`,
     )
   return isEnvelope(schema, value) ? unwrapped(schema, value) : { ...PLAIN, operation: 'write', row: value, schema }
 }
@@ -45,7 +45,7 @@ function unwrapped(envelope: Schema | null, event: Fields): ChangeEvent {
   }
 }
 
-/** Rows that a snapshot reads are written as others are. Messages (`m`) are about no row. */
+/** Snapshot rows are written like others. Messages (`m`) concern no row. */
 const OPERATIONS: Readonly<Record<string, ChangeEvent['operation']>> = {
   c: 'write',
   r: 'write',

@@ -25,7 +25,7 @@ export interface Change {
   readonly mayRepeat?: boolean
 }
 
-/** The database has refused one of these changes by undoing the whole transaction. */
+/** The database has rejected one of these changes by rolling back the whole transaction. */
 export class UndoneByRefusal extends RefusedError {
   readonly changes: readonly Change[]
 
@@ -37,9 +37,9 @@ export class UndoneByRefusal extends RefusedError {
 
 export interface WriteRules {
   readonly mode: SinkSettings['mode']
-  /** One of the tables notices the order of changes to different rows. */
+  /** One of the tables is sensitive to the order of changes to different rows. */
   readonly isOrdered: boolean
-  /** Refusals undo the whole transaction, so only a change that is tried alone shows who is to blame. */
+  /** Rejections roll back the whole transaction, so only trying each change alone identifies the offending one. */
   readonly triesSingly: boolean
   readonly isRefusal: (error: unknown) => boolean
   readonly reject: (record: SinkRecord, error: Error) => Promise<void>
@@ -49,7 +49,7 @@ export interface WriteRules {
 export class ChangeWriter {
   private readonly database: Database
   private readonly rules: WriteRules
-  /** What the database has refused so far, by the name of its row. */
+  /** What the database has rejected so far, by the name of its row. */
   private readonly waiting = new Map<string, { readonly change: Change; readonly error: Error }>()
 
   constructor(database: Database, rules: WriteRules) {
@@ -57,7 +57,7 @@ export class ChangeWriter {
     this.rules = rules
   }
 
-  /** Throws if the database refuses any of them. */
+  /** Throws if the database rejects any of them. */
   async write(changes: readonly Change[]): Promise<void> {
     const { mode, isOrdered } = this.rules
     const batches = new Map<string, TableBatch>()
@@ -81,7 +81,7 @@ export class ChangeWriter {
   }
 
   /**
-   * Finds the changes that the database refuses, and rejects them. Each gets a second chance: a later change of its row replaces it, or the rest of the batch
+   * Finds and reports the changes that the database rejects. Each gets a second chance: a later change of its row replaces it, or the rest of the batch
    * makes room for it, as when the source has checked a constraint only at the end of a statement.
    */
   async sift(changes: readonly Change[]): Promise<void> {
@@ -119,7 +119,7 @@ export class ChangeWriter {
     return this.database.has(keyIn(table, row))
   }
 
-  /** A value that the table does not take stays wrong, whatever comes later. */
+  /** A value that the table does not accept stays invalid, whatever comes later. */
   private canWait({ operation, row }: Change, error: Error): boolean {
     if (operation !== 'truncate' && (row.keyLength === 0 || this.rules.mode === 'insert')) return false
     return isPartial(row) || this.database.isConflictOfRows(error)
@@ -139,7 +139,7 @@ export class ChangeWriter {
     return change
   }
 
-  /** The waiting changes that concern the same rows as one of these. */
+  /** The pending changes that concern the same rows as one of these. */
   private waitingBefore(changes: readonly Change[]): readonly (readonly [string, Change])[] {
     if (this.waiting.size === 0) return []
     const names = new Set(changes.flatMap(namesOf))
@@ -163,7 +163,7 @@ export class ChangeWriter {
     }
   }
 
-  /** Gives the row its new key, as the source did. If there is a row with that key, this has happened before. */
+  /** Gives the row its new key, as the source did. If a row with that key exists, the change was already applied. */
   private async move({ table, operation, row, formers }: Change): Promise<void> {
     const { database } = this
     const key = keyIn(table, row)
@@ -207,6 +207,6 @@ function replacing(earlier: Change, later: Change): Change {
 function lostValueError({ columns, values }: Row): RefusedError {
   const names = columns.filter((_, at) => values[at] === undefined).map(({ name }) => name)
   return new RefusedError(
-    `The key of a row has changed, and neither the record nor the table has its value of ${names.join(', ')}. Use delete.enabled=true and a topic with one partition, or REPLICA IDENTITY FULL at the source. With errors.tolerance=all the record is left out, and the source can read the row again.`,
+    `The key of a row has changed, and neither the record nor the table has its value of ${names.join(', ')}. Use delete.enabled=true and a topic with one partition, or REPLICA IDENTITY FULL at the source. With errors.tolerance=all the record is skipped, and the source can read the row again.`,
   )
 }

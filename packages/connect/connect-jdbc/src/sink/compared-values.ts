@@ -3,7 +3,7 @@ import type { Column, SqlValue } from '../database/database.ts'
 import { dateTimeText, parseDateTime } from '../times.ts'
 import { isFloat } from './fit.ts'
 
-/** Makes the same text of a value that is written to a column, and of what the database returns for it. */
+/** Normalizes a value that is written to a column, and what the database returns for it, to the same text. */
 export function cellOf(value: SqlValue | undefined, column: Column): Cell {
   if (value === undefined) return false
   if (value === null) return null
@@ -50,7 +50,7 @@ function momentText(text: string, kind: Column['kind']): string {
   return kind === 'date' ? text.replace(/[ T]\d\d:\S*/, '') : text
 }
 
-/** Databases sort the fields of objects, and choose the spaces. */
+/** Databases sort the fields of objects, and normalize whitespace. */
 function jsonText(text: string): string {
   const sorted = (_name: string, value: unknown): unknown =>
     typeof value === 'object' && value !== null && !Array.isArray(value)
@@ -63,13 +63,13 @@ function jsonText(text: string): string {
   }
 }
 
-/** All databases keep integers of 64 bits in JSON. Of other numbers MySQL makes doubles. */
+/** All databases preserve 64-bit integers in JSON. MySQL converts other numbers to doubles. */
 function withAllDigits(_name: string, value: unknown, { source = '' }: { readonly source?: string } = {}): unknown {
   const isLong = /^-?\d{16,}$/.test(source) && Math.abs(Number(value)) <= 2 ** 64
   return isLong && String(value) !== source ? `\0${source}` : value
 }
 
-/** Whether a cell has more digits after the point than its column keeps. */
+/** Whether a cell has more fractional digits than its column keeps. */
 export function losesDigits(cell: Cell, { kind, scale, keepsDigits }: Column): boolean {
   if (keepsDigits || !/^(integer|decimal|time|timestamp|instant)$/.test(kind)) return false
   return decimalsOf(String(cell).replace(/0+$/, '')) > Math.max(0, scale ?? (kind === 'integer' ? 0 : Infinity))

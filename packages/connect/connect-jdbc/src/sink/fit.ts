@@ -3,11 +3,11 @@ import type { Column, SqlValue, WiderType } from '../database/database.ts'
 
 /** Why a column cannot hold a value. */
 export interface Misfit {
-  /** The type that holds this value; null if there is none. The database refuses it if a row that it has would not fit. */
+  /** The type that holds this value; null if there is none. The database rejects it if an existing row would not fit. */
   readonly wider: WiderType | null
-  /** The database would round or cut the value without an error. It refuses other values itself. */
+  /** The database would silently round or truncate the value. It rejects other values itself. */
   readonly isSilent: boolean
-  /** Only last digits would be lost: of a second, after the point, or of a float. */
+  /** Only precision would be lost: fractional seconds, decimal places, or digits of a float. */
   readonly isRounding?: boolean
 }
 
@@ -38,7 +38,7 @@ export function fitOf(schema: Schema | null, column: Column): Fit | null {
   }
 }
 
-/** No database keeps more digits of a second. */
+/** No database keeps more fractional digits of a second. */
 const MAX_SECOND_DIGITS = 6
 
 function cut(wider: WiderType | null): Misfit {
@@ -60,7 +60,7 @@ function secondsFit(kind: 'time' | 'timestamp' | 'instant', scale: number): Fit 
   return (value) => (beyond.test(String(value)) ? rounded({ kind }) : null)
 }
 
-/** A number as its digits without zeros at either end, and how many places stand before the point. Null for anything else. */
+/** A number as its digits without leading and trailing zeros, and the number of places before the point. Null for anything else. */
 function digitsOf(value: SqlValue): { readonly digits: string; readonly point: number } | null {
   const [, whole, fraction = '', exponent = 0] = /^[+-]?(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i.exec(String(value)) ?? []
   if (whole === undefined) return null
@@ -89,7 +89,7 @@ function exactFit(schema: Schema | null, { kind, size, scale = 0 }: Column): Fit
   }
 }
 
-/** As floats, the last numbers of a range look like the first beyond it. Integers of 64 bits are left to the database, which knows whether they have a sign. */
+/** As floats, the last numbers of a range look like the first beyond it. 64-bit integers are left to the database, which knows whether they are signed. */
 function holdsAtEdge(value: SqlValue, of: { kind: string; size: number; whole: number; point: number }): boolean {
   if (of.kind === 'decimal') return of.point <= of.whole
   return of.size === 64 ? Math.abs(Number(value)) <= 2 ** 64 : Number(value) === -(2 ** (of.size - 1))
@@ -116,7 +116,7 @@ function nearestFloat(value: SqlValue, bits: number): number {
   return bits === 32 ? Math.fround(Number(value)) : Number(value)
 }
 
-/** Whether the nearest float is the value, or gives all of its digits back. */
+/** Whether the nearest float equals the value, or round-trips all of its digits. */
 export function isFloat(value: SqlValue, bits: number): boolean {
   const nearest = nearestFloat(value, bits)
   if (nearest === value) return true
@@ -137,7 +137,7 @@ function textFit(most: number): Fit {
     const text = String(value)
     const length = text.length > most && !(value instanceof Uint8Array) ? Array.from(text).length : 0
     if (length <= most) return null
-    // Databases drop spaces at the end without an error.
+    // Databases silently drop trailing spaces.
     return { wider: { kind: 'text', length }, isSilent: length - (text.length - text.trimEnd().length) <= most }
   }
 }

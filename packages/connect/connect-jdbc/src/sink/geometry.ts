@@ -39,7 +39,7 @@ function boxText(value: GeometryStruct): string {
   return pointsText([first, opposite])
 }
 
-/** What MySQL stores: the reference system, 0 for none, before the well-known binary format. */
+/** What MySQL stores: the SRID, 0 for none, followed by well-known binary (WKB). */
 function withReference({ wkb, srid }: GeometryStruct): SqlValue {
   const reference = Buffer.alloc(4)
   reference.writeUInt32LE(srid ?? 0)
@@ -48,7 +48,7 @@ function withReference({ wkb, srid }: GeometryStruct): SqlValue {
 
 const HAS_REFERENCE = 0x2000_0000
 
-/** What PostGIS reads: a flag in the type says that the reference system follows. */
+/** What PostGIS reads (EWKB): a flag in the type indicates that the SRID follows. */
 function extended({ wkb, srid }: GeometryStruct): SqlValue {
   const bytes = Buffer.from(wkb ?? [])
   if (srid === null || srid === undefined || bytes.length < 5) return bytes.toString('hex')

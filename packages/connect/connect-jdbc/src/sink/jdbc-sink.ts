@@ -36,7 +36,7 @@ export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
 
 /** How long the deletion of a key change waits for its creation, which a filter may have dropped. */
 const KEY_CHANGE_MS = 5 * 60_000
-/** How long the end of a task waits for the database. */
+/** How long stopping a task waits for the database. */
 const STOP_MS = 2_000
 
 class JdbcSinkTask implements SinkTask<SinkConfig> {
@@ -47,9 +47,9 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   private writer!: RecordWriter
   /** The next offsets of the partitions, by the objects that their records share. */
   private readonly stored = new Map<TopicPartition, number>()
-  /** What was taken of a call that has failed since. Its records come again, and would be inserted twice. */
+  /** What was stored by a call that then failed. Its records are redelivered, and would be inserted twice. */
   private readonly done = new Set<SinkRecord>()
-  /** The first records of a key change whose last one has not come yet. */
+  /** The first records of a key change whose last one has not arrived yet. */
   private readonly held = new Map<TopicPartition, { readonly records: readonly SinkRecord[]; readonly dueMs: number }>()
   private isWriting = false
 
@@ -90,7 +90,7 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
     for (const { offset, ...partition } of offsets) this.progress?.committed(partition, offset)
   }
 
-  /** The next task goes on behind the last batch that was stored, and reads an unfinished key change again. */
+  /** The next task resumes after the last stored batch, and reads an unfinished key change again. */
   close(partitions: readonly TopicPartition[]): readonly SinkOffset[] {
     for (const partition of partitions) this.held.delete(partition)
     return this.offsets()

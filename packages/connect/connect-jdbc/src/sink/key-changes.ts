@@ -1,11 +1,11 @@
-// Sources write a changed key as a deletion, a tombstone and a creation, with headers that say so. The sink makes one step of them again, so that the row keeps
+// Sources write a changed key as a delete, a tombstone and a create event, marked by headers. The sink merges them into one step, so that the row keeps
 // what the records do not have: its large values, and the rows whose foreign keys point to it.
 import { isDeepStrictEqual } from 'node:util'
 import type { SinkRecord, TopicPartition } from '@millrace/connect'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
 import { isBefore, type LogPosition, positionOf } from './source-position.ts'
 
-/** A record, and what it says. */
+/** A record and its parsed content. */
 export interface Step {
   readonly record: SinkRecord
   readonly event: ChangeEvent
@@ -36,7 +36,7 @@ export function joinKeyChanges(steps: readonly Step[], whole: ReadonlySet<TopicP
     const [first] = halves
     const isTombstone = leavesKey(record) && event.source === null && isDeepStrictEqual(record.key, first?.record.key)
     const isPair = first !== undefined && takesKey(record) && (whole.has(record.source) || isSameChange(first, step))
-    // A source that has started again within a key change writes all of it once more.
+    // A source that restarted within a key change writes all of it again.
     const comesAgain = first !== undefined && leavesKey(record) && isSameChange(first, step)
     if (isPair || comesAgain || (first !== undefined && isBefore(positionOf(event), positionOf(first.event))))
       for (const half of halves) needless.add(half)
@@ -88,7 +88,7 @@ export function unfinished(records: readonly SinkRecord[], whole: ReadonlySet<To
     const halves = own.slice(own.findLastIndex((one) => !leavesKey(one)) + 1)
     const key = halves.at(-1)?.key.value
     const start = halves.findLastIndex((one) => !isDeepStrictEqual(one.key.value, key)) + 1
-    // A source may start again within a key change, and go on at an earlier one. Only together they show that the first is void.
+    // A source may restart within a key change, and resume at an earlier one. Only together they show that the first is void.
     const positions = halves.map(positionIn)
     const last = positions.findLast((position) => position !== null) ?? null
     return halves.slice(positions.findIndex((position, at) => at === start || isBefore(last, position)))

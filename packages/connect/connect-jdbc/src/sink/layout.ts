@@ -25,7 +25,7 @@ const INT64: Schema = Object.freeze({ type: 'int64' })
 
 const MAX_SHAPES = 1_000
 
-/** Finds out which columns records have, once for all that look the same. */
+/** Determines the columns of records, cached for all records of the same shape. */
 export class Layouts {
   private readonly settings: SinkSettings
   /** By the schemas of key and value, and the topic. */

@@ -1,6 +1,6 @@
 import type { Column, ColumnKind } from '../database/database.ts'
 
-/** What the names of types contain. The first match counts. */
+/** What the names of types contain. The first match wins. */
 const KINDS: readonly (readonly [RegExp, ColumnKind])[] = [
   [/\[\]$/, 'array'],
   [/^BOOL/, 'boolean'],

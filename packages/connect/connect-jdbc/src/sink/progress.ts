@@ -1,5 +1,5 @@
-// Records come again after a crash of the sink or of the source. On a table that is further than they are, some do harm that later records do not repair: a
-// deletion cascades to newer rows, a large value is gone, a constraint refuses. So the transaction that writes such a table also notes how far it has come.
+// Records are redelivered after a crash of the sink or of the source. On a table that is ahead of them, some do harm that later records do not repair: a
+// delete cascades to newer rows, a large value is lost, a constraint is violated. So the transaction that writes such a table also records its progress.
 import { type Schema, type SinkContext, type SinkRecord, STRING, type TopicPartition } from '@millrace/connect'
 import { type Column, type Database, type TableName, tableSql } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
@@ -16,18 +16,18 @@ interface Applied {
   readonly timestamp: number
   /** Of the last change that was applied, with the greatest time so far. */
   readonly position: LogPosition | null
-  /** The last record was a repeated deletion, whose tombstone has no position of its own. */
+  /** The last record was a duplicate delete, whose tombstone has no position of its own. */
   readonly skipsTombstone: boolean
 }
 
 interface Noted {
   /** Null if there is no note. */
   readonly applied: Applied | null
-  /** The group has this offset, or a later one. Only a user makes the sink read before it. */
+  /** The group has committed this offset, or a later one. Only an offset reset makes the sink read before it. */
   readonly committed: number
 }
 
-/** What a transaction notes, with the offset of its last record in each partition. */
+/** What a transaction records, with the offset of its last record in each partition. */
 export type Notes = ReadonlyMap<TopicPartition, Noted & { readonly offset: number }>
 
 const INT64: Schema = { type: 'int64' }
@@ -55,12 +55,12 @@ export class Progress {
     this.context = context
   }
 
-  /** The table must be created before a transaction can note anything. */
+  /** The table must be created before a transaction can record progress. */
   get isMissing(): boolean {
     return this.columns === null && !this.isRefused
   }
 
-  /** Asks the cluster, so it runs outside of the attempts at the database. */
+  /** Queries the cluster, so it runs outside the database retry loop. */
   async identify(sources: Iterable<TopicPartition>): Promise<void> {
     for (const source of sources)
       if (!this.topicIds.has(source)) this.topicIds.set(source, (await this.context.topic(source.topic)).id)
@@ -77,7 +77,7 @@ export class Progress {
     return sources.some((source) => (this.known.get(source)?.applied ?? null) !== null)
   }
 
-  /** After a failure nobody knows whether the last transaction was committed. */
+  /** After a failure it is unknown whether the last transaction was committed. */
   forget(): void {
     this.known = new WeakMap()
   }
@@ -97,7 +97,7 @@ export class Progress {
     this.forget()
   }
 
-  /** Leaves out the steps that were applied before, and notes the others in the open transaction. */
+  /** Skips the steps that were already applied, and records the others in the open transaction. */
   async advance(database: Database, steps: readonly Step[]): Promise<{ fresh: readonly Step[]; notes: Notes }> {
     const notes = new Map<TopicPartition, Noted & { readonly offset: number }>()
     if (this.columns === null) return { fresh: steps, notes }
@@ -141,7 +141,7 @@ export class Progress {
     if (this.known.get(source)?.committed === 0) this.context.requestCommit()
   }
 
-  /** Notes the committed offsets, by which the next task tells a reset of the offsets from a crash. */
+  /** Records the committed offsets, by which the next task distinguishes an offset reset from a crash. */
   async saveCommitted(): Promise<void> {
     const { table, columns } = this
     const offsets = [...this.unsaved]
@@ -156,7 +156,7 @@ export class Progress {
     }
   }
 
-  /** What is still true of a note when a record comes: offsets may have gone back by a truncation of the partition, or by a reset. */
+  /** What is still valid in a note when a record arrives: offsets may have gone back through log truncation or a reset. */
   private noteBefore({ source, offset }: SinkRecord, notes: Notes): Noted {
     const { applied, committed: saved } = notes.get(source) ?? this.known.get(source) ?? NOTHING_NOTED
     if (offset <= (notes.get(source)?.offset ?? this.reached.get(source) ?? -1)) {
@@ -168,7 +168,7 @@ export class Progress {
   }
 
   /**
-   * A commit may still be under way: that of a task that has stood still, or one whose connection was lost. Its transaction has locked the note, so a write
+   * A commit may still be in flight: that of a stalled task, or one whose connection was lost. Its transaction has locked the note, so a write
    * waits for it. A query would not, and cannot lock a row that is being inserted.
    */
   private async awaitWriters(database: Database, columns: readonly Column[], source: TopicPartition): Promise<void> {
@@ -203,7 +203,7 @@ export class Progress {
     return found
   }
 
-  /** A user without the right to the table could run the sink before it had one. */
+  /** A user without privileges on the table could run the sink in versions that had no progress table. */
   private async unlessRefused(step: () => Promise<void>): Promise<void> {
     try {
       await step()

@@ -24,11 +24,11 @@ interface Placed extends Step {
 interface Batch {
   readonly steps: readonly Step[]
   readonly sources: readonly TopicPartition[]
-  /** The changes of tables that were tried, with the error if the database has refused them. */
+  /** The table changes that were attempted, with the error if the database rejected them. */
   readonly tried: Map<string, Error | null>
-  /** The database has refused a record. */
+  /** The database has rejected a record. */
   isSuspect: boolean
-  /** A refusal has undone the whole transaction. */
+  /** A rejection has rolled back the whole transaction. */
   triesSingly: boolean
 }
 
@@ -38,10 +38,10 @@ export interface WriterParts {
   readonly progress: Progress | null
 }
 
-/** Carries an error that is not the database's out of the transaction, which is undone. */
+/** Carries a non-database error out of the transaction, which is rolled back. */
 class Interruption extends SetupError {}
 
-/** Ends a transaction for a step that cannot be part of it. */
+/** Aborts a transaction for a step that cannot be part of it. */
 class Detour extends SetupError {
   readonly step: () => Promise<void>
 
@@ -51,7 +51,7 @@ class Detour extends SetupError {
   }
 }
 
-/** Stores batches of records, each in one transaction, which looks at its tables anew. */
+/** Stores batches of records, each in one transaction, which rereads the definitions of its tables. */
 export class RecordWriter {
   private readonly settings: SinkSettings
   private readonly session: Session
@@ -61,7 +61,7 @@ export class RecordWriter {
   private readonly layouts: Layouts
   private readonly tables: Tables
   private readonly rounded: RoundedColumns
-  /** They must not be rejected again when their batch is repeated. */
+  /** They must not be rejected again when their batch is retried. */
   private readonly rejected = new WeakSet<SinkRecord>()
 
   constructor(settings: SinkSettings, { session, context, progress }: WriterParts) {
@@ -76,7 +76,7 @@ export class RecordWriter {
   }
 
   /**
-   * Records that cannot be stored are rejected. If that is not allowed, nothing of the batch is stored, so that no row comes twice after a restart. `whole` has
+   * Records that cannot be stored are rejected. If that is not allowed, nothing of the batch is stored, so no row is duplicated after a restart. `whole` has
    * the partitions with key changes that are the only ones of their topics.
    */
   async store(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): Promise<void> {
@@ -106,7 +106,7 @@ export class RecordWriter {
     return steps
   }
 
-  /** Steps without an effect stay, because they tell how far the partition is. */
+  /** Steps without an effect stay, because they carry the progress of the partition. */
   private async place(steps: readonly Step[]): Promise<readonly Step[]> {
     const placed: (Step | Placed)[] = []
     for (const step of steps) {
@@ -181,7 +181,7 @@ export class RecordWriter {
     await (batch.isSuspect ? writer.sift(changes) : writer.write(changes))
     await this.checkOwnership()
     const repeats = batch.steps.length - fresh.length
-    if (repeats > 0) this.context.log.info({ records: repeats }, 'records were stored before, and are left out')
+    if (repeats > 0) this.context.log.info({ records: repeats }, 'skipped records that were already stored')
     return notes
   }
 
@@ -201,14 +201,14 @@ export class RecordWriter {
     return { targets, isOrdered }
   }
 
-  /** Whether a repetition would fail or lose a value, also in a table without constraints. */
+  /** Whether a duplicate would fail or lose a value, even in a table without constraints. */
   private mustNotRepeat(steps: readonly Step[]): boolean {
     const { mode, keyMode } = this.settings
     if (keyMode === 'none') return false
     return mode === 'insert' || steps.some(({ event }) => Object.values(event.row ?? {}).some(isUnavailable))
   }
 
-  /** A change of a table is tried once for a batch. If it has failed or has not helped, the records that need it are refused. None is to blame for a missing table. */
+  /** A table change is tried once per batch. If it fails or does not help, the records that need it are rejected. A missing table is no record's fault. */
   private detour(database: Database, { tried }: Batch, { change, message }: NeedsChange): Error {
     const name = changeName(change)
     if (tried.has(name))
@@ -217,7 +217,7 @@ export class RecordWriter {
       )
     return new Detour(async () => {
       const failure = await this.tables.change(database, change).catch((error: unknown) => {
-        // A table that the sink may not widen still takes the other records.
+        // A table that the sink may not widen still accepts the other records.
         const fault = this.session.faultOf(error)
         if (fault !== 'refused' && (fault !== 'setup' || change.kind !== 'widen')) throw error
         if (change.kind !== 'create') return error as Error
@@ -227,7 +227,7 @@ export class RecordWriter {
     })
   }
 
-  /** After a standstill another task may have stored newer values. From here to the commit, the locks of the transaction keep it behind this one. */
+  /** After a process pause another task may have stored newer values. From here to the commit, the locks of the transaction keep it behind this one. */
   private async checkOwnership(): Promise<void> {
     await this.context.certainty().catch((cause: unknown) => {
       throw new Interruption('The task has lost its partitions.', { cause })
@@ -245,7 +245,7 @@ export class RecordWriter {
     if (hasFailed) this.context.status('storing records again')
   }
 
-  /** Rejects the record if it is to blame, and throws the error otherwise. */
+  /** Rejects the record if it caused the error, and throws the error otherwise. */
   private async refused(record: SinkRecord, error: unknown): Promise<void> {
     if (error instanceof RefusedError) return this.reject(record, error)
     throw error instanceof SetupError ? error : new Interruption((error as Error).message, { cause: error })

@@ -20,7 +20,7 @@ export class RoundedColumns {
     this.names.add(nameOf(table, column))
     this.context.log.warn({ table: plainName(table), column: column.name }, 'values are rounded to fit their column')
     this.context.status(
-      `storing records, but the database rounds values of ${[...this.names].join(', ')}. Widen the columns to keep all digits, or set rounding.enabled=false to refuse such records`,
+      `storing records, but the database rounds values of ${[...this.names].join(', ')}. Widen the columns to keep all digits, or set rounding.enabled=false to reject such records`,
     )
   }
 }

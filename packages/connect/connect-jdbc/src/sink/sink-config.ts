@@ -20,19 +20,19 @@ export const SINK_KEYS = {
     default: 3000,
     least: 1,
     group: 'Writes',
-    doc: 'How many records are stored in one transaction at most.',
+    doc: 'The maximum number of records to store in one transaction.',
   },
   'delete.enabled': {
     type: 'BOOLEAN',
     default: false,
     group: 'Writes',
-    doc: 'Delete the row of a record whose value is null, and of a change event that deletes. It needs pk.mode=record_key. Without it such records are left out.',
+    doc: 'Delete the row for a tombstone or a delete event. Requires pk.mode=record_key. If false, such records are skipped.',
   },
   'truncate.enabled': {
     type: 'BOOLEAN',
     default: false,
     group: 'Writes',
-    doc: 'Delete all rows when a change event says that the table was truncated. The topic must have one partition.',
+    doc: 'Delete all rows on a truncate event. The topic must have one partition.',
   },
   'progress.table': {
     type: 'STRING',
@@ -44,7 +44,7 @@ export const SINK_KEYS = {
     type: 'BOOLEAN',
     default: true,
     group: 'Data Mapping',
-    doc: 'Let the database round numbers and fractions of seconds that have more digits than their column, with a warning, unless auto.evolve widens the column. Otherwise the record is refused.',
+    doc: 'Let the database round numbers and fractions of seconds that have more digits than their column, with a warning, unless auto.evolve widens the column. Otherwise the record is rejected.',
   },
   'table.name.format': {
     type: 'STRING',
@@ -70,33 +70,33 @@ export const SINK_KEYS = {
     type: 'LIST',
     default: [],
     group: 'Data Mapping',
-    doc: 'The fields of the value that are stored besides the primary key. Default: all.',
+    doc: 'The value fields to store in addition to the primary key. Default: all.',
   },
   'auto.create': {
     type: 'BOOLEAN',
     default: false,
     group: 'DDL Support',
-    doc: 'Create a missing table by the schema of the records.',
+    doc: 'Create a missing table from the record schema.',
   },
   'auto.evolve': {
     type: 'BOOLEAN',
     default: false,
     group: 'DDL Support',
-    doc: 'Add missing columns by the schema of the records, with its defaults, and widen columns that are too narrow for a value. Columns are never removed.',
+    doc: 'Add missing columns from the record schema, with its defaults, and widen columns that are too narrow for a value. Columns are never removed.',
   },
   'max.retries': {
     type: 'INT',
     default: 10,
     least: 0,
     group: 'Retries',
-    doc: 'How often a batch is tried again while the database is away, before the task fails. Deadlocks do not count.',
+    doc: 'The maximum number of retries of a batch while the database is unavailable, before the task fails. Deadlocks do not count.',
   },
   'retry.backoff.ms': {
     type: 'INT',
     default: 3000,
     least: 0,
     group: 'Retries',
-    doc: 'The pause before each of these attempts.',
+    doc: 'The time to wait before each retry, in milliseconds.',
   },
   'replace.null.with.default': ignored('BOOLEAN', 'the converters have a setting of this name'),
   'table.types': ignored('LIST', 'the table may also be a view or a partitioned table'),
@@ -117,7 +117,7 @@ export const SINK_KEYS = {
   'field.include.list': {
     type: 'LIST',
     default: [],
-    doc: 'The fields of the value that are stored besides the primary key, as FIELD or TOPIC:FIELD.',
+    doc: 'The value fields to store in addition to the primary key, as FIELD or TOPIC:FIELD.',
   },
   'field.exclude.list': { type: 'LIST', default: [], doc: 'The fields that are not stored, as FIELD or TOPIC:FIELD.' },
   'use.time.zone': { type: 'STRING', default: null, doc: "Debezium's newer name for db.timezone." },
@@ -125,18 +125,18 @@ export const SINK_KEYS = {
   'flush.max.retries': { type: 'INT', default: null, least: 0, doc: "Debezium's name for max.retries." },
   'flush.retry.delay.ms': { type: 'INT', default: null, least: 0, doc: "Debezium's name for retry.backoff.ms." },
   'quote.identifiers': { type: 'BOOLEAN', default: null, doc: 'false is the same as quote.sql.identifiers=never.' },
-  'use.reduction.buffer': ignored('BOOLEAN', 'a batch writes each row once, as its last record has it'),
+  'use.reduction.buffer': ignored('BOOLEAN', 'a batch always writes only the latest state of each row'),
   'connection.provider': ignored('CLASS', 'each task has one connection'),
   'connection.pool.min_size': ignored('INT', 'each task has one connection'),
   'connection.pool.max_size': ignored('INT', 'each task has one connection'),
   'connection.pool.acquire_increment': ignored('INT', 'each task has one connection'),
   'connection.pool.timeout': ignored('LONG', 'each task has one connection'),
-  'connection.restart.on.errors': ignored('BOOLEAN', 'a lost connection is always opened again'),
-  'dialect.postgres.postgis.schema': ignored('STRING', 'the type of a column tells how geometries are stored'),
+  'connection.restart.on.errors': ignored('BOOLEAN', 'a lost connection is always reopened'),
+  'dialect.postgres.postgis.schema': ignored('STRING', 'the column type determines how geometries are stored'),
   'dialect.sqlserver.identity.insert': ignored('BOOLEAN', 'it is for SQL Server'),
 } as const satisfies ConfigKeys
 
-/** Settings that would change what is stored where, and that this connector does not have. */
+/** Unsupported settings that would change what is stored where. */
 const REFUSED: Readonly<Record<string, { readonly unless: RegExp; readonly fix: string }>> = {
   'table.naming.strategy': { unless: /\.DefaultTableNamingStrategy$/, fix: 'use table.name.format' },
   'collection.naming.strategy': { unless: /\.DefaultCollectionNamingStrategy$/, fix: 'use table.name.format' },
@@ -165,7 +165,7 @@ export interface SinkSettings {
   readonly tableFormat: string
   /** Debezium's connector writes the dots of a topic as underscores; with the other one they separate schema and table. */
   readonly joinsTopic: boolean
-  /** PostgreSQL reads names without quotes in small letters. */
+  /** PostgreSQL folds unquoted names to lowercase. */
   readonly inSmallLetters: boolean
   /** A database has schemas, as those of PostgreSQL have. */
   readonly hasSchemas: boolean
@@ -225,7 +225,7 @@ export function sinkProblems(config: SinkConfig, properties: Properties): readon
   if (deletes && keyMode !== 'record_key')
     problem(
       'delete.enabled',
-      'delete.enabled=true needs pk.mode=record_key, because the key tells which row to delete.',
+      'delete.enabled=true needs pk.mode=record_key, because the key identifies which row to delete.',
     )
   if (mode !== 'insert' && keyMode === 'none')
     problem('insert.mode', `insert.mode=${mode} needs a primary key: set pk.mode to record_key, record_value or kafka.`)
@@ -233,7 +233,7 @@ export function sinkProblems(config: SinkConfig, properties: Properties): readon
     problem('pk.fields', 'With pk.mode=kafka it names three columns, for the topic, the partition and the offset.')
   for (const [key, { unless, fix }] of Object.entries(REFUSED))
     if (properties[key] !== undefined && !unless.test(properties[key].trim()))
-      problem(key, `This connector does not have ${key}: ${fix}.`)
+      problem(key, `This connector does not support ${key}: ${fix}.`)
   return problems
 }
 

@@ -1,6 +1,6 @@
 import type { ChangeEvent, Fields } from './change-event.ts'
 
-/** Where a change stands in the log of its database. The numbers are text, because JSON would round them. */
+/** The position of a change in the log of its database. The numbers are strings, because JSON would round them. */
 export interface LogPosition {
   /** Only positions with the same origin can be compared. */
   readonly origin: string
@@ -45,16 +45,16 @@ function inBinlog({ file, pos, gtid, server_id: server }: Fields): Omit<LogPosit
   }
 }
 
-/** How far a clock may be ahead before its times are taken for wrong. */
+/** The maximum clock skew: timestamps that are further ahead are treated as wrong. */
 const SKEW_MS = 60_000
 
-/** Where a partition stands after a change that is no repetition. It keeps the greatest time so far, but none from a clock that was ahead and has been set back. */
+/** The position of a partition after a change that is not a duplicate. It keeps the greatest time so far, but none from a clock that was ahead and was reset. */
 export function advanced(found: LogPosition | null, last: LogPosition | null): LogPosition | null {
   if (found === null || last === null || last.ms > Math.max(found.ms, Date.now()) + SKEW_MS) return found
   return { ...found, ms: Math.max(found.ms, last.ms) }
 }
 
-/** The rows of one statement may share a position, so it does not tell whether a change comes again. */
+/** The rows of one statement may share a position, so it does not identify a duplicate. */
 export function isSamePosition(one: LogPosition | null, other: LogPosition | null): boolean {
   if (one === null || other === null) return false
   return one.origin === other.origin && one.transaction === other.transaction && one.inner === other.inner

@@ -6,7 +6,7 @@ import { dateText, dateTimeText, hasOffset, type Moment, momentAfter, parseDateT
 /** Makes the value for a column. Undefined leaves the column as it is. Throws if the value does not fit. */
 export type ToSql = (value: unknown) => SqlValue | undefined
 
-/** The conversion of the values of a field. `zone` is that of the clocks by which the database keeps times without a zone. */
+/** The conversion of the values of a field. `zone` is the time zone that the database uses for timestamps without one. */
 export function toSql(schema: Schema | null, column: Column, { zone }: { readonly zone: string }): ToSql {
   const whole = conversion(schema, column, zone)
   const convert = column.kind === 'date' ? dayConversion(whole) : whole
@@ -25,7 +25,7 @@ const MIDNIGHT = /(?<=\d) 00:00:00(?:\.0+)?(?![\d.])/
 function checkBoolean(value: unknown): void {
   if ((typeof value === 'number' || typeof value === 'bigint') && Number(value) !== 0 && Number(value) !== 1)
     throw new RefusedError(
-      'A boolean column holds only 0 and 1. Widen it, or make a boolean of the field with the transformation Cast.',
+      'A boolean column holds only 0 and 1. Widen it, or convert the field to a boolean with the Cast transformation.',
     )
 }
 
@@ -43,7 +43,7 @@ function conversion(schema: Schema | null, column: Column, zone: string): Conver
   if (column.type === 'box[]' && isGeometry(schema?.values?.name)) return boxArray
   const time = TIMES[schema?.name ?? '']
   if (time !== undefined) return timeConversion(time, column, zone)
-  // Debezium writes what clocks show as if it were in UTC.
+  // Debezium writes local date-times as if they were in UTC.
   if (schema?.name?.startsWith('io.debezium.time.Iso') === true) return (value) => isoText(String(value))
   switch (column.kind) {
     case 'date':
@@ -62,7 +62,7 @@ function conversion(schema: Schema | null, column: Column, zone: string): Conver
     case 'boolean':
       return (value) => (typeof value === 'number' || typeof value === 'bigint' ? Number(value) !== 0 : simple(value))
     case 'json':
-      // Text is JSON already, as databases and Debezium hand it over.
+      // A string is already JSON, as databases and Debezium deliver it.
       return (value) => (typeof value === 'string' ? value : json(value))
     default:
       return schema?.name === 'io.debezium.data.VariableScaleDecimal' ? scaledDecimal : plainConversion(column)
@@ -88,7 +88,7 @@ function plainConversion({ kind }: Column): Convert {
 interface TimeType {
   readonly of: 'date' | 'time' | 'timestamp'
   readonly perMs: 1 | 1_000 | 1_000_000
-  /** It is a moment, and not what clocks show somewhere. */
+  /** It is an instant, not a local date-time. */
   readonly isMoment?: boolean
 }
 
@@ -106,7 +106,7 @@ const TIMES: Readonly<Record<string, TimeType>> = {
 }
 
 function timeConversion({ of, perMs, isMoment = false }: TimeType, column: Column, zone: string): Convert {
-  // Java's driver for SQLite, and tables that others have made, keep the bare number.
+  // The JDBC driver for SQLite, and tables that others have created, store the bare number.
   if (/^(integer|decimal|float)$/.test(column.kind)) return simple
   if (of === 'date') return (value) => dateText(Number(value))
   if (of === 'time') return (value) => timeText(momentAfter(value as number | bigint, perMs))
@@ -119,7 +119,7 @@ function momentText({ kind }: Column, zone: string): (moment: Moment) => string 
   return (moment) => dateTimeText(moment, zone)
 }
 
-/** Text with an offset, such as `2024-02-12T10:11:12Z`, is a moment. Other text is for the database to read. */
+/** A string with an offset, such as `2024-02-12T10:11:12Z`, is an instant. Other strings are left to the database to parse. */
 function plainTime(column: Column, zone: string): Convert {
   const write = momentText(column, zone)
   const ofNumber = numberOfTime(column, zone)
@@ -134,7 +134,7 @@ function plainTime(column: Column, zone: string): Convert {
 
 const YEAR_10000_MS = 253_402_300_800_000
 
-/** Numbers without a logical type count as those of Kafka Connect: days of a date, milliseconds of anything else. */
+/** Numbers without a logical type are treated as in Kafka Connect: days for a date, milliseconds for anything else. */
 function numberOfTime(column: Column, zone: string): Convert {
   if (column.kind === 'date') return (value) => dateText(Number(value))
   if (column.kind === 'time') return (value) => timeText(momentAfter(value as number, 1))
@@ -142,7 +142,7 @@ function numberOfTime(column: Column, zone: string): Convert {
   return (value) => {
     if (Math.abs(Number(value)) < YEAR_10000_MS) return write(momentAfter(Number(value), 1))
     throw new RefusedError(
-      `${String(value)} is no time in milliseconds for the column ${column.name}. Use a converter with schemas, which tell the unit.`,
+      `${String(value)} is not a valid time in milliseconds for the column ${column.name}. Use a converter with schemas, which specify the unit.`,
     )
   }
 }
@@ -162,7 +162,7 @@ function bytesOfJson(value: unknown): SqlValue {
 function arrayConversion(schema: Schema | null, column: Column, zone: string): Convert {
   const element = toSql(schema?.values ?? null, column.element as Column, { zone })
   const convert = (value: unknown): SqlValue => (Array.isArray(value) ? value.map(convert) : (element(value) ?? null))
-  // Debezium hands arrays of other types over as the text that PostgreSQL writes.
+  // Debezium delivers arrays of other types in PostgreSQL's text format.
   return (value) => (typeof value === 'string' ? value : convert(value))
 }
 
@@ -173,7 +173,7 @@ function bitsText(value: unknown): string {
   return Array.from(value.toReversed(), (byte) => byte.toString(2).padStart(8, '0')).join('')
 }
 
-/** Bytes do not tell how many zeros a string of any length begins with. */
+/** Bytes do not preserve the leading zeros of a variable-length bit string. */
 function fitted(bits: string, { size, type }: Column): string {
   if (type === 'bit varying') return bits.replace(/^0+/, '')
   if (size === undefined) return bits
@@ -182,13 +182,13 @@ function fitted(bits: string, { size, type }: Column): string {
   return bits.padStart(size, '0').slice(-size)
 }
 
-/** Sources write the last numbers of 64 bits for infinity. */
+/** Sources write the extreme 64-bit values for infinity. */
 function intervalText(micros: number | bigint, { hasInfinity }: Column): string {
   const isEndless = hasInfinity === true && (BigInt(micros) === 2n ** 63n - 1n || BigInt(micros) === -(2n ** 63n))
   return isEndless ? `${micros < 0 ? '-' : ''}infinity` : `${String(micros)} microseconds`
 }
 
-/** Debezium's decimal for columns that do not limit the digits after the point. */
+/** Debezium's decimal for columns with a variable scale. */
 function scaledDecimal(value: unknown): SqlValue {
   if (typeof value !== 'object') return simple(value)
   const { scale, value: bytes } = value as { readonly scale: number; readonly value: Uint8Array }

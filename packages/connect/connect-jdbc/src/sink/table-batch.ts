@@ -24,8 +24,8 @@ interface KeyChange {
 }
 
 /**
- * Changes of a table that are written together. Of several changes of a row only the last one counts, so that a statement names each row once, and deletions come
- * first. A table that would notice this gets a batch for each run of changes of the same kind.
+ * Changes of a table that are written together. Of several changes of a row only the last one applies, so that a statement names each row once, and deletes come
+ * first. A table that is sensitive to this gets a batch for each run of changes of the same kind.
  */
 export class TableBatch {
   private readonly table: TableName
@@ -84,7 +84,7 @@ export class TableBatch {
       this.mode,
       rows.filter((row) => !isPartial(row)),
     )
-    // An upsert would fail if a column that it leaves out must not be null, even where the row exists.
+    // An upsert would fail if a column that it omits is NOT NULL, even where the row exists.
     const known = partial.map(withoutUndefined)
     await this.run(database, this.mode === 'insert' ? 'insert' : 'update', known)
     if (this.mode === 'upsert') await this.run(database, 'add', known)
@@ -111,7 +111,7 @@ export class TableBatch {
   private changeOf(row: Row): KeyChange {
     const key = keyOf(row)
     const change = this.changes.get(key) ?? { deleted: null, rows: [] }
-    // The last change comes last, also among keys that only the database takes for the same.
+    // The last change comes last, even among keys that only the database treats as equal.
     this.changes.delete(key)
     this.changes.set(key, change)
     return change
@@ -122,7 +122,7 @@ export function keyOf({ values, keyLength }: Row): string {
   return keyLength === 1 ? keyText(values[0]) : values.slice(0, keyLength).map(keyText).join('\0')
 }
 
-/** Tells values of a key apart. Bytes get a character each: as UTF-8, many that differ would be the same text. */
+/** Distinguishes key values. Bytes get a character each: as UTF-8, many that differ would be the same string. */
 export function keyText(value: SqlValue | undefined): string {
   if (!(value instanceof Uint8Array)) return String(value)
   return Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1')
@@ -163,7 +163,7 @@ function byColumns(rows: readonly Row[]): readonly (readonly [Row, readonly Row[
   return Array.from(groups.values(), (group) => [group[0] as Row, group])
 }
 
-/** Many databases take `A`, `a` and `ä ` for the same key. Sorted next to each other, in the order of the records, the last one wins there as well. */
+/** Many databases treat `A`, `a` and `ä ` as the same key. Sorted next to each other, in the order of the records, the last one wins there as well. */
 function folded(key: string): string {
   const small = key.toLowerCase().trimEnd()
   // oxlint-disable-next-line no-control-regex

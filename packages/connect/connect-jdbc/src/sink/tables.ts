@@ -50,7 +50,7 @@ export class Tables {
     // If somebody has changed the column meanwhile, the statement could make it narrower.
     if (!isDeepStrictEqual(columnNamed((await database.target(table)) ?? [], column.name), column)) return
     await database.execute(sql)
-    this.log.info({ sql }, 'table was changed')
+    this.log.info({ sql }, 'table changed')
   }
 
   private async create(database: Database, name: TableName, { fields, keyLength }: Layout): Promise<void> {
@@ -76,7 +76,7 @@ export class Tables {
     }
   }
 
-  /** Another task may make the same change at the same time, and then the database refuses this one. It may also refuse a default that only the source has room for. */
+  /** Another task may make the same change concurrently, and then the database rejects this one. It may also reject a default that only fits at the source. */
   private async run(
     database: Database,
     statement: (hasDefaults: boolean) => string,
@@ -85,13 +85,13 @@ export class Tables {
     const sql = statement(true)
     try {
       await database.execute(sql)
-      this.log.info({ sql }, 'table was changed')
+      this.log.info({ sql }, 'table changed')
     } catch (error) {
       if (await isDone()) return
       const plain = statement(false)
       if (plain === sql) throw error
       await database.execute(plain)
-      this.log.warn({ sql: plain, error }, 'table was changed without the defaults of the source')
+      this.log.warn({ sql: plain, error }, 'table changed without the defaults of the source')
     }
   }
 
@@ -104,11 +104,11 @@ export class Tables {
     const { name, schema } = field
     if (schema === null)
       throw new SetupError(
-        `The records have no schema that tells the type of the column ${name} of ${plainName(table)}. Create the table with all columns, or use a converter with schemas, such as JsonConverter with schemas.enable=true.`,
+        `The records have no schema that specifies the type of the column ${name} of ${plainName(table)}. Create the table with all columns, or use a converter with schemas, such as JsonConverter with schemas.enable=true.`,
       )
     const type = database.typeFor(schema, isKey)
     const standard = isKey || !hasDefaults ? null : this.defaultSql(database, field, type)
-    // Rows that are in the table already have no value, so that a new column must have a default or take null.
+    // Existing rows have no value, so a new column must have a default or be nullable.
     const isRequired = isKey || (schema.optional !== true && (!isNew || standard !== null))
     const parts = [database.quote(this.columnName(field)), type, isRequired ? 'NOT NULL' : '']
     return [...parts, standard === null ? '' : `DEFAULT ${standard}`].filter((part) => part !== '').join(' ')
@@ -125,7 +125,7 @@ export class Tables {
   }
 }
 
-/** The columns of MySQL and SQLite have no upper and lower case. In PostgreSQL they do, but hardly ever two that differ in nothing else. */
+/** Column names are case-insensitive in MySQL and SQLite. In PostgreSQL they are not, but two hardly ever differ only in case. */
 export function columnNamed(columns: readonly Column[], name: string): Column | null {
   const exact = columns.find((column) => column.name === name)
   if (exact !== undefined) return exact

@@ -19,7 +19,7 @@ interface Bound {
   readonly isKey: boolean
 }
 
-/** Without the fields whose values the database makes itself, except for those of the key. */
+/** Without the fields of generated columns, except for those of the key. */
 interface Binding {
   readonly fields: readonly Bound[]
   readonly columns: readonly Column[]
@@ -113,7 +113,7 @@ export class Target {
   private makeRoom({ field, column, isKey }: Bound, { wider, isSilent, isRounding = false }: Misfit): void {
     const { table } = this
     const { settings, rounded, wasTried } = this.parts
-    // Rounded keys would replace or miss other rows. Of a plain insertion the database refuses the second one.
+    // Rounded keys would replace or miss other rows. With a plain insert the database rejects the second one.
     const canRound = isRounding && (!isKey || (settings.mode === 'insert' && !settings.deletes))
     const rounds = canRound && settings.rounds
     if (rounds && rounded.has(table, column)) return

@@ -36,7 +36,7 @@ interface Binding {
   readonly columns: readonly ComparedColumn[]
 }
 
-/** So many rows come from the database at once, however large they are. */
+/** The number of rows fetched at once, however large they are. */
 const FETCH_ROWS = 64
 const RANGE_ROWS = 1_000
 const RANGE_BYTES = 4 << 20
@@ -49,7 +49,7 @@ export class JdbcVerifier implements SinkVerifier {
   private readonly names: TableNames
   private readonly layouts: Layouts
   private readonly targets = new Map<string, Target>()
-  /** For each partition the furthest change of its source, and the table whose earlier changes are coming again. */
+  /** For each partition the furthest change of its source, and the table whose earlier changes are being replayed. */
   private readonly partitions = new Map<string, { position: LogPosition | null; repeated: string | null }>()
 
   private constructor(settings: SinkSettings, session: Session, database: Database) {
@@ -98,7 +98,7 @@ export class JdbcVerifier implements SinkVerifier {
       })
   }
 
-  /** The sink may leave out repetitions, so that its table is further than the topic until they have all come. */
+  /** The sink may skip duplicates, so its table is ahead of the topic until the replay is complete. */
   doubtOf(table: string): string | null {
     const isRepeating = [...this.partitions.values()].some(({ repeated }) => repeated === table)
     return isRepeating ? 'the source of the topic is repeating earlier changes' : null
@@ -148,7 +148,7 @@ export class JdbcVerifier implements SinkVerifier {
     return target
   }
 
-  /** Fields without a column are left out: the column may have been dropped since. */
+  /** Fields without a column are skipped: the column may have been dropped since. */
   private bind(target: Target, { fields, keyLength }: Layout): Binding | string {
     if (target.columns === null) return 'it does not exist'
     const all = fields.map((field) => ({ field, column: columnNamed(target.columns ?? [], field.name) }))

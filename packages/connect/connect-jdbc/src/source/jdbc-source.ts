@@ -50,7 +50,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   private open: AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null = null
   private current: TableReader | null = null
   private tablesDueMs = 0
-  /** What the status says about tables that the connector is to read and that are not there; null before it has looked. */
+  /** The status text about configured tables that do not exist; null before the first check. */
   private missing: string | null = null
   /** Where tables begin that have no offset yet. */
   private starts: readonly SourcePosition[] = []
@@ -100,16 +100,16 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
 
   async stop(): Promise<void> {
     const ended = this.open?.return(undefined).catch(() => undefined)
-    // A query that still runs ends with its connection.
+    // A running query is aborted with its connection.
     await this.session?.close()
     await ended
   }
 
-  /** Whether a migration has come between the look at the columns and the query. */
+  /** Whether a migration ran between reading the columns and the query. */
   private async hasChanged(): Promise<boolean> {
     const { session, current } = this
     if (session === null || current === null) return false
-    // A query that has failed may have ended its connection.
+    // A failed query may have closed its connection.
     await session.close()
     return session
       .open()
@@ -117,7 +117,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
       .catch(() => false)
   }
 
-  /** Begins to read the table that has waited longest, when its pause is over. */
+  /** Starts reading the table that has waited longest, when its poll interval has elapsed. */
   private async openNext(): Promise<void> {
     const { signal } = this.context
     this.missing ??= await this.findMissing()
@@ -134,10 +134,10 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     this.open = await next.reader.read(await (this.session as Session).open())
     const hints = this.readings.flatMap(({ reader }) => reader.hint ?? [])
     this.context.status(`${hints.length > 0 ? hints.join('; ') : `reading ${next.reader.name}`}${this.missing ?? ''}`)
-    if (this.open === null) this.context.log.warn({ table: next.reader.name }, 'table does not exist any more')
+    if (this.open === null) this.context.log.warn({ table: next.reader.name }, 'table no longer exists')
   }
 
-  /** The worker divides the tables again, and starts the tasks again if there are others than before. */
+  /** The worker redistributes the tables, and restarts the tasks if the tables have changed. */
   private lookForTables(): void {
     const { config, task } = this.context
     if (task !== 0 || config.query !== '' || Date.now() < this.tablesDueMs) return
@@ -162,7 +162,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
 
   private async check(): Promise<void> {
     const { config } = this.context
-    // Databases do not tell whether a column of a query may be null.
+    // Databases do not report whether a column of a query is nullable.
     if (!config['validate.non.null'] || config.query !== '') return
     const database = await (this.session as Session).open()
     for (const { reader } of this.readings) {
@@ -172,5 +172,5 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   }
 }
 
-/** What a timer can wait. */
+/** The maximum delay of a timer. */
 const MAX_SLEEP_MS = 2 ** 31 - 1

@@ -1,4 +1,4 @@
-// A position is valid only in the table in which it was reached, or in a copy of it. The identity tells when to look, and a few rows tell which of both it is:
+// A position is valid only in the table in which it was reached, or in a copy of it. A new identity triggers a check, and a few rows show which case applies:
 // online schema changes, restores and VACUUM FULL give the same rows another identity.
 import { hash } from 'node:crypto'
 import type { SourceMap } from '@millrace/connect'
@@ -46,7 +46,7 @@ export function isSameRow(digest: string, other: string): boolean {
   return shared.length > 0 && shared.every((part) => parts.has(part))
 }
 
-/** The part of an offset that Java's connector and earlier versions do not have, and pass over. */
+/** The part of an offset that the Java connector and earlier versions do not have, and ignore. */
 export function landmarksOffset(landmarks: Landmarks): SourceMap {
   return landmarks.last === null ? {} : { landmarks: JSON.stringify(landmarks) }
 }
@@ -58,7 +58,7 @@ export function landmarksOf({ landmarks }: SourceMap): Landmarks {
     const found = { ...NO_LANDMARKS, ...(JSON.parse(String(landmarks)) as Partial<Landmarks>) }
     if ([found.first, found.last, ...found.earlier].every(isLandmark)) return found
   } catch {}
-  throw new Error('The field "landmarks" of the offset is not as the connector has written it. Leave it out.')
+  throw new Error('The field "landmarks" of the offset is invalid. Omit it.')
 }
 
 function isLandmark(one: Landmark | null): boolean {

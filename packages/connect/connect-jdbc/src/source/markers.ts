@@ -1,7 +1,7 @@
 import type { Column } from '../database/database.ts'
 import { readsNumbers, readsTimes, type SourceConfig } from './source-config.ts'
 
-/** The columns that tell which rows are new. */
+/** The columns that identify new rows. */
 export interface Markers {
   readonly number: Column | null
   readonly times: readonly Column[]
@@ -31,16 +31,16 @@ function numberColumn(
   const name = config['incrementing.column.name']
   const column = name === '' ? columns.find(({ isAutomatic }) => isAutomatic) : named(name, 'incrementing.column.name')
   if (column === undefined)
-    throw new Error(`${table} has no column that the database counts up. Name one in incrementing.column.name.`)
+    throw new Error(`${table} has no auto-increment column. Name one in incrementing.column.name.`)
   // SQLite does not know the types of expressions.
   if (column.kind !== 'integer' && column.kind !== 'decimal' && column.type !== '')
     throw new Error(
-      `The column ${column.name} of ${table} has the type ${column.type}, but incrementing columns must be whole numbers.`,
+      `The column ${column.name} of ${table} has the type ${column.type}, but incrementing columns must be integers.`,
     )
   return column
 }
 
-/** Throws if rows could be left out because a column of the mode is null. */
+/** Throws if rows could be missed because a column of the mode is null. */
 export function checkNotNull({ number, times }: Markers, table: string): void {
   const problem = (name: string): Error =>
     new Error(

@@ -20,7 +20,7 @@ export interface Start {
 
 export const BEGINNING: Position = { number: null, time: null }
 
-/** The source partition of a table or query. These maps and those of the offsets are the ones of Java's connector, so that either can go on where the other was. */
+/** The source partition of a table or query. Partitions and offsets have the format of the Java connector, so that either can resume from the other. */
 export function partitionOf(selection: Selection, isBulk: boolean): SourceMap {
   if (!isTable(selection)) return { query: 'query' }
   return isBulk ? { table: selection.name } : { protocol: '1', table: plainName(selection) }
@@ -69,7 +69,7 @@ export function checkPosition({
     )
 }
 
-/** The last committed position. Older versions of Java's connector have left the schema out. */
+/** The last committed position. Older versions of the Java connector omitted the schema. */
 export async function committedPosition(
   { offset }: Pick<SourceContext<SourceConfig>, 'offset'>,
   selection: Selection,

@@ -3,10 +3,10 @@ import type { Column, ReadValue } from '../database/database.ts'
 import { dateTimeText, type Moment, parseDateTime, unitsOf } from '../times.ts'
 import type { SourceConfig } from './source-config.ts'
 
-/** Makes values of records of the rows of a table or query. */
+/** Converts the rows of a table or query to record values. */
 export type RowSchema = (row: readonly ReadValue[]) => Data
 
-/** `name` is that of the struct: the table. A row whose values the usual schema has no room for gets one of its own. */
+/** `name` is that of the struct: the table. A row whose values do not fit the usual schema gets its own. */
 export function rowSchema(name: string | null, columns: readonly Column[], config: SourceConfig): RowSchema {
   const conversions = columns.map((column) => conversion(column, config))
   const usual = structOf(name, columns, conversions)
@@ -52,7 +52,7 @@ function schemaOf({ isOptional }: Column, given: Conversion): Schema {
 type Conversion = Pick<Schema, 'name' | 'version' | 'parameters' | 'values'> & {
   readonly type: SchemaType
   readonly decode: (value: NonNullable<ReadValue>) => unknown
-  /** For the values that the type has no room for. */
+  /** For values that do not fit the type. */
   readonly larger?: Larger
 }
 
@@ -103,7 +103,7 @@ function integer(value: ReadValue): number | bigint {
   return Number.isSafeInteger(number) ? number : BigInt(String(value))
 }
 
-/** MySQL's BIGINT UNSIGNED goes on where int64 ends. */
+/** MySQL's BIGINT UNSIGNED exceeds the range of int64. */
 const UNSIGNED: Larger = {
   isNeeded: (value) => value.length > MAX_DIGITS && BigInt(value) >= 2n ** 63n,
   conversion: {
@@ -122,7 +122,7 @@ function decimalConversion({ size, scale }: Column, config: SourceConfig): Conve
   const older = config['numeric.precision.mapping'] ? 'precision_only' : 'none'
   const mapping = config['numeric.mapping'] ?? older
   if (mapping === 'best_fit_eager_double' && scale !== 0) return FLOAT64
-  // The column takes any number of digits after the point, which a decimal of Kafka Connect cannot.
+  // The column has a variable scale, which a Kafka Connect decimal cannot have.
   if (size === undefined || scale === undefined) return TEXT
   if (mapping !== 'none' && scale === 0 && size <= MAX_DIGITS)
     return { type: size > 9 ? 'int64' : size > 4 ? 'int32' : size > 2 ? 'int16' : 'int8', decode: integer }
@@ -158,7 +158,7 @@ function timeOfDay(value: ReadValue): number {
   return (sign === '-' ? -1 : 1) * (ms + Number(fraction.padEnd(3, '0').slice(0, 3)))
 }
 
-/** MySQL's TIME has up to 838 hours, and an int32 room for the milliseconds of 596. */
+/** MySQL's TIME has up to 838 hours, but an int32 holds the milliseconds of only 596. */
 const LONG_TIME: Larger = {
   isNeeded: (value) => /^-?\d{3}:/.test(value) && Math.abs(timeOfDay(value)) > MAX_INT32,
   conversion: {

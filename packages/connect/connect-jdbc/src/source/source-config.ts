@@ -8,50 +8,50 @@ export const SOURCE_KEYS = {
     oneOf: ['bulk', 'incrementing', 'timestamp', 'timestamp+incrementing'],
     importance: 'HIGH',
     group: 'Mode',
-    doc: 'Which rows are read: all of them each time (bulk), those with a greater number, those with a later time, or both.',
+    doc: 'Which rows each poll reads: all of them (bulk), those with a greater incrementing value, those with a later timestamp, or both.',
   },
   'incrementing.column.name': {
     type: 'STRING',
     default: '',
     group: 'Mode',
-    doc: 'A column whose value is greater in each new row. Default: the one that the database counts up.',
+    doc: 'A strictly increasing column that identifies new rows. Default: the auto-increment column.',
   },
   'timestamp.column.name': {
     type: 'LIST',
     default: [],
     group: 'Mode',
-    doc: 'The column with the time of the last change of a row. Of several columns the first that is not null counts.',
+    doc: 'The column with the time of the last change of a row. If several are listed, the first that is not null is used.',
   },
   'timestamp.initial': {
     type: 'LONG',
     default: null,
     group: 'Mode',
-    doc: 'Begin with changes after this time, in milliseconds since 1970; -1 is now. Default: with the oldest row.',
+    doc: 'Start with changes after this timestamp, in milliseconds since 1970; -1 is now. Default: the oldest row.',
   },
   'timestamp.delay.interval.ms': {
     type: 'LONG',
     default: 0,
     least: 0,
     group: 'Mode',
-    doc: 'Read rows only when their time is so long ago. Set it to more than the longest transaction takes, because rows that are committed later than others may have an earlier time.',
+    doc: 'Read rows only when their timestamp is at least this old. Set it higher than the duration of the longest transaction, because rows that are committed later than others may have an earlier timestamp.',
   },
   'validate.non.null': {
     type: 'BOOLEAN',
     default: true,
     group: 'Mode',
-    doc: 'Refuse to start if the columns of the mode may be null. Rows with null there are never read.',
+    doc: 'Refuse to start if the incrementing or timestamp columns are nullable. Rows with a null there are never read.',
   },
   query: {
     type: 'STRING',
     default: '',
     group: 'Mode',
-    doc: 'Read the result of this query instead of tables. The connector puts its own conditions around it.',
+    doc: 'Read the result of this query instead of tables. The connector wraps it in its own conditions.',
   },
   'query.suffix': {
     type: 'STRING',
     default: '',
     group: 'Mode',
-    doc: 'Put behind each statement. With mode=timestamp a LIMIT can lose rows that share their time.',
+    doc: 'Appended to each query. With mode=timestamp a LIMIT can lose rows that have the same timestamp.',
   },
   'table.whitelist': {
     type: 'LIST',
@@ -64,32 +64,32 @@ export const SOURCE_KEYS = {
     type: 'LIST',
     default: [],
     group: 'Database',
-    doc: 'Regular expressions for the whole names of the tables to read, such as sales\\..*.',
+    doc: 'Regular expressions that match the full names of the tables to read, such as sales\\..*.',
   },
   'table.exclude.list': {
     type: 'LIST',
     default: [],
     group: 'Database',
-    doc: 'Regular expressions for the whole names of tables that are not read.',
+    doc: 'Regular expressions that match the full names of the tables to exclude.',
   },
   'schema.pattern': {
     type: 'STRING',
     default: null,
     group: 'Database',
-    doc: 'The schemas with tables to read, where % stands for any text and _ for a character.',
+    doc: 'The schemas with tables to read, as a LIKE pattern: % matches any string and _ one character.',
   },
   'table.types': {
     type: 'LIST',
     default: ['TABLE'],
     group: 'Database',
-    doc: 'What counts as a table, such as TABLE,VIEW.',
+    doc: 'The table types to read, such as TABLE,VIEW.',
   },
   'table.poll.interval.ms': {
     type: 'LONG',
     default: 60_000,
     least: 1,
     group: 'Connector',
-    doc: 'How often the connector looks for new tables.',
+    doc: 'How often the connector checks for new tables.',
   },
   'poll.interval.ms': {
     type: 'INT',
@@ -97,7 +97,7 @@ export const SOURCE_KEYS = {
     least: 0,
     importance: 'HIGH',
     group: 'Connector',
-    doc: 'The pause between two looks at a table.',
+    doc: 'The time between two polls of a table.',
   },
   'batch.max.rows': {
     type: 'INT',
@@ -110,14 +110,14 @@ export const SOURCE_KEYS = {
     type: 'STRING',
     importance: 'HIGH',
     group: 'Connector',
-    doc: 'Put before the name of a table to get that of its topic. With a query it is the whole name.',
+    doc: 'Prepended to the table name to form the topic name. With a query it is the full topic name.',
   },
   'numeric.mapping': {
     type: 'STRING',
     default: null,
     oneOf: ['none', 'precision_only', 'best_fit', 'best_fit_eager_double'],
     group: 'Connector',
-    doc: 'What becomes of NUMERIC columns: decimals (none), whole numbers where they fit (precision_only), also floats with up to 18 digits (best_fit), or floats for all with a point.',
+    doc: 'How NUMERIC columns are mapped: to decimals (none), to integers where they fit (precision_only), also to floats with up to 18 digits (best_fit), or to floats for all with a fractional part.',
   },
   'numeric.precision.mapping': {
     type: 'BOOLEAN',
@@ -137,22 +137,22 @@ export const SOURCE_KEYS = {
       'nanos_iso_datetime_string',
     ],
     group: 'Connector',
-    doc: "How times are written: as Kafka Connect's Timestamp, which has milliseconds, or with more digits as a number or text.",
+    doc: "How timestamps are written: as Kafka Connect's Timestamp, which has millisecond precision, or more precisely as a number or string.",
   },
   'max.buffer.size': ignored('INT', 'rows are read when there is room for them'),
   'poll.linger.ms': ignored('LONG', 'records are written as soon as they are read'),
-  'query.retry.attempts': ignored('STRING', 'a failed query is tried again until it succeeds'),
+  'query.retry.attempts': ignored('STRING', 'a failed query is retried until it succeeds'),
   'query.masked': ignored('STRING', 'queries are not written to the log'),
   'transaction.isolation.mode': ignored('STRING', 'a statement reads what is committed when it begins'),
   'table.monitoring.startup.polling.limit.ms': ignored('LONG', 'the tables are known before tasks start'),
 } as const satisfies ConfigKeys
 
-/** What a task gets besides the settings of the connector: the names of its tables, as Java's connector writes them. */
+/** What a task gets besides the settings of the connector: the names of its tables, as the Java connector writes them. */
 export const TABLES = 'tables'
 
 export type SourceConfig = ConfigOf<typeof SOURCE_KEYS>
 
-/** Settings that would change which rows are read, and that this connector does not have. */
+/** Unsupported settings that would change which rows are read. */
 const REFUSED: Readonly<Record<string, string>> = {
   'timestamp.columns.mapping': 'run a connector for the tables with other columns',
   'incrementing.column.mapping': 'run a connector for the tables with other columns',
@@ -181,9 +181,9 @@ export function sourceProblems(config: SourceConfig, properties: Properties): re
     problem('table.blacklist', 'table.whitelist and table.blacklist cannot be combined.')
   for (const key of ['table.include.list', 'table.exclude.list'] as const)
     for (const pattern of config[key])
-      if (patternOf(pattern) === null) problem(key, `"${pattern}" is not a regular expression.`)
+      if (patternOf(pattern) === null) problem(key, `"${pattern}" is not a valid regular expression.`)
   for (const [key, fix] of Object.entries(REFUSED))
-    if ((properties[key] ?? '').trim() !== '') problem(key, `This connector does not have ${key}: ${fix}.`)
+    if ((properties[key] ?? '').trim() !== '') problem(key, `This connector does not support ${key}: ${fix}.`)
   return problems
 }
 

@@ -8,7 +8,7 @@ export interface RowFinder {
   has(landmark: Landmark): Promise<boolean>
 }
 
-/** Where reading goes on: at the position, at the beginning, or behind the last of the landmarks. */
+/** Where reading resumes: at the position, at the beginning, or after the last of the landmarks. */
 export interface Verdict {
   readonly goOn: 'position' | 'beginning' | 'landmark'
   readonly landmarks: Landmarks
@@ -45,12 +45,12 @@ export function landmarksAfter(landmarks: Landmarks, before: Landmark | null, la
   return { ...landmarks, first: landmarks.first ?? last, last, earlier }
 }
 
-/** Finds out whether the position is valid in the table that has the name now. In doubt rows are read again. */
+/** Checks whether the position is valid in the table that currently has the name. If in doubt, rows are read again. */
 export async function checkTable(landmarks: Landmarks, checked: Checked): Promise<Verdict> {
   const { identity, rows, isCounted, current } = checked
   const { first, last, earlier } = landmarks
   const valid: Verdict = { goOn: 'position', landmarks: { ...(current?.last ? current : landmarks), identity } }
-  // A position without landmarks counts for the table that is there.
+  // A position without landmarks applies to the current table.
   if (first === null || last === null) return valid
   const anew: Verdict = { goOn: 'beginning', landmarks: { ...NO_LANDMARKS, identity } }
   const behind = (row: Landmark): Verdict => ({

@@ -67,7 +67,7 @@ function likePattern(pattern: string): RegExp {
   return new RegExp(`^${text}$`)
 }
 
-/** Divides the tables among tasks. There is always a task, so that somebody looks for new tables. */
+/** Distributes the tables among tasks. There is always one task, which checks for new tables. */
 export function taskTables(database: Database, tables: readonly TableName[], most: number): readonly Properties[] {
   const count = Math.max(Math.min(tables.length, most), 1)
   return Array.from({ length: count }, (_, task) => {
@@ -79,7 +79,7 @@ export function taskTables(database: Database, tables: readonly TableName[], mos
   })
 }
 
-/** Reads the names back. A comma in a quoted name does not separate. */
+/** Parses the names. A comma in a quoted name is not a separator. */
 export function tablesOfTask(properties: Properties): readonly TableName[] {
   const names = (properties[TABLES] ?? '').match(/(?:"(?:[^"]|"")*"|`(?:[^`]|``)*`|[^,"`])+/g) ?? []
   return names.map((text) => tableOf(nameParts(text)))

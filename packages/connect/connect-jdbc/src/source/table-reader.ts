@@ -24,13 +24,13 @@ interface Version {
 }
 
 const SLOW_LOOKUP_MS = 1_000
-/** The pause after a slow lookup, in multiples of its duration. */
+/** The backoff after a slow lookup, in multiples of its duration. */
 const SLOW_LOOKUP_PAUSES = 50
 const HINT_INTERVAL_MS = 60_000
-/** Clocks of computers differ less, and time zones more. */
+/** More than the clock skew between machines, and less than the difference between time zones. */
 const CLOCK_DIFFERENCE_MS = 10 * 60_000
 
-/** Reads what is new in a table or query, again and again. */
+/** Polls a table or query for new rows. */
 export class TableReader {
   readonly selection: Selection
   private readonly config: SourceConfig
@@ -61,7 +61,7 @@ export class TableReader {
     return isTable(this.selection) ? plainName(this.selection) : 'the query'
   }
 
-  /** The new rows, as records. If it ends early, the next call goes on after the records that were returned. Null if there is no such table. */
+  /** The new rows, as records. If it ends early, the next call resumes after the records that were returned. Null if there is no such table. */
   async read(database: Database): Promise<AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null> {
     const { selection } = this
     this.seen = null
@@ -78,7 +78,7 @@ export class TableReader {
     })
   }
 
-  /** Whether the table is gone or another one since the last query began. */
+  /** Whether the table was dropped or replaced since the last query began. */
   async hasChanged(database: Database): Promise<boolean> {
     const { selection, seen } = this
     if (seen === null) return false
@@ -91,7 +91,7 @@ export class TableReader {
     return this.lastHint
   }
 
-  /** The source partition and the position at which the table begins, so that a restart before the first row goes on there. */
+  /** The source partition and the position at which the table begins, so that a restart before the first row resumes there. */
   get start(): SourcePosition {
     return { sourcePartition: partitionOf(this.selection, false), sourceOffset: this.offset }
   }
@@ -149,7 +149,7 @@ export class TableReader {
       const landmark = (values: readonly ReadValue[]): Landmark =>
         landmarkOf(rowOf(values, columns.length, markers), columns)
       let found: Landmark | null = null
-      // To end a query early would end a connection to MySQL.
+      // Aborting a query would close a connection to MySQL.
       for await (const page of database.read({ sql: `${select} ${rest}`, columns, pageRows: 100 }))
         found ??= page.map(landmark).find(isWanted) ?? null
       return found
@@ -174,7 +174,7 @@ export class TableReader {
     }
   }
 
-  /** Rows whose time is far in the future wait until it has passed. Most often the column has the time of local clocks. */
+  /** Rows with a timestamp far in the future wait until it has passed. Usually the column holds local times. */
   private async lookAhead(database: Database, time: string, markers: Markers): Promise<void> {
     if (Date.now() < this.hintDueMs) return
     this.hintDueMs = Date.now() + HINT_INTERVAL_MS
@@ -185,7 +185,7 @@ export class TableReader {
     this.lastHint = null
     for await (const page of database.read({ sql, columns: [], pageRows: 1 }))
       for (const [found] of page)
-        this.lastHint = `${this.name} has rows of the future, such as ${String(found)}, which are only read when their time has passed. If these are local times, set db.timezone, which is ${zone}`
+        this.lastHint = `${this.name} has rows with future timestamps, such as ${String(found)}, which are only read when their time has passed. If these are local times, set db.timezone, which is ${zone}`
   }
 
   private async *records(
@@ -195,7 +195,7 @@ export class TableReader {
   ): AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> {
     if (moved.length > 0) yield moved
     const zone = zoneOf(markers, this.config)
-    /** Only the next row shows whether a row is the last one with its time. */
+    /** Only the next row shows whether a row is the last one with its timestamp. */
     let held: Row | null = null
     /** The row at the position. */
     let passed: Row | null = null
@@ -206,7 +206,7 @@ export class TableReader {
       // A digest of every row would cost too much: those at the end of each page are enough.
       if (this.hasLandmarks && (at === 0 || this.landmarks.first === null))
         this.mark(landmarksAfter(this.landmarks, passed && landmarkOf(passed, columns), landmarkOf(row, columns)))
-      // Rows that share a time are read again together, unless a number tells them apart.
+      // Rows that share a timestamp are read again together, unless an incrementing column distinguishes them.
       if (markers.number !== null || next?.time !== row.time || next === null) {
         this.position = positionAt(row, zone)
         passed = row
@@ -242,7 +242,7 @@ export class TableReader {
     ].join(' ')
   }
 
-  /** Leaves out rows whose time has not passed yet in the digits that the column keeps: others may still get the same time. */
+  /** Excludes rows whose timestamp has not passed yet at the precision of the column: others may still get the same timestamp. */
   private async lateRows(database: Database, time: string | null, markers: Markers): Promise<readonly string[]> {
     if (time === null) return []
     const now = parseDateTime(await database.now()) as Moment
@@ -265,13 +265,13 @@ export class TableReader {
 
 const TEXT: Column = { name: '', kind: 'text', type: 'text', isOptional: true, isAutomatic: false }
 
-/** The SQL for the columns of the mode, and a query for all rows, which has them behind the others. */
+/** The SQL for the columns of the mode, and a query for all rows, which has them after the other columns. */
 function expressionsOf(database: Database, selection: Selection, { columns, markers }: Version) {
   const number = markers.number === null ? null : database.quote(markers.number.name)
   const times = markers.times.map((column) => database.timeExpression(column))
   const time = times.length > 1 ? `COALESCE(${times.join()})` : (times[0] ?? null)
   const order = [time, number].flatMap((expression) => expression ?? [])
-  // The names must not be those of columns, which the conditions mean.
+  // The aliases must not shadow the columns that the conditions refer to.
   const selected = [...columns.map(({ name }) => database.quote(name)), ...order].map(
     (one, at) => `${one} AS millrace_${at}`,
   )

@@ -150,7 +150,7 @@ export function describeSink(open: () => Promise<Place>): void {
       await run.put([record('loose_keys', 'a', 'first'), record('loose_keys', 'b', 'first')])
       await run.put([record('loose_keys', 'A', 'other'), record('loose_keys', 'b', 'second')])
       expect(run.rejected.map(({ error }) => error.message)).toEqual([
-        expect.stringMatching(/The key differs from that of another row, but code takes both for the same/),
+        expect.stringMatching(/The key differs from that of another row, but code treats both as equal/),
       ])
       await run.put([record('loose_keys', 'A', null), record('loose_keys', 'B', null)])
       await using updating = await runSink(jdbcSink, config({ 'insert.mode': 'update' }))

@@ -91,7 +91,7 @@ export function describeSource(open: () => Promise<Place>): void {
       await place.ask(`INSERT INTO berlin VALUES (1, '${local}')`)
       const given = config('berlin', { mode: 'timestamp', 'timestamp.column.name': 'at' })
       const run = await runSource(jdbcSource, given)
-      await expect.poll(() => run.told.statuses[0]).toMatch(/berlin has rows of the future, .*db\.timezone/)
+      await expect.poll(() => run.told.statuses[0]).toMatch(/berlin has rows with future timestamps, .*db\.timezone/)
       await run.stop()
       await using right = await runSource(jdbcSource, { ...given, 'db.timezone': 'Etc/GMT-2' })
       expect(valuesOf(await right.take(1), 'id')).toEqual([1])

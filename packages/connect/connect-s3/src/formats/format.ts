@@ -2,9 +2,9 @@ import type { Data, Schema } from '@millrace/connect'
 
 /** Turns records into the bytes of one file. */
 export interface Encoder {
-  /** About how much memory the records need that were added since the last `encode`. */
+  /** The approximate memory used by the records that were added since the last `encode`. */
   readonly heldBytes: number
-  /** When `heldBytes` is so large, `encode` should be called. */
+  /** When `heldBytes` reaches this size, `encode` should be called. */
   readonly blockBytes: number
   /** Whether the file has a place for the offsets of its records. Default: no. */
   readonly tellsOffsets?: boolean
@@ -18,9 +18,9 @@ export interface Encoder {
   end(offsets: string | null): readonly Uint8Array[]
 }
 
-/** A format of files. */
+/** A file format. */
 export interface Format {
-  /** How the names of the files end, such as `.json.gz`. */
+  /** The file extension, such as `.json.gz`. */
   readonly extension: string
   /** Whether a file has one schema, by which all of its records are written. */
   readonly hasSchema: boolean

@@ -4,7 +4,7 @@ import type { ConvertedType, FieldRepetitionType, ParquetType, SchemaElement } f
 /** Turns a value of a connector into the one for the library that writes Parquet. Throws if it does not fit the schema. */
 export type ToParquet = (value: unknown) => unknown
 
-/** More digits are unknown to most programs that read Parquet. */
+/** Most Parquet readers do not support more digits. */
 const USUAL_PRECISION = 38
 
 /** The elements of Parquet's schema for a field, the field itself first. */
@@ -123,7 +123,7 @@ function structOf({ fields = [] }: Schema, rule: NullRule): ToParquet {
   }
 }
 
-/** The library takes decimals as whole numbers, without their points. */
+/** The library takes decimals as unscaled integers. */
 function decimalOf(schema: Schema): ToParquet {
   const [scale, precision] = [scaleOf(schema), precisionOf(schema)]
   const limit = 10n ** BigInt(precision)

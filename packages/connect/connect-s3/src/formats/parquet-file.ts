@@ -29,7 +29,7 @@ interface Layout {
   readonly elements: readonly SchemaElement[]
   readonly columns: readonly string[]
   readonly row: ToParquet
-  /** With it programs that know Avro, and the source of this package, find the whole schema again. */
+  /** It lets readers that know Avro, and the source of this package, recover the full schema. */
   readonly avro: string
 }
 
@@ -110,7 +110,7 @@ class ParquetEncoder implements Encoder {
     return [...last, ...this.taken()]
   }
 
-  /** What was written. The writer uses its buffer again, and knows its position in the file. */
+  /** What was written. The writer reuses its buffer, and knows its position in the file. */
   private taken(): readonly Uint8Array[] {
     const bytes = this.bytes.getBytes().slice()
     this.bytes.index = 0
@@ -118,7 +118,7 @@ class ParquetEncoder implements Encoder {
   }
 }
 
-/** About how much memory a value needs. */
+/** The approximate memory that a value needs. */
 function memoryOf(value: unknown): number {
   if (typeof value === 'string') return 16 + value.length
   if (typeof value !== 'object' || value === null) return 8

@@ -3,12 +3,12 @@ import { type Data, encodeValue, type ValueRules } from '@millrace/connect'
 import type { Encoder, Format } from './format.ts'
 
 export interface TextOptions {
-  /** 1 to 9, or -1 for the usual one. Null: the files are not compressed. */
+  /** 1 to 9, or -1 for the default level. Null: the files are not compressed. */
   readonly gzipLevel: number | null
 }
 
 const PLAIN_BLOCK_BYTES = 64 << 10
-/** Each block is compressed on its own, and larger ones become smaller. */
+/** Each block is compressed on its own, and larger ones compress better. */
 const GZIP_BLOCK_BYTES = 1 << 20
 
 /** A line of JSON for each record. */

@@ -4,7 +4,7 @@ import { isTemporary, reasonOf, type S3Error } from '../connection.ts'
 import { markOf, nameIn, nameStart, TOPIC_ID } from '../object-names.ts'
 import type { SinkConfig } from './sink-config.ts'
 
-/** The objects of a topic, which may have the folder of an earlier one with its name. */
+/** The objects of a topic, which may have the directory of an earlier one with its name. */
 export interface Archive {
   readonly topicId: string
   /** See `ObjectName`. */
@@ -19,7 +19,7 @@ export interface ArchivePlace {
 }
 
 /**
- * Looks whether the bucket has objects of an earlier topic with the same name, which the new one must not replace: the names of its own objects have a mark then.
+ * Checks whether the bucket has objects of an earlier topic with the same name, which the new one must not replace: its own object names then get a mark.
  * `folder` is that of the first record that the task stores of the partition.
  */
 export async function findArchive(
@@ -33,17 +33,17 @@ export async function findArchive(
     if (isTemporary(error))
       throw Object.assign(new Error(`S3 cannot be reached: ${reasonOf(error)}`), { retriable: true })
     if (!isNeverAnswered(error as S3Error))
-      throw new Error(`S3 has refused a request: ${reasonOf(error)}`, { cause: error })
-    const fix = 'the sink needs s3:ListBucket and s3:GetObject to keep the objects of a topic that is created again'
-    place.log.warn({ topic: record.source.topic, error, fix }, 'objects of an earlier topic cannot be looked for')
+      throw new Error(`S3 rejected a request: ${reasonOf(error)}`, { cause: error })
+    const fix = 'the sink needs s3:ListBucket and s3:GetObject to keep the objects of a recreated topic'
+    place.log.warn({ topic: record.source.topic, error, fix }, 'cannot check for objects of an earlier topic')
     return { topicId, mark: '' }
   }
 }
 
-/** S3 answers these with the same status as a missing right. */
+/** S3 returns these with the same status as a missing permission. */
 const NOT_AUTHENTICATED = /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|RequestTimeTooSkewed)$/
 
-/** Whether the sink may not ask, or the service cannot tell. After any other error a later upload can succeed, and must not replace objects that were not seen. */
+/** Whether the request is denied or unsupported. After any other error a later upload can succeed, and must not replace objects that were not seen. */
 function isNeverAnswered({ name, $metadata }: S3Error): boolean {
   return [403, 405, 501].includes($metadata?.httpStatusCode ?? 0) && !NOT_AUTHENTICATED.test(name)
 }
@@ -57,7 +57,7 @@ async function findMark(
   const { source, topic, offset } = record
   const own = markOf(topicId)
   const inTopic = (root === '' ? '' : root + slash) + topic + slash
-  // With folders by time, the first ones of the topic have its oldest objects.
+  // With time-based partitioning, the first directories of the topic have its oldest objects.
   for (const Prefix of [inTopic + folder + slash + nameStart(source, plus), inTopic]) {
     let found: readonly { readonly Key: string; readonly mark: string }[] = []
     // The objects of other partitions can fill many pages before the first one of this partition.
@@ -73,7 +73,7 @@ async function findMark(
     if (first === undefined) continue
     const { Metadata = {} } = await client.send(new HeadObjectCommand({ Bucket, Key: first.Key }))
     const known = Metadata[TOPIC_ID]
-    // Older versions did not write the id. Whoever goes on in a topic has written its objects; a new one begins at 0.
+    // Older versions did not write the ID. A task that resumes in a topic has written its objects; a new topic starts at 0.
     return known === topicId || (known === undefined && offset > 0) ? '' : own
   }
   return ''

@@ -12,12 +12,12 @@ export interface Leftovers {
   readonly client: S3Client
   readonly config: SinkConfig
   readonly log: Logger
-  /** How the names of its objects end, such as `.keys.avro`. Another sink may store the same topic in another format. */
+  /** The extensions of its objects, such as `.keys.avro`. Another sink may store the same topic in another format. */
   readonly endings: readonly string[]
 }
 
 /**
- * Removes the unfinished uploads of the tasks that had these partitions before. Otherwise they would be paid for and never seen. A task that has lost a
+ * Aborts the incomplete multipart uploads of the previous owners of these partitions. Otherwise they would be paid for and never seen. A task that has lost a
  * partition without knowing it cannot complete its uploads after that.
  */
 export async function removeLeftovers(
@@ -30,7 +30,7 @@ export async function removeLeftovers(
     const name = Key.slice(Key.lastIndexOf(slash) + slash.length)
     if (!own.has(name.slice(0, name.lastIndexOf(plus))) || !endings.some((one) => name.endsWith(one))) continue
     await client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId }))
-    log.info({ key: Key }, 'unfinished upload of an earlier task removed')
+    log.info({ key: Key }, 'incomplete upload of an earlier task removed')
   }
 }
 

@@ -14,7 +14,7 @@ import { OFFSETS, TOPIC_ID } from '../object-names.ts'
 import { RecordOffsets } from '../record-offsets.ts'
 import type { Patience, Uploads } from './uploads.ts'
 
-/** S3 takes no smaller parts, except the last one of an object. */
+/** The minimum part size of S3, except for the last part of an object. */
 export const MIN_PART_BYTES = 5 << 20
 const MAX_PARTS = 10_000
 const LAST_PARTS = 10
@@ -36,11 +36,11 @@ export interface ObjectParts {
   readonly patience: Patience
   readonly settings: ObjectSettings
   readonly topicId: string
-  /** Whether other objects are open beside it, whose records take turns with its own. */
+  /** Whether other objects are open at the same time, whose records interleave with its own. */
   readonly isBesideOthers: () => boolean
 }
 
-/** The longest text of offsets in the metadata of an object, which has 2 KB at most. */
+/** The maximum length of the offsets in the object metadata, which is limited to 2 KB. */
 const MAX_METADATA = 1_500
 
 /** An object while it is written. It is not visible before `finish`. */
@@ -82,7 +82,7 @@ export class ObjectWriter {
     return (offset) => this.add(add, offset)
   }
 
-  /** Makes its memory smaller. Returns false if that is not possible. */
+  /** Reduces its memory use. Returns false if that is not possible. */
   shrink(): boolean {
     const before = this.bytes
     this.take(() => this.parts.encoder.encode())
@@ -113,7 +113,7 @@ export class ObjectWriter {
     if (settings.tagsObjects) await this.tag()
   }
 
-  /** Forgets the object. It does not appear in the bucket if it is not complete. */
+  /** Discards the object. It does not appear in the bucket if it is not complete. */
   async abandon(): Promise<void> {
     const { uploads, patience } = this.parts
     uploads.heldBytes -= this.bytes
@@ -155,14 +155,14 @@ export class ObjectWriter {
     })
   }
 
-  /** Tells the task how much memory a step has taken or freed. */
+  /** Reports to the task how much memory a step has used or freed. */
   private counted(step: () => void): void {
     const before = this.bytes
     step()
     this.parts.uploads.heldBytes += this.bytes - before
   }
 
-  /** Null if they follow each other, or if that does not matter. */
+  /** Null if they are consecutive, or if that does not matter. */
   private toldOffsets(): string | null {
     const { offsets } = this
     return offsets === null || offsets.isWhole || !this.parts.isBesideOthers() ? null : String(offsets)
@@ -187,7 +187,7 @@ export class ObjectWriter {
   private sendPart(bytes: number): void {
     this.addHead()
     const upload = this.upload ?? this.begin()
-    // An error is that of the parts, which wait for it.
+    // An error surfaces in the parts, which wait for it.
     upload.catch(() => undefined)
     this.upload = upload
     const { uploads, patience } = this.parts
@@ -212,7 +212,7 @@ export class ObjectWriter {
     const { UploadId = '' } = await uploads.send(
       0,
       async (client, signal) => {
-        // The parts get this checksum then. AWS's own uploader names it, and some rules of buckets ask for it.
+        // The parts then get this checksum. AWS's own uploader specifies it, and some bucket configurations require it.
         const hasChecksums = (await client.config.requestChecksumCalculation()) === 'WHEN_SUPPORTED'
         const checksum = hasChecksums && ({ ChecksumAlgorithm: 'CRC32' } as const)
         return client.send(
@@ -234,7 +234,7 @@ export class ObjectWriter {
         try {
           await client.send(complete, signal)
         } catch (error) {
-          // An earlier attempt may have succeeded without an answer.
+          // An earlier attempt may have succeeded without a response.
           if ((error as Error).name !== 'NoSuchUpload') throw error
           const { ContentLength } = await client.send(new HeadObjectCommand(this.place), signal)
           if (ContentLength !== this.sentBytes) throw error

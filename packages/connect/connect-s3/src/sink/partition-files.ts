@@ -27,15 +27,15 @@ export interface FilesParts {
   readonly stored: () => void
 }
 
-/** Objects that are open together and end together. */
+/** Objects that are open together and are rotated together. */
 interface Generation extends Progress {
   /** The offset after the last record before them. */
   readonly from: number
   records: number
   latestFolderMs: number
-  /** The open objects in each folder, of each schema. */
+  /** The open objects in each directory, of each schema. */
   readonly folders: Map<string, RecordObjects[]>
-  /** The schema of the last object that was begun in each folder. */
+  /** The schema of the last object that was opened in each directory. */
   readonly newest: Map<string, Schema | null>
 }
 
@@ -47,9 +47,9 @@ interface Ended {
 }
 
 /**
- * The objects of one partition of a topic. All that are open end together, so that everything before one offset is stored and can be committed.
+ * The objects of one partition of a topic. All that are open are rotated together, so that everything before one offset is stored and can be committed.
  *
- * After a crash the records since the committed offset come again. An object has the name of its first record, so that it replaces the one that began with
+ * After a crash the records since the committed offset are redelivered. An object is named after its first record, so it replaces the one that began with
  * the same record. That leaves each record in one object, wherever the new ones end, if only objects between two commits can be there already. Therefore
  * the next objects appear in the bucket when the offset of the ones before them is committed.
  */
@@ -67,7 +67,7 @@ export class PartitionFiles {
   private ended: Ended[] = []
   private storedUpTo = 0
   private committedUpTo = 0
-  /** The offset after the last objects that have ended. */
+  /** The offset after the last rotated objects. */
   private lastEnd = 0
   private waiting: (PromiseWithResolvers<void> & { readonly offset: number })[] = []
 
@@ -88,12 +88,12 @@ export class PartitionFiles {
     return this.open === null ? [] : objectsOf(this.open).flatMap(({ writers }) => writers)
   }
 
-  /** Whether the next objects to end can appear at once. */
+  /** Whether the next objects to be rotated can appear immediately. */
   get isCommitted(): boolean {
     return this.committedUpTo >= this.lastEnd
   }
 
-  /** The folder of a record, below that of its topic. Throws if the record lacks what decides it. */
+  /** The directory of a record, below that of its topic. Throws if the record lacks what determines it. */
   folderOf(record: SinkRecord, timeMs = this.parts.timeOf(record)): Folder {
     return isTombstone(record) ? this.tombstones : this.parts.partitioner(record, timeMs)
   }
@@ -113,13 +113,13 @@ export class PartitionFiles {
     if (rotation.isFull(open)) this.end()
   }
 
-  /** Ends the objects if their time has come although there are no records. */
+  /** Rotates the objects if they are due although there are no records. */
   endIfDue(nowMs: number): void {
     const isDue = this.open !== null && this.parts.rotation.isDue(this.open, nowMs)
     if (isDue || this.openObjects.some(({ isFull }) => isFull)) this.end()
   }
 
-  /** Ends the open objects. They are sent while the next records come. */
+  /** Rotates the open objects. They are uploaded while the next records arrive. */
   end(): void {
     const { open, next } = this
     if (open === null) return
@@ -133,13 +133,13 @@ export class PartitionFiles {
         this.parts.stored()
       }),
     }
-    // `Uploads` knows of errors that no repetition can help.
+    // `Uploads` tracks non-retriable errors.
     ended.finished.catch(() => undefined)
     this.ended.push(ended)
     this.lastEnd = next
   }
 
-  /** Ends the objects, and goes on at an earlier offset. Returns false, and stays where it is, until they are committed: new ones may get their names. */
+  /** Rotates the objects, and resumes at an earlier offset. Returns false, and stays where it is, until they are committed: new ones may get their names. */
   rewind(offset: number): boolean {
     this.end()
     if (!this.isCommitted) return false
@@ -148,14 +148,14 @@ export class PartitionFiles {
     return true
   }
 
-  /** The group has this offset. */
+  /** The group has committed this offset. */
   commit(offset: number): void {
     this.committedUpTo = offset
     for (const one of this.waiting) if (one.offset <= offset) one.resolve()
     this.waiting = this.waiting.filter((one) => one.offset > offset)
   }
 
-  /** Ends the objects, waits for them, and returns the offset up to which everything is stored. Another task will read what cannot be stored now. */
+  /** Rotates the objects, waits for them, and returns the offset up to which everything is stored. Another task will read what cannot be stored now. */
   async close(): Promise<number> {
     const deadline = setTimeout(() => this.requests.abort(), CLOSE_MS)
     if (this.isCommitted) this.end()
@@ -173,7 +173,7 @@ export class PartitionFiles {
     await this.forget()
   }
 
-  /** No request is repeated any more, and no commit is waited for. */
+  /** Stops retrying requests and waiting for commits. */
   private giveUp(): void {
     this.retries.abort()
     for (const { reject } of this.waiting.splice(0)) reject(new Error('The task no longer has the partition.'))
@@ -186,7 +186,7 @@ export class PartitionFiles {
     await Promise.allSettled(objects.map((one) => one.abandon()))
   }
 
-  /** Records without a value have a folder of their own, because they have no file of values. */
+  /** Tombstones have their own directory, because they have no file of values. */
   private get tombstones(): Folder {
     return { path: this.parts.config['tombstone.encoded.partition'] }
   }
@@ -231,7 +231,7 @@ export class PartitionFiles {
   ): RecordObjects {
     const { config, uploads, objects: settings } = this.parts
     const { 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
-    // The topic of the file is the one that was read: transformations may lead several topics to one folder.
+    // The topic of the file is the one that was read: transformations may route several topics to one directory.
     const { topicId, mark } = this.archive ?? { topicId: '', mark: '' }
     const width = config['filename.offset.zero.pad.width']
     const name = objectName({ ...this.source, offset, mark }, { plus, width })
@@ -250,7 +250,7 @@ export class PartitionFiles {
   private committed(offset: number): Promise<void> | null {
     if (offset <= this.committedUpTo) return null
     const waiting = { ...Promise.withResolvers<void>(), offset }
-    // Objects that are not sent yet look at it later.
+    // Objects that are not uploaded yet check it later.
     waiting.promise.catch(() => undefined)
     this.waiting.push(waiting)
     return waiting.promise

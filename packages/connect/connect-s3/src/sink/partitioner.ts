@@ -2,21 +2,21 @@ import { type ConfigProblem, type Schema, type SinkRecord, timeOf } from '@millr
 import type { SinkConfig } from './sink-config.ts'
 import { pathFormat, zoneOffset } from './path-format.ts'
 
-/** The folder of a record, below that of its topic. */
+/** The directory of a record, below that of its topic. */
 export interface Folder {
   readonly path: string
-  /** The beginning of its time, for folders by time. */
+  /** The start of its time window, for time-based partitioning. */
   readonly fromMs?: number
 }
 
-/** Chooses the folder of a record. Throws if the record lacks what decides it. */
+/** Chooses the directory of a record. Throws if the record lacks what determines it. */
 export type Partitioner = (record: SinkRecord, timeMs: number) => Folder
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 const MAX_KNOWN = 10_000
 
-/** Throws an error with the key of the setting that is wrong. */
+/** Throws an error with the key of the invalid setting. */
 export function partitionerOf(config: SinkConfig): Partitioner {
   const name = config['partitioner.class'].split('.').at(-1) ?? ''
   const delimiter = config['directory.delim']
@@ -39,7 +39,7 @@ export function partitionerOf(config: SinkConfig): Partitioner {
   }
 }
 
-/** A setting that is wrong, as `validate` reports it. */
+/** An invalid setting, as `validate` reports it. */
 export class SettingError extends Error implements ConfigProblem {
   readonly key: string
 
@@ -59,7 +59,7 @@ function byFields(config: SinkConfig, delimiter: string): Partitioner {
   if (fields.length === 0)
     throw new SettingError(
       'partition.field.name',
-      'FieldPartitioner needs partition.field.name, the fields of the folders.',
+      'FieldPartitioner needs partition.field.name, the fields to partition by.',
     )
   const isNamed = config['partition.field.format.path']
   return ({ value: { value } }) => ({
@@ -77,11 +77,11 @@ function folderName(name: string, record: unknown): string {
   )
     return String(value)
   throw new Error(
-    `The field "${name}" chooses the folder, but it is ${value === undefined ? 'missing' : JSON.stringify(value)}.`,
+    `The field "${name}" determines the directory, but it is ${value === undefined ? 'missing' : JSON.stringify(value)}.`,
   )
 }
 
-/** A field, or with points a field of a field. */
+/** A field, or a nested field in dot notation. */
 function fieldOf(record: unknown, name: string): unknown {
   const of = (value: unknown, part: string): unknown =>
     value instanceof Map ? value.get(part) : (value as Record<string, unknown> | null | undefined)?.[part]
@@ -105,7 +105,7 @@ function byTime(config: SinkConfig, pattern: string | null, durationMs: number):
   if (durationMs <= 0)
     throw new SettingError(
       'partition.duration.ms',
-      'TimeBasedPartitioner needs partition.duration.ms, the time in a folder.',
+      'TimeBasedPartitioner needs partition.duration.ms, the time span of a directory.',
     )
   const [format, offset] = [formatOf(pattern, config.locale), offsetOf(config.timezone)]
   const folders = new Map<number, Folder>()
@@ -141,7 +141,7 @@ export function offsetOf(timezone: string): (utcMs: number) => number {
   }
 }
 
-/** The time of a record, in milliseconds since 1970. Throws if it has none. */
+/** The timestamp of a record, in milliseconds since 1970. Throws if it has none. */
 export type TimestampExtractor = (record: SinkRecord) => number
 
 export function timestampExtractor(config: SinkConfig): TimestampExtractor {
@@ -176,7 +176,7 @@ function byField(field: string): TimestampExtractor {
         : (timeOf(schemaOf(schema, field), found) ?? Math.floor(Number(found ?? Number.NaN)))
     if (Number.isFinite(ms)) return ms
     throw new Error(
-      `The field "${field}" of timestamp.field must be a time, as text such as 2024-05-01T12:00:00Z or in milliseconds, but it is ${found === undefined ? 'missing' : JSON.stringify(found)}.`,
+      `The field "${field}" of timestamp.field must be a timestamp, as a string such as 2024-05-01T12:00:00Z or in milliseconds, but it is ${found === undefined ? 'missing' : JSON.stringify(found)}.`,
     )
   }
 }

@@ -1,4 +1,4 @@
-/** Writes times by a pattern of Joda-Time, such as `'year'=YYYY/'month'=MM`. */
+/** Formats times with a Joda-Time pattern, such as `'year'=YYYY/'month'=MM`. */
 export type PathFormat = (localMs: number) => string
 
 interface Part {
@@ -42,12 +42,12 @@ const FIELDS: Readonly<Record<string, Field>> = {
   S: (local, length) => String(local.getUTCMilliseconds()).padStart(3, '0').padEnd(length, '0').slice(0, length),
 }
 
-/** Throws an error that names the letter which is unknown. */
+/** Throws an error that names the unknown pattern letter. */
 export function pathFormat(pattern: string, locale: string): PathFormat {
   const parts = partsOf(pattern)
   for (const { letter } of parts)
     if (letter !== null && FIELDS[letter] === undefined)
-      throw new Error(`path.format has the letter ${letter} outside of quotes, which is no part of a time.`)
+      throw new Error(`path.format has the letter ${letter} outside of quotes, which is not a valid pattern letter.`)
   return (localMs) => {
     const local = new Date(localMs)
     return parts

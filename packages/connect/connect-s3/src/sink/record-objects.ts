@@ -30,7 +30,7 @@ export class RecordObjects {
     for (const add of adding) add(offset)
   }
 
-  /** Sends the rest. The values appear last, so that who finds them finds their keys and headers, too. */
+  /** Uploads the rest. The values appear last, so that a reader who finds them also finds their keys and headers. */
   async finish(mayAppear: Promise<void> | null): Promise<void> {
     const [first, ...others] = this.writers
     if (others.length === 0) return first?.finish(mayAppear)

@@ -11,7 +11,7 @@ export interface RecordPart {
 
 /** A part that is stored beside the value. */
 export interface PartBeside extends RecordPart {
-  /** Throws if the record lacks this part and the format cannot say so. */
+  /** Throws if the record lacks this part and the format cannot represent that. */
   dataOf(record: SinkRecord): Data
 }
 
@@ -65,7 +65,7 @@ function inStruct(
   if (needsStructs !== true) return (data) => data
   const structs = new WeakMap<Schema, Schema>()
   return ({ schema, value }) => {
-    // The format tells that it needs a schema.
+    // The format reports that it needs a schema.
     if (schema === null) return { schema, value }
     const struct = structs.get(schema) ?? Object.freeze({ type: 'struct', name, fields: [{ name: field, schema }] })
     structs.set(schema, struct)

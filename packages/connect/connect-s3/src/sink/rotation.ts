@@ -1,18 +1,18 @@
 import type { SinkConfig } from './sink-config.ts'
 import { offsetOf } from './partitioner.ts'
 
-/** What decides when the open objects of a partition end. */
+/** What determines when the open objects of a partition are rotated. */
 export interface Progress {
   readonly records: number
-  /** When the first record came. */
+  /** When the first record arrived. */
   readonly begunMs: number
   /** The time of the first record, by `timestamp.extractor`. */
   readonly firstMs: number
-  /** The beginning of the latest folder by time. */
+  /** The start of the latest time-based directory. */
   readonly latestFolderMs: number
 }
 
-/** The rules by which objects end. */
+/** The rotation policy of objects. */
 export class Rotation {
   private readonly flushSize: number
   private readonly intervalMs: number
@@ -30,12 +30,12 @@ export class Rotation {
     return records >= this.flushSize
   }
 
-  /** Whether the objects end before a record with this time and folder. Late records never end them: streams that mix two hours would have an object for each record. */
+  /** Whether to rotate before a record with this time and directory. Late records never rotate: streams that mix two hours would have an object for each record. */
   endsBefore({ firstMs, latestFolderMs }: Progress, timeMs: number, folderMs: number): boolean {
     return this.intervalMs > 0 && (timeMs - firstMs >= this.intervalMs || folderMs > latestFolderMs)
   }
 
-  /** Whether the objects end although no record has come. The clock can also be set back, as it is when summer time ends. */
+  /** Whether to rotate although no record has arrived. The clock can also be set back, as at the end of daylight saving time. */
   isDue({ begunMs }: Progress, nowMs: number): boolean {
     return (
       (this.intervalMs > 0 && Math.abs(nowMs - begunMs) >= 1.1 * this.intervalMs) ||

@@ -24,7 +24,7 @@ import { KnownSchemas } from './schema-choice.ts'
 import { Uploads } from './uploads.ts'
 import { sinkProblems } from './validation.ts'
 
-/** Stores records in files in S3, and in services that speak its protocol. */
+/** Stores records as objects in S3 and S3-compatible services. */
 export const s3Sink: SinkConnector<typeof SINK_CONFIG> = {
   kind: 'sink',
   name: 's3-sink',
@@ -44,12 +44,12 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   private uploads!: Uploads
   private parts!: FilesParts
   private readonly files = new Map<TopicPartition, PartitionFiles>()
-  /** Where all objects of the sink are, as the source tells it in the records that it copies. */
+  /** The location of all objects of the sink, as the source writes it in the records that it copies. */
   private folder = ''
   private hasCopies = false
-  /** Partitions whose earlier task may have left unfinished uploads. */
+  /** Partitions whose earlier task may have left incomplete uploads. */
   private readonly opened = new Set<TopicPartition>()
-  /** Records of a `put` that has failed, which the worker hands over again. Offsets do not tell them: those also come again after a truncation. */
+  /** Records of a failed `put`, which the worker redelivers. Offsets do not identify them: those also recur after a truncation. */
   private taken = new WeakSet<SinkRecord>()
 
   start(context: SinkContext<SinkConfig>): void {
@@ -151,14 +151,14 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     this.context.log.warn(fields, 'partition was truncated: objects may have records that the topic has lost')
   }
 
-  /** Whether the source has read the record in the folder of this sink. Otherwise the two would copy records round and round. */
+  /** Whether the source has read the record from the directory of this sink. Otherwise the two would copy records in a loop. */
   private isCopy({ headers, source }: SinkRecord): boolean {
     const header = headers.find(({ key }) => key === COPIED_FROM)
     if (header === undefined || headerText(header)?.startsWith(this.folder) !== true) return false
     if (!this.hasCopies)
       this.context.log.info(
         { ...source, place: this.folder },
-        'records that were copied from the folder of the sink are left out',
+        'skipping records that were copied from the directory of the sink',
       )
     this.hasCopies = true
     return true
@@ -175,7 +175,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     await Promise.all(Array.from(first, ([files, record]) => this.find(record, files)))
   }
 
-  /** Finds out which names the objects of the partition have. Does nothing if the record cannot be stored, which `add` tells. */
+  /** Determines the names of the objects of the partition. Does nothing if the record cannot be stored, which `add` reports. */
   private async find(record: SinkRecord, files: PartitionFiles): Promise<void> {
     let folder: string
     try {
@@ -196,7 +196,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     if (isTombstone && behavior === 'ignore') return null
     if (isTombstone && behavior === 'fail')
       return new Error(
-        'The record has no value. Set behavior.on.null.values=ignore to leave such records out, or write to store their keys.',
+        'The record has no value. Set behavior.on.null.values=ignore to skip such records, or write to store their keys.',
       )
     try {
       files.add(record)
@@ -241,8 +241,8 @@ class S3SinkTask implements SinkTask<SinkConfig> {
       await removeLeftovers([...opened], { client, config: this.context.config, log: this.context.log, endings })
     } catch (error) {
       if (isTemporary(error)) throw retriable(`S3 cannot be reached: ${reasonOf(error)}`)
-      // The rights for this are not needed for anything else.
-      this.context.log.warn({ error }, 'unfinished uploads of earlier tasks cannot be removed')
+      // Nothing else needs the permissions for this.
+      this.context.log.warn({ error }, 'incomplete uploads of earlier tasks cannot be removed')
     }
     opened.clear()
   }
@@ -256,7 +256,7 @@ function retriable(message: string): Error {
   return Object.assign(new Error(message), { retriable: true })
 }
 
-/** So many objects can be open at least before the memory is full of buffers that are too small for a part. */
+/** The minimum number of objects that can be open before the memory is full of buffers that are too small for a part. */
 const OPEN_OBJECTS = 32
 
 function objectSettings(context: SinkContext<SinkConfig>): FilesParts['objects'] {

@@ -20,7 +20,7 @@ export class KnownSchemas {
   }
 }
 
-/** Whether a record with the schema `own` is written with `current`, which other records of its folder have. */
+/** Whether a record with the schema `own` is written with `current`, which other records of its directory have. */
 export function fits(own: Schema, current: Schema, compatibility: Compatibility): boolean {
   if (own === current) return true
   if (compatibility === 'NONE' || own.version === undefined || current.version === undefined) return false
@@ -29,7 +29,7 @@ export function fits(own: Schema, current: Schema, compatibility: Compatibility)
   return compatibility === 'FORWARD' ? own.version > current.version : own.version < current.version
 }
 
-/** The value in another version of its schema: new fields get their defaults, and missing ones are left out. Throws if that is impossible. */
+/** The value in another version of its schema: new fields get their defaults, and missing ones are dropped. Throws if that is impossible. */
 export function projected({ schema, value }: Data, to: Schema): unknown {
   if (value === null || value === undefined) {
     if (value === null && to.optional === true) return null
@@ -40,7 +40,7 @@ export function projected({ schema, value }: Data, to: Schema): unknown {
   if (schema === null || schema === to) return value
   if (schema.type !== to.type && !isWider(to.type, schema.type))
     throw new Error(`the versions of its schema have different types, ${schema.type} and ${to.type}`)
-  // The name of a number tells its unit, such as milliseconds.
+  // The logical type of a number specifies its unit, such as milliseconds.
   if (NUMBERS.includes(to.type) && schema.name !== undefined && to.name !== undefined && schema.name !== to.name)
     throw new Error(`the versions of its schema have different types, ${schema.name} and ${to.name}`)
   if (to.type === 'struct') return projectedStruct(schema, value as Readonly<Record<string, unknown>>, to)

@@ -6,15 +6,15 @@ import { isTemporary, reasonOf } from '../connection.ts'
 const MAX_REQUESTS = 8
 const PAUSE_MS = { first: 100, longest: 10_000 }
 
-/** How long a request may take. */
+/** The request timeout. */
 export interface Patience {
-  /** After its end a failed request is not repeated any more. */
+  /** Once it is aborted, failed requests are no longer retried. */
   readonly retries: AbortSignal
-  /** Ends requests that are under way. */
+  /** Aborts in-flight requests. */
   readonly requests: AbortSignal
 }
 
-/** What the task says about S3. */
+/** Reports the status of the task. */
 export interface UploadsParts {
   readonly client: S3Client
   readonly failed: (reason: string) => void
@@ -23,14 +23,14 @@ export interface UploadsParts {
   readonly certainty: () => Promise<void>
 }
 
-/** The requests of a task: a few at once, and repeated for as long as S3 cannot be reached. It also counts the memory of everything that is not in S3 yet. */
+/** The requests of a task: a few at once, retried for as long as S3 is unreachable. It also counts the memory of everything that is not in S3 yet. */
 export class Uploads {
   /** The bytes of objects, without what is being sent. */
   heldBytes = 0
   sendingBytes = 0
-  /** Why requests are being repeated at the moment. */
+  /** Why requests are currently being retried. */
   trouble: Error | null = null
-  /** An error that no repetition can help. */
+  /** A non-retriable error. */
   failure: Error | null = null
   private readonly parts: UploadsParts
   private running = 0
@@ -45,12 +45,12 @@ export class Uploads {
     return this.heldBytes + this.sendingBytes
   }
 
-  /** Resolves when a request has ended, or has begun to fail. */
+  /** Resolves when a request has completed, or has begun to fail. */
   change(): Promise<void> {
     return new Promise((resolve) => this.watching.push(resolve))
   }
 
-  /** Sends bytes. They count as memory until the request has ended. */
+  /** Sends bytes. They count toward the memory limit until the request completes. */
   async send<T>(
     bytes: number,
     request: (client: S3Client, signal: { readonly abortSignal: AbortSignal }) => Promise<T>,
@@ -79,11 +79,11 @@ export class Uploads {
         this.trouble = null
         return result
       } catch (error) {
-        // Other requests that are still repeated tell of their trouble again.
+        // Other requests that are still being retried report their errors again.
         if (retries.aborted) this.trouble = null
         if (retries.aborted) throw error
         if (!isTemporary(error)) {
-          this.failure ??= new Error(`S3 has refused a request: ${reasonOf(error)}`, { cause: error })
+          this.failure ??= new Error(`S3 rejected a request: ${reasonOf(error)}`, { cause: error })
           throw error
         }
         this.trouble = new Error(`S3 cannot be reached: ${reasonOf(error)}`, { cause: error })

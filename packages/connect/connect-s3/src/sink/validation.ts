@@ -4,11 +4,11 @@ import { formatNamed, type SinkConfig } from './sink-config.ts'
 import { offsetOf, partitionerOf, SettingError, timestampExtractor } from './partitioner.ts'
 import { storedParts } from './record-parts.ts'
 
-/** What is wrong with the settings, without a look at the bucket. */
+/** Validates the settings without contacting the bucket. */
 export function sinkProblems(config: SinkConfig): readonly ConfigProblem[] {
   const problems = [...connectionProblems(config), ...partProblems(config)]
   if (config['s3.sse.customer.key'] !== '')
-    problems.push({ key: 's3.sse.customer.key', message: 'Keys of customers are not supported. Use s3.ssea.name.' })
+    problems.push({ key: 's3.sse.customer.key', message: 'SSE-C keys are not supported. Use s3.ssea.name.' })
   const checks = [
     () => formatNamed('format.class', config),
     () => storedParts(config),

@@ -26,13 +26,13 @@ const CODECS: Readonly<Record<string, (block: Buffer, mostBytes: number) => Buff
     return output
   },
 }
-/** What Node says when a content is larger than `maxOutputLength`. */
+/** Node's error when the output exceeds `maxOutputLength`. */
 const TOO_LARGE = 'ERR_BUFFER_TOO_LARGE'
 
 /** Avro's object container files. */
 export const readAvro: Reader = async function* (file) {
   const bytes = new Bytes(await contentOf(file), file.limits)
-  if ((await bytes.take(MAGIC.length)).toString('latin1') !== MAGIC) throw new Error('it is no Avro file')
+  if ((await bytes.take(MAGIC.length)).toString('latin1') !== MAGIC) throw new Error('it is not an Avro file')
   const header = await bytes.map()
   const offsets = header.get(OFFSETS)
   if (offsets !== undefined) file.tellOffsets(offsets.toString())
@@ -46,7 +46,7 @@ export const readAvro: Reader = async function* (file) {
     const count = await bytes.long()
     const block = unpacked(await bytes.take(await bytes.long()), decompressed, file.limits)
     yield* valuesOf({ block, count, schema, type, limits: file.limits })
-    if (!sync.equals(await bytes.take(SYNC_BYTES))) throw new Error('the mark after a block is missing')
+    if (!sync.equals(await bytes.take(SYNC_BYTES))) throw new Error('the sync marker after a block is missing')
   }
 }
 
@@ -56,7 +56,7 @@ function unpacked(block: Buffer, decompressed: (typeof CODECS)[string], limits: 
     return decompressed(block, limits[name])
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === TOO_LARGE)
-      checkLimit(limits, name, Infinity, 'a block has more bytes without its compression than')
+      checkLimit(limits, name, Infinity, 'a decompressed block has more bytes than')
     throw error
   }
 }
@@ -107,7 +107,7 @@ class Bytes {
     checkLimit(this.limits, 'avro.block.max.bytes', length, 'a block has more bytes than')
     const parts: Buffer[] = []
     for (let missing = length; missing > 0;) {
-      if (!(await this.hasMore())) throw new Error('the file is not complete')
+      if (!(await this.hasMore())) throw new Error('the file is truncated')
       const part = this.buffer.subarray(0, missing)
       this.buffer = this.buffer.subarray(part.length)
       missing -= part.length
@@ -116,7 +116,7 @@ class Bytes {
     return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)
   }
 
-  /** A number with seven bits a byte, the lowest first, of which the lowest bit is the sign. */
+  /** A zigzag-encoded variable-length integer. */
   async long(): Promise<number> {
     let value = 0n
     for (let shift = 0n; shift < 70n; shift += 7n) {
@@ -127,7 +127,7 @@ class Bytes {
     throw new Error('a number has too many bytes')
   }
 
-  /** A map of texts to bytes. */
+  /** A map of strings to bytes. */
   async map(): Promise<ReadonlyMap<string, Buffer>> {
     const map = new Map<string, Buffer>()
     for (let count = await this.long(); count !== 0; count = await this.long()) {
@@ -142,7 +142,7 @@ class Bytes {
   }
 }
 
-/** Compressed blocks begin with their length, seven bits a byte. */
+/** Compressed blocks begin with their length as a varint. */
 function lengthOfSnappy(block: Buffer): number {
   let length = 0
   for (let at = 0; ; at++) {

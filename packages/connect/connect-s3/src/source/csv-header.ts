@@ -1,4 +1,4 @@
-/** What the first lines of a CSV file tell about it. */
+/** What the first lines of a CSV file reveal about it. */
 export interface CsvForm {
   readonly delimiter: string
   readonly recordDelimiters: string[]
@@ -10,7 +10,7 @@ export interface CsvForm {
 
 const SEPARATORS = [',', ';', '\t', '|']
 const NAMED = /^\uFEFF?"?sep=(.)"?(?:\r\n?|\n)/i
-/** A field in quotation marks, which can have separators and line ends in it, and may not be read to its end. */
+/** A quoted field, which can contain separators and line breaks, and may be incomplete. */
 const QUOTED = /"(?:[^"]|"")*(?:"|$)/g
 const BLANK_LINES = /^\uFEFF?(?:[ ]*[\r\n])+/
 const LONGEST_START = 1 << 20
@@ -24,7 +24,7 @@ export function hasHeader(start: Buffer): boolean {
 }
 
 /**
- * Finds out how the fields of a file are separated, unless `given` says so: by what is in the header and as often in the row after it, or else by commas.
+ * Detects the field separator, unless `given` specifies it: one that occurs in the header and equally often in the next row, or else a comma.
  * Lines may end with CR LF and LF in the same file; they end with CR alone only if the first one does.
  */
 export function formOf(start: Buffer, given: string | null): CsvForm {
@@ -50,7 +50,7 @@ function firstLines(text: string): string[] {
     .split(/(?:\r\n?|\n)(?:[ ]*[\r\n])*/, 3)
 }
 
-/** The separator that makes the most columns. It is a comma if others make as many. */
+/** The separator that yields the most columns. A comma wins a tie. */
 function separatorIn(header: string, row: string | undefined): string {
   const count = (line: string, one: string): number => line.split(one).length - 1
   const found = SEPARATORS.map((one) => ({ one, columns: count(header, one) })).filter(({ columns }) => columns > 0)

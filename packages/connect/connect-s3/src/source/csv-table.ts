@@ -11,10 +11,10 @@ interface Columns {
 /** Files have one column without a name, or two. */
 const MAX_KNOWN = 16
 
-/** Makes structs of texts from the rows of a CSV file. */
+/** Converts the rows of a CSV file to structs of strings. */
 export class CsvTable {
   private readonly names: readonly string[]
-  /** By the column without a name that has a value, which is the index in the files of some programs. */
+  /** By the unnamed column that has a value, which is the row index in the files of some applications. */
   private readonly columns = new Map<number | undefined, Columns>()
 
   constructor(header: readonly string[]) {
@@ -27,12 +27,12 @@ export class CsvTable {
     if ((length > 1 || row.length > 1) && row.every(isBlank)) return null
     if (row.length < length || !row.slice(length).every(isBlank))
       throw new Error(
-        `line ${line} has ${row.length} field${row.length === 1 ? '' : 's'}, but the line with the names has ${length}`,
+        `line ${line} has ${row.length} field${row.length === 1 ? '' : 's'}, but the header has ${length}`,
       )
     const unnamed = this.names.flatMap((name, at) => (name === '' && !isBlank(row[at] as string) ? at : []))
     if (unnamed.length > 1)
       throw new Error(
-        `line ${line} has values in columns without a name (${unnamed.map((at) => at + 1).join(', ')}). Remove what is above the line with the names`,
+        `line ${line} has values in columns without a name (${unnamed.map((at) => at + 1).join(', ')}). Remove what is above the header`,
       )
     const { names, places, schema } = this.columnsWith(unnamed[0])
     return { schema, value: Object.fromEntries(names.map((name, at) => [name, row[places[at] as number]])) }

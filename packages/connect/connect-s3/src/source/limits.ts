@@ -4,39 +4,39 @@ const MIB = 2 ** 20
 const key = (value: number, doc: string) =>
   ({ type: 'LONG', default: value, least: 1, importance: 'LOW', group: 'Limits', doc }) as const
 
-/** A few bytes can stand for very many. These settings are how much of it a task takes before it refuses a file. */
+/** A few bytes can expand enormously. These settings limit how much a task accepts before it rejects a file. */
 export const LIMIT_KEYS = {
   'record.max.bytes': key(
     100 * MIB,
-    'How long a line of JSON or bytes, or a row of CSV, may be. No broker accepts a larger record.',
+    'The maximum size of a line of JSON or bytes, or of a CSV row. No broker accepts a larger record.',
   ),
   'record.max.elements': key(
     1_000_000,
-    'How many values a line of JSON may have, how many fields a row of CSV, and how many records without any bytes a block of Avro.',
+    'The maximum number of values in a line of JSON, of fields in a CSV row, and of zero-byte records in an Avro block.',
   ),
   'unpacked.max.bytes': key(
     4096 * MIB,
-    'How large a compressed file may become. Files that become less than a hundred times as large are read in any case.',
+    'The maximum decompressed size of a file. Files with a compression ratio below 100 are always read.',
   ),
-  'avro.block.max.bytes': key(128 * MIB, 'How large a block of an Avro file may be, without its compression.'),
+  'avro.block.max.bytes': key(128 * MIB, 'The maximum decompressed size of a block of an Avro file.'),
   'parquet.group.max.bytes': key(
     2048 * MIB,
-    'How much memory a group of rows of a Parquet file may need. A group is read as a whole.',
+    'The maximum memory for a row group of a Parquet file. A row group is read as a whole.',
   ),
 } as const satisfies ConfigKeys
 
 export type Limits = ConfigOf<typeof LIMIT_KEYS>
 
-/** What files usually shrink to at the most. */
+/** The highest compression ratio of typical files. */
 const USUAL_RATIO = 100
 
 /** Throws an error that names the setting if `value` is above it. `what` is the beginning of a sentence, such as "a line is longer than". */
 export function checkLimit(limits: Limits, name: keyof Limits, value: number, what: string): void {
   if (value > limits[name])
-    throw new Error(`${what} ${limits[name]}. If the file is right, set ${name} to a larger number.`)
+    throw new Error(`${what} ${limits[name]}. If the file is valid, set ${name} to a larger number.`)
 }
 
-/** Passes on what a compressed file of `size` bytes becomes, until it is too much. */
+/** Passes on the decompressed content of a file of `size` bytes, until it exceeds the limit. */
 export async function* limitedContent(
   content: AsyncIterable<Buffer>,
   { size, limits }: { readonly size: number; readonly limits: Limits },
@@ -45,7 +45,7 @@ export async function* limitedContent(
   for await (const chunk of content) {
     bytes += chunk.length
     if (bytes > size * USUAL_RATIO)
-      checkLimit(limits, 'unpacked.max.bytes', bytes, 'without its compression it has more bytes than')
+      checkLimit(limits, 'unpacked.max.bytes', bytes, 'its decompressed content has more bytes than')
     yield chunk
   }
 }

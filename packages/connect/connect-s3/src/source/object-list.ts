@@ -30,7 +30,7 @@ export interface Search {
 }
 
 /**
- * All objects of a task as they are now, in pages. Every search lists the whole folder, because the names of new objects can come before those of old ones.
+ * All current objects of a task, in pages. Every scan lists the whole directory, because the names of new objects can sort before those of old ones.
  * The objects of one partition of a topic belong to one task, so that their order is kept.
  */
 export async function* listObjects(
@@ -49,7 +49,7 @@ export async function* listObjects(
     })
 }
 
-/** How the keys of all objects of the connector begin. */
+/** The key prefix of all objects of the connector. */
 export function folderOf({ 'topics.dir': root, 'directory.delim': slash }: SourceConfig): string {
   return root === '' ? '' : root.replace(/\/$/, '') + slash
 }

@@ -15,13 +15,13 @@ export type ObjectOffset = Lineage & {
 
 /** What stays the same when the sink replaces an object with one that begins with the same records. Other objects, and offsets of older versions, lack it. */
 type Lineage = {
-  /** The id of the topic that the records are from, if the object tells it. */
+  /** The id of the topic that the records are from, if the object records it. */
   readonly topicId?: string
   /** The checksum of the first record. */
   readonly first?: number
 }
 
-/** What an object tells about its records. */
+/** The metadata of an object about its records. */
 export interface Told {
   offsets: string
   topicId: string
@@ -37,9 +37,9 @@ interface Source {
 /** An object while it is read. */
 export class OpenObject {
   readonly found: FoundObject
-  /** Its folder, as sinks know it. */
+  /** Its directory, as sinks know it. */
   readonly place: string
-  /** How many of its records were handed over. */
+  /** How many of its records were returned. */
   record: number
   private readonly before: ObjectOffset | null
   private lineage: Lineage = {}
@@ -64,7 +64,7 @@ export class OpenObject {
     return this.next
   }
 
-  /** Where to go on after the records that were handed over. */
+  /** Where to resume after the records that were returned. */
   sourceOffset({ complete }: Pick<ObjectOffset, 'complete'>): ObjectOffset {
     return { etag: this.found.etag, record: this.record, complete, ...this.lineage }
   }
@@ -74,7 +74,7 @@ export class OpenObject {
     return this.next?.done === true ? -1 : (this.offsets?.offset ?? -1)
   }
 
-  /** The record was handed over, or left out. */
+  /** The record was returned or skipped. */
   pass(): void {
     this.next = null
     this.record++
@@ -106,7 +106,7 @@ function lineageOf(decode: () => StoredRecord | null, { topicId }: Told): Lineag
   try {
     return { ...ofTopic, first: crc32(encodeValue(null, decode()?.value.value)) }
   } catch {
-    // The record is reported when it is handed over.
+    // The record is reported when it is returned.
     return ofTopic
   }
 }

@@ -40,7 +40,7 @@ const ENCODINGS = [
 ]
 
 interface Page {
-  /** The newer pages have their levels outside of what is compressed. */
+  /** Version 2 pages store their levels uncompressed. */
   readonly kind: 'dictionary' | 'older' | 'newer'
   /** How many values it has, with those that are null. */
   readonly values: number
@@ -59,11 +59,11 @@ interface Column {
 }
 
 /**
- * Checks a group of rows while hyparquet reads it. That makes room for everything that the file claims to have, and a few bytes can claim any number of equal
+ * Checks a row group while hyparquet reads it. hyparquet allocates everything that the file claims to have, and a few bytes can claim any number of equal
  * values.
  */
 export class CheckedGroup {
-  /** For hyparquet. Each column has a compression of its own, so that each of its pages comes by here. */
+  /** For hyparquet. Each column has its own codec, so that each of its pages passes through here. */
   readonly group: RowGroup
   readonly compressors: Readonly<Record<string, (bytes: Uint8Array, length: number) => Uint8Array>>
   private readonly columns: readonly Column[]
@@ -108,7 +108,7 @@ export class CheckedGroup {
     }
   }
 
-  /** Checks the levels of a newer page. Returns true if its values are compressed, so that `unpack` checks them; others are checked here. */
+  /** Checks the levels of a version 2 page. Returns true if its values are compressed, so that `unpack` checks them; others are checked here. */
   private checkNewer(
     column: Column,
     page: Page,
@@ -160,7 +160,7 @@ export class CheckedGroup {
     if (encoding === 'BYTE_STREAM_SPLIT' && size * count > bytes.length)
       throw new Error('a page is shorter than its values')
     if (encoding !== 'RLE' && !DICTIONARY.includes(encoding)) return
-    // hyparquet tells truth values from places in a dictionary by the type in older pages, and by the encoding in newer ones.
+    // hyparquet distinguishes booleans from dictionary indexes by the type in version 1 pages, and by the encoding in version 2.
     if (page.kind === 'newer' ? encoding === 'RLE' : column.meta.type === 'BOOLEAN')
       checkRuns(bytes, { at, width: 1, count, length: null })
     else {
@@ -172,7 +172,7 @@ export class CheckedGroup {
 
   private need(bytes: number): void {
     this.memory += bytes
-    checkLimit(this.limits, 'parquet.group.max.bytes', this.memory, 'a group of rows needs more bytes of memory than')
+    checkLimit(this.limits, 'parquet.group.max.bytes', this.memory, 'a row group needs more bytes of memory than')
   }
 }
 
@@ -181,7 +181,7 @@ function decompressed(decompress: Decompress, bytes: Uint8Array, length: number)
     return decompress(bytes, { maxOutputLength: length })
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ERR_BUFFER_TOO_LARGE') throw error
-    throw new Error('a page has more bytes without its compression than it claims', { cause: error })
+    throw new Error('a decompressed page has more bytes than its header declares', { cause: error })
   }
 }
 
@@ -215,7 +215,7 @@ function numberIn(fields: Fields, id: number): number {
 }
 
 function damagedPage(): Error {
-  return new Error('the header of a page is damaged')
+  return new Error('a page header is corrupt')
 }
 
 /** How many bits the largest level needs. */
@@ -223,7 +223,7 @@ function bitsOf(level: number): number {
   return 32 - Math.clz32(level)
 }
 
-/** Texts that begin as the one before them are stored without that part, however long it is. */
+/** Strings are stored without the prefix that they share with the previous one, however long it is. */
 function lengthOfTexts(bytes: Uint8Array, offset: number, count: number): number {
   const reader = { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), offset }
   const lengths = new Int32Array(count)

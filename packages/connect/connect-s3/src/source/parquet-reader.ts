@@ -33,7 +33,7 @@ const PARSERS = {
   dateFromDays: (days: number) => days,
 }
 
-/** Parquet files, one group of rows after the other. */
+/** Parquet files, one row group at a time. */
 export const readParquet: Reader = async function* (object) {
   const metadata = withUsualForms(withRawDecimals(await metadataOf(object)))
   const schema = schemaOfFile(metadata)
@@ -60,19 +60,19 @@ export const readParquet: Reader = async function* (object) {
 }
 
 const TAIL_BYTES = 512 * 1024
-/** The length of the metadata and the mark of the format, at the end of the file. */
+/** The length of the metadata and the magic number, at the end of the file. */
 const END_BYTES = 8
 
 async function metadataOf(object: ObjectFile): Promise<FileMetaData> {
   const { size, limits } = object
-  if (size < END_BYTES) throw new Error('it is no Parquet file')
+  if (size < END_BYTES) throw new Error('it is not a Parquet file')
   let tail = Buffer.from(bufferOf(await object.slice(Math.max(0, size - TAIL_BYTES), size)))
   const length = tail.readUInt32LE(tail.length - END_BYTES) + END_BYTES
   if (length > tail.length && length <= size) {
     checkLimit(limits, 'parquet.group.max.bytes', length, 'its metadata have more bytes than')
     tail = Buffer.from(bufferOf(await object.slice(size - length, size)))
   }
-  // The library reports a mark or a length that is wrong.
+  // The library reports an invalid magic number or length.
   if (length <= tail.length) new ThriftReader(tail.subarray(0, -END_BYTES), tail.length - length).struct()
   return parquetMetadata(tail)
 }
@@ -100,14 +100,14 @@ function withRawDecimals(metadata: FileMetaData): FileMetaData {
 }
 
 /**
- * The library knows lists and maps by the older of the two marks only, and takes the items of a list for their only field where an old writer has put
+ * The library knows lists and maps by the older of the two annotations only, and takes the items of a list for their only field where an old writer has put
  * them into the repeated group itself. Such a list is read as the group that it is, and {@link fromParquet} takes the items out.
  */
 function withUsualForms(metadata: FileMetaData): FileMetaData {
   const schema = metadata.schema.map((element, at): SchemaElement => {
     const { converted_type: _, ...rest } = element
     const { logical_type: __, ...plain } = rest
-    // Shapes stay the bytes that they are, which other programs read as WKB. So do variants, whose parts can contain each other.
+    // Geometries stay bytes, which other applications read as WKB. So do variants, whose parts can contain each other.
     if (SHAPES.includes(element.logical_type?.type ?? '')) return plain
     // The library would leave enums as bytes, and parse JSON.
     if (OTHER_TEXTS.includes(element.converted_type ?? element.logical_type?.type ?? ''))
@@ -130,7 +130,7 @@ function isList({ converted_type, logical_type }: SchemaElement): boolean {
 }
 
 function isMap({ converted_type, logical_type, repetition_type }: SchemaElement): boolean {
-  // Old writers have marked the map itself with the type of its entries.
+  // Old writers have annotated the map itself with the type of its entries.
   return (
     converted_type === 'MAP' ||
     logical_type?.type === 'MAP' ||
@@ -138,18 +138,18 @@ function isMap({ converted_type, logical_type, repetition_type }: SchemaElement)
   )
 }
 
-/** Whether the repeated element of a list is an item, and not only around it: the rules of Parquet for the lists of older writers. */
+/** Whether the repeated element of a list is the item, and not a wrapper: Parquet's backward-compatibility rules for lists. */
 function isItem({ num_children: children = 0, name }: SchemaElement, list: string): boolean {
   return children !== 1 || name === 'array' || name === `${list}_tuple`
 }
 
-/** Null if the values are no decimals. */
+/** Null if the values are not decimals. */
 function scaleOf({ converted_type, logical_type, scale = 0 }: SchemaElement): number | null {
   if (logical_type?.type === 'DECIMAL') return logical_type.scale
   return converted_type === 'DECIMAL' ? scale : null
 }
 
-/** The schema of the records: the one of Avro, if the program that wrote the file has left it there, or else what Parquet's tells. */
+/** The schema of the records: the Avro schema, if the writer stored one in the file, or else one derived from the Parquet schema. */
 function schemaOfFile(metadata: FileMetaData): Schema {
   const avro = metadata.key_value_metadata?.find(({ key }) => key === 'parquet.avro.schema')?.value
   return avro === undefined ? schemaOf(parquetSchema(metadata)) : schemaOfAvro(JSON.parse(avro) as AvroSchema)
@@ -167,7 +167,7 @@ const LEAVES: Readonly<Record<string, SchemaType>> = {
 }
 const TEXTS = ['UTF8', 'STRING', 'UUID']
 
-/** Something that is repeated without being marked as a list is one, too. */
+/** A repeated field without a list annotation is a list, too. */
 function schemaOf(tree: SchemaTree): Schema {
   return tree.element.repetition_type === 'REPEATED' ? { type: 'array', values: schemaOfOne(tree) } : schemaOfOne(tree)
 }
@@ -248,7 +248,7 @@ function decimalOf(scale: number, value: unknown): string {
   return value instanceof Uint8Array ? decimalText(value, scale) : unscaledText(BigInt(value as number), scale)
 }
 
-/** The library makes all keys of maps text. */
+/** The library converts all map keys to strings. */
 function keyOf({ type }: Schema, key: string): unknown {
   if (type === 'string') return key
   if (type === 'boolean') return key === 'true'

@@ -6,18 +6,18 @@ export interface Runs {
   /** How many bits a value has. */
   readonly width: number
   readonly count: number
-  /** Of the runs, in bytes; null if it stands before them. */
+  /** Of the runs, in bytes; null if it precedes them. */
   readonly length: number | null
   /** The value to count. */
   readonly wanted?: number
 }
 
-/** Writers may pad the last run with so many values. */
+/** Writers may pad the last run with this many values. */
 const MAX_FILLED = 512
 
 /**
- * Reads the runs of levels or of places in a dictionary, and tells where they end and how many values are the wanted one. Throws if a run has more values
- * than the page: hyparquet would make room for all of them.
+ * Reads the runs of levels or dictionary indexes, and returns where they end and how many values are the wanted one. Throws if a run has more values
+ * than the page: hyparquet would allocate memory for all of them.
  */
 export function checkRuns(bytes: Uint8Array, { at, width, count, length, wanted = -1 }: Runs) {
   const reader = new ThriftReader(bytes, at)

@@ -6,7 +6,7 @@ import type { Limits } from './limits.ts'
 export interface ObjectFile {
   readonly key: string
   readonly size: number
-  /** Whether the sink has written it, so that its name tells what it is. */
+  /** Whether the sink has written it, so that its name identifies its content. */
   readonly isOfSink: boolean
   readonly settings: TextSettings
   readonly limits: Limits
@@ -14,13 +14,13 @@ export interface ObjectFile {
   stream(): Promise<Readable>
   /** The bytes from `start` to before `end`. */
   slice(start: number, end: number): Promise<Uint8Array>
-  /** Called before the first record if the file tells the offsets of its records. */
+  /** Called before the first record if the file stores the offsets of its records. */
   tellOffsets(offsets: string): void
-  /** Writes a line about the object into the log. */
+  /** Logs a warning about the object. */
   warn(message: string): void
 }
 
-/** How text is written, where the content does not tell it. */
+/** The text format, where it cannot be detected from the content. */
 export interface TextSettings {
   readonly encoding: string | null
   /** Of the fields in CSV. */
@@ -33,13 +33,13 @@ export function isNamedCompressed(key: string): boolean {
   return COMPRESSED.test(key)
 }
 
-/** The end of the name that tells the format, in lower case: `json` for `a.JSON.gz`. */
+/** The extension that identifies the format, in lowercase: `json` for `a.JSON.gz`. */
 export function endingOf(key: string): string {
   return key.replace(COMPRESSED, '').split('.').at(-1)?.toLowerCase() ?? ''
 }
 
 /**
- * Reads the records of an object in order, without having all in memory. A record is decoded when the function is called, which throws if it is damaged,
- * and returns null for a row that is no record but counts as one.
+ * Reads the records of an object in order, without having all in memory. A record is decoded when the function is called, which throws if it is corrupt,
+ * and returns null for a row that yields no record but is counted as one.
  */
 export type Reader = (file: ObjectFile) => AsyncIterable<() => Data | null>

@@ -2,11 +2,11 @@ import type { SourceContext, SourceRemoval } from '@millrace/connect'
 import type { SourceConfig } from './source-config.ts'
 import { folderOf, isInShare, type Share } from './object-list.ts'
 
-/** Finds the offsets of objects that are gone from the bucket, for example by a rule that deletes old ones. Otherwise they would be kept for ever. */
+/** Finds the offsets of objects that are gone from the bucket, for example through a lifecycle rule. Otherwise they would be kept forever. */
 export class RemovedObjects {
   private readonly context: SourceContext<SourceConfig>
   private readonly isOwn: (key: string) => boolean
-  /** Those that the last search has not found. */
+  /** Those that the last scan has not found. */
   private missing: ReadonlySet<string> = new Set()
 
   constructor(context: SourceContext<SourceConfig>, share: Share) {
@@ -17,7 +17,7 @@ export class RemovedObjects {
   }
 
   /**
-   * An object is gone when two searches in a row have missed it. After a mistake with a bucket that is corrected soon, the connector need not read everything again.
+   * An object is gone when two scans in a row have missed it. After a mistake with a bucket that is corrected soon, the connector need not read everything again.
    */
   async after(search: ReadonlySet<string>): Promise<readonly SourceRemoval[]> {
     const { 's3.bucket.name': bucket } = this.context.config

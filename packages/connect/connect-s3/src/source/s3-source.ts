@@ -18,7 +18,7 @@ import type { ObjectOffset, OpenObject } from './open-object.ts'
 import type { StoredRecord } from './record-reader.ts'
 import { RemovedObjects } from './removed-objects.ts'
 
-/** The setting of a task that tells its share, as NUMBER/COUNT. */
+/** The task setting that specifies its share, as NUMBER/COUNT. */
 const SHARE = 'task.share'
 
 /** Reads what the S3 sink has written back into topics, and other files of S3. */
@@ -45,9 +45,9 @@ export const s3Source: SourceConnector<typeof SOURCE_CONFIG> = {
 
 /** Restoring takes hours, and each attempt costs a request. */
 const ARCHIVE_MS = 600_000
-/** A batch ends when its records have so many bytes, however many there may be. */
+/** A batch is complete when its records reach this size, whatever their number. */
 const MAX_BATCH_BYTES = 16 * 2 ** 20
-/** More objects than these are read one after the other, even if their records took turns. */
+/** More objects than these are read one after the other, even if their records interleave. */
 const MAX_OPEN = 16
 
 class S3SourceTask implements SourceTask<SourceConfig> {
@@ -57,17 +57,17 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private removed!: RemovedObjects
   private share: Share = { number: 0, count: 1 }
   private queue: FoundObject[] = []
-  /** The first ones of the queue, of one partition. There are several while their records take turns. */
+  /** The first ones of the queue, of one partition. There are several while their records interleave. */
   private open: OpenObject[] = []
   /** What an error is about. */
   private reading: FoundObject | undefined
   private removals: readonly SourceRemoval[] = []
-  /** The offsets that were handed over and are not committed yet. */
+  /** The offsets that were returned and are not committed yet. */
   private readonly read = new Map<string, ObjectOffset>()
   private nextSearchMs = 0
-  /** When objects are tried again that are in an archive. */
+  /** When archived objects are retried. */
   private readonly archived = new Map<string, number>()
-  /** What has ended the last batch before its time. */
+  /** The error that ended the last batch early. */
   private problem: { readonly error: unknown } | null = null
 
   start(context: SourceContext<SourceConfig>): void {
@@ -151,7 +151,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     return { bucket: this.context.config['s3.bucket.name'], key }
   }
 
-  /** The next records. Those before a problem are handed over, too. */
+  /** The next records. Those before an error are returned, too. */
   private async batch(): Promise<readonly (SourceRecord | SourcePosition)[]> {
     const { 'record.batch.max.size': most } = this.context.config
     const batch: (SourceRecord | SourcePosition)[] = []
@@ -204,7 +204,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     }
   }
 
-  /** Null for a row that is no record, and for a damaged record that is left out. */
+  /** Null for a row that yields no record, and for a corrupt record that is skipped. */
   private decoded(decode: () => StoredRecord | null, { found: { key }, record }: OpenObject): StoredRecord | null {
     try {
       return decode()
@@ -213,7 +213,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
         cause: error,
       })
       if (this.context.config['behavior.on.error'] === 'fail') throw problem
-      this.context.log.warn({ error: problem }, 'record left out')
+      this.context.log.warn({ error: problem }, 'record skipped')
       return null
     }
   }
@@ -229,7 +229,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     await Promise.all(open.map((one) => one.close()))
   }
 
-  /** The objects are opened again after a failure of the network. */
+  /** The objects are reopened after a network failure. */
   private async failed(error: unknown): Promise<readonly SourcePosition[]> {
     const { reading: object } = this
     const reached = this.open.find(({ found }) => found === object)?.sourceOffset({ complete: true })
@@ -241,34 +241,34 @@ class S3SourceTask implements SourceTask<SourceConfig> {
           retriable: true,
         })
       if (!isGone(error) || object === undefined)
-        throw new Error(`S3 has refused a request: ${reasonOf(error)}`, { cause: error })
-      // The next search finds what has replaced it.
+        throw new Error(`S3 rejected a request: ${reasonOf(error)}`, { cause: error })
+      // The next scan finds what has replaced it.
       this.context.log.info({ key: object.key }, 'object was deleted or replaced while it was read')
       this.close(object)
       return []
     }
     if (this.context.config['behavior.on.error'] === 'fail' || object === undefined) throw named(error, object)
-    this.context.log.warn({ error: named(error, object) }, 'object left out')
+    this.context.log.warn({ error: named(error, object) }, 'object skipped')
     this.close(object)
     const offset = reached ?? { etag: object.etag, record: 0, complete: true }
     this.read.set(object.key, offset)
     return [{ sourcePartition: this.partitionOf(object.key), sourceOffset: offset }]
   }
 
-  /** The object does not count as read, because somebody can restore it later. */
+  /** The object is not marked as read, because it can be restored later. */
   private leaveArchived(object: FoundObject): readonly SourcePosition[] {
-    const problem = `${object.key} is in an archive of S3, such as the storage class GLACIER`
+    const problem = `${object.key} is in an archival storage class, such as GLACIER`
     if (this.context.config['behavior.on.error'] === 'fail')
-      throw new Error(`${problem}. Restore it, or leave such objects out with behavior.on.error=log.`)
+      throw new Error(`${problem}. Restore it, or skip such objects with behavior.on.error=log.`)
     if (!this.archived.has(object.key))
-      this.context.log.warn({ key: object.key }, `${problem}; it is read when it was restored`)
+      this.context.log.warn({ key: object.key }, `${problem}; it will be read once it is restored`)
     this.archived.set(object.key, performance.now() + ARCHIVE_MS)
     this.close(object)
     return []
   }
 }
 
-/** About how many bytes the texts and bytes of a value have. */
+/** The approximate size of the strings and bytes in a value. */
 function sizeOf(value: unknown): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length
   if (typeof value !== 'object' || value === null) return 1

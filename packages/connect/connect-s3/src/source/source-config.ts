@@ -7,7 +7,7 @@ import { endingOf, type Reader } from './reader.ts'
 import { readBytes, readCsv, readJson } from './text-readers.ts'
 
 const ignored = (doc: string) => ({ type: 'STRING', default: null, ignored: true, importance: 'LOW', doc }) as const
-const FOLDERS = 'All folders below topics.dir are read, whatever they are called.'
+const FOLDERS = 'All directories below topics.dir are read, whatever their names.'
 
 export const SOURCE_CONFIG = {
   ...CONNECTION_KEYS,
@@ -17,34 +17,34 @@ export const SOURCE_CONFIG = {
     oneOf: ['RESTORE_BACKUP', 'GENERIC'],
     importance: 'HIGH',
     group: 'Objects',
-    doc: 'RESTORE_BACKUP reads what the sink has written, into the topics and partitions that the names of the objects tell. GENERIC reads any files, into the topics of topic.regex.list.',
+    doc: 'RESTORE_BACKUP reads what the sink has written, into the topics and partitions given by the object names. GENERIC reads any files, into the topics of topic.regex.list.',
   },
   'topics.dir': {
     type: 'STRING',
     default: 'topics',
     importance: 'HIGH',
     group: 'Objects',
-    doc: 'The folder to read, with all folders in it.',
+    doc: 'The directory to read, including its subdirectories.',
   },
   'topic.regex.list': {
     type: 'LIST',
     default: [],
     importance: 'HIGH',
     group: 'Objects',
-    doc: 'For GENERIC: pairs TOPIC:REGEX. An object goes to the first topic whose regular expression matches its whole key. Others are left out.',
+    doc: 'For GENERIC: pairs TOPIC:REGEX. An object goes to the first topic whose regular expression matches its whole key. Others are skipped.',
   },
   'format.class': {
     type: 'CLASS',
     default: null,
     importance: 'HIGH',
     group: 'Objects',
-    doc: 'JsonFormat (a record for each line), CsvFormat, AvroFormat, ParquetFormat or ByteArrayFormat. Default: what the end of the name of each object tells, such as .json.gz.',
+    doc: 'JsonFormat (a record for each line), CsvFormat, AvroFormat, ParquetFormat or ByteArrayFormat. Default: detected from the file extension, such as .json.gz.',
   },
   'csv.separator.char': {
     type: 'STRING',
     default: null,
     group: 'Objects',
-    doc: 'What separates the fields in CSV: a character, \\t or tab, or the number of a character. Default: what the header and the row after it tell: a comma, a semicolon, a tab or |.',
+    doc: 'The CSV field separator: a character, \\t or tab, or a character code. Default: a comma, a semicolon, a tab or |, detected from the header and the first row.',
   },
   'file.charset': {
     type: 'STRING',
@@ -57,29 +57,29 @@ export const SOURCE_CONFIG = {
     default: 60_000,
     least: 1,
     group: 'Objects',
-    doc: 'How often the bucket is searched for new objects.',
+    doc: 'How often the bucket is polled for new objects.',
   },
   'record.batch.max.size': {
     type: 'INT',
     default: 1_000,
     least: 1,
     group: 'Objects',
-    doc: 'How many records are handed over at once at most.',
+    doc: 'The maximum number of records returned by one poll.',
   },
   'behavior.on.error': {
     type: 'STRING',
     default: 'fail',
     oneOf: ['fail', 'ignore', 'log'],
     group: 'Objects',
-    doc: 'What happens when an object or a record in it cannot be read: the task fails, or it goes on with the next one.',
+    doc: 'How to handle an object or a record that cannot be read: fail the task, or continue with the next one.',
   },
   'file.delim': {
     type: 'STRING',
     default: '+',
     group: 'Objects',
-    doc: 'What separates topic, partition and offset in the names that the sink gives.',
+    doc: 'The delimiter of topic, partition and offset in the object names of the sink.',
   },
-  'directory.delim': { type: 'STRING', default: '/', group: 'Objects', doc: 'What separates folders.' },
+  'directory.delim': { type: 'STRING', default: '/', group: 'Objects', doc: 'The directory delimiter.' },
   ...LIMIT_KEYS,
   'partitioner.class': ignored(FOLDERS),
   'partition.field.name': ignored(FOLDERS),
@@ -87,10 +87,10 @@ export const SOURCE_CONFIG = {
   'partition.duration.ms': ignored(FOLDERS),
   timezone: ignored(FOLDERS),
   locale: ignored(FOLDERS),
-  'task.batch.size': ignored('Each task searches for its objects itself.'),
+  'task.batch.size': ignored('Each task lists its own objects.'),
   'file.metadata.headers.enable': ignored('Records have no headers.'),
   'storage.class': ignored('It is always S3.'),
-  'schema.cache.size': ignored('Schemas are kept as long as they are used.'),
+  'schema.cache.size': ignored('Schemas are cached as long as they are used.'),
 } as const satisfies ConfigKeys
 
 export type SourceConfig = ConfigOf<typeof SOURCE_CONFIG>
@@ -114,11 +114,11 @@ const ENDINGS: Readonly<Record<string, Reader>> = {
   txt: readBytes,
 }
 
-/** Chooses by the format, such as `format.class`, or else by the end of the name. Throws if both tell nothing. */
+/** Chooses by the format, such as `format.class`, or else by the file extension. Throws if neither identifies one. */
 export function readerOf(format: string | null, key: string): Reader {
   const given = format?.split('.').at(-1)
   const reader = given === undefined ? ENDINGS[endingOf(key)] : READERS[given]
-  if (reader === undefined) throw new Error('its name does not tell its format. Set format.class.')
+  if (reader === undefined) throw new Error('its name has no known extension. Set format.class.')
   return reader
 }
 

@@ -7,14 +7,14 @@ import type { ObjectFile } from './reader.ts'
 
 type Chunks = AsyncIterable<Buffer>
 
-/** How compressed files begin, whatever they are called. */
+/** The magic numbers of compressed files, whatever their names. */
 const COMPRESSIONS: readonly (readonly [start: string, create: () => Transform])[] = [
   ['1f8b08', createGunzip],
   ['28b52ffd', createZstdDecompress],
 ]
 const UNSUPPORTED: readonly (readonly [start: string, name: string])[] = [
-  ['504b0304', 'a ZIP file, as workbooks of Excel are'],
-  ['d0cf11e0a1b11ae1', 'a workbook of an old Excel'],
+  ['504b0304', 'a ZIP file, such as an Excel workbook'],
+  ['d0cf11e0a1b11ae1', 'a legacy Excel workbook'],
   ['425a6839314159265359', 'compressed with bzip2'],
   ['fd377a585a00', 'compressed with xz'],
   ['04224d18', 'compressed with LZ4'],
@@ -39,7 +39,7 @@ export async function begin(content: Chunks, isEnough: (start: Buffer) => boolea
     if (done === true) break
     start = start.length === 0 ? value : Buffer.concat([start, value])
   }
-  // As an iterable it also ends the request if the object is not read to its end.
+  // As an iterable it also aborts the request if the object is not read to its end.
   return { start, rest: { [Symbol.asyncIterator]: () => chunks } }
 }
 
@@ -49,8 +49,8 @@ export async function* joined({ start, rest }: Begun): AsyncGenerator<Buffer> {
 }
 
 /**
- * The content without its compression, which the first bytes tell. Some programs compress files again when they send them. What the sink has compressed is
- * unpacked once, because the first record in it can be anything.
+ * The decompressed content; the first bytes identify the compression. Some applications compress files again on upload. What the sink has compressed is
+ * decompressed once, because the first record in it can be anything.
  */
 export async function contentOf(file: ObjectFile): Promise<Chunks> {
   let content: Chunks = await file.stream()
@@ -76,7 +76,7 @@ async function unpackerOf({ start, rest }: Begun): Promise<(() => Transform) | u
 
 /**
  * The content as text in UTF-8. It is in the encoding of the settings, or else in UTF-16 or UTF-8. Lines that are
- * not are taken for Windows-1252, as Excel saves them.
+ * not are read as Windows-1252, as Excel saves them.
  */
 export async function textOf(file: ObjectFile): Promise<Chunks> {
   const begun = await begin(await contentOf(file), ({ length }) => length >= 4)

@@ -34,7 +34,7 @@ export const readBytes: Reader = async function* (file) {
   for await (const line of linesOf(content, file.limits)) yield () => ({ schema: BYTES, value: Buffer.from(line) })
 }
 
-/** A struct of texts for each row. The first row has the names of the fields. */
+/** A struct of strings for each row. The first row has the names of the fields. */
 export const readCsv: Reader = async function* (file) {
   const { start, rest } = await begin(await textOf(file), hasHeader)
   const { hasSpaces, skippedBytes, ...form } = formOf(
@@ -70,7 +70,7 @@ interface CsvRow {
   readonly info: { readonly lines: number }
 }
 
-/** The parser takes any number of fields in a row, so they are counted before it gets more. */
+/** The parser accepts any number of fields in a row, so they are counted before it gets more. */
 async function* inPieces(content: AsyncIterable<Buffer>, parser: Parser, limits: Limits): AsyncGenerator<Buffer> {
   const { state } = parser as unknown as { readonly state: { readonly record: readonly string[] } }
   for await (const chunk of content)

@@ -73,7 +73,7 @@ export class ThriftReader {
     while (this.byte() >= 0x80) if (this.at - start > MAX_LONG_BYTES) throw damaged()
   }
 
-  /** Seven bits a byte, the lowest first; 32 bits, as in hyparquet. */
+  /** A varint; 32 bits, as in hyparquet. */
   varint(): number {
     let value = 0
     for (let shift = 0; ; shift += 7) {
@@ -92,5 +92,5 @@ export class ThriftReader {
 }
 
 function damaged(): Error {
-  return new Error('its metadata are damaged')
+  return new Error('its metadata are corrupt')
 }

@@ -28,7 +28,7 @@ export function avroTypeName(name: string): string {
 }
 
 /**
- * Avro's names have only letters without accents, digits and underscores, and do not begin with a digit. What else is in a name is replaced as Confluent's
+ * Avro's names have only letters without accents, digits and underscores, and do not begin with a digit. Other characters are replaced as Confluent's
  * converter does it with `scrub.invalid.names=true`.
  */
 function validName(name: string): string {

@@ -60,7 +60,7 @@ const LOGICAL: Readonly<Record<string, string>> = {
 /** The digits of a decimal, unless its column has more. */
 const USUAL_PRECISION = 64
 const NAMELESS = 'io.confluent.connect.avro.ConnectDefault'
-/** The record of a map whose keys are not text: Avro's maps have no others. */
+/** The record of a map whose keys are not strings: Avro's maps have only string keys. */
 const MAP_ENTRY = 'io.confluent.connect.avro.MapEntry'
 
 interface Names {
@@ -68,7 +68,7 @@ interface Names {
   readonly type: (name: string) => string
   /** The types that the schema has already. */
   readonly used: Set<string>
-  /** How many types without a name of their own the schema has. */
+  /** How many anonymous types the schema has. */
   readonly nameless: Map<string, number>
 }
 
@@ -128,7 +128,7 @@ function recordOf(schema: Schema, more: object, names: Names): AvroSchema {
   return { type: 'record', name, fields: avro, ...more }
 }
 
-/** Types without a name of their own may differ. As in Confluent's converter, the second one ends with 2. */
+/** Anonymous types may differ. As in Confluent's converter, the name of the second one ends with 2. */
 function freeName(name: string, { used, nameless }: Names): string {
   let count = (nameless.get(name) ?? 0) + 1
   while (used.has(count === 1 ? name : `${name}${count}`)) count++
@@ -150,7 +150,7 @@ function fieldType(schema: Schema, names: Names): { readonly type: AvroSchema; r
   return { type: optional === true ? [avro, 'null'] : avro, default: defaultJson(schema, given) }
 }
 
-/** Avro writes the bytes of a default as text with a character for each. */
+/** Avro writes a bytes default as a string with one character per byte. */
 function defaultJson(schema: Schema, value: unknown): unknown {
   const json = parseToWrite(encodeValue(withAvroScale(schema), value))
   return schema.type === 'bytes' ? Buffer.from(json as string, 'base64').toString('latin1') : json
@@ -260,7 +260,7 @@ function recordSchema(avro: AvroType, full: string, known: Map<string, Schema>):
   return schema
 }
 
-/** Registries do not check defaults. One that does not fit its type counts as none. */
+/** Registries do not validate defaults. One that does not match its type is ignored. */
 function withDefault(schema: Schema, json: unknown): Schema {
   if (json === undefined || json === null) return schema
   try {

@@ -16,7 +16,7 @@ export function isUnionSchema({ type, name }: Schema): boolean {
   return type === 'struct' && name === UNION
 }
 
-/** The field with the value, and the value as avsc has it. Where it could not tell the types apart, it has the name of the type. */
+/** The field with the value, and the value as avsc has it. Where the types are ambiguous, it is wrapped with the name of the type. */
 export function memberOf({ fields = [] }: Schema, value: unknown): { readonly name: string; readonly value: unknown } {
   const kinds = fields.map(({ schema }) => (schema.name === DECIMAL ? null : kindOf(schema)))
   const isNamed = kinds.some((kind, at) => kind !== null && kinds.indexOf(kind) !== at)
@@ -36,7 +36,7 @@ type Kind = 'number' | 'string' | 'boolean' | 'bytes' | 'array' | 'object'
 function kindOf({ type, keys }: Schema): Kind {
   if (type === 'string' || type === 'boolean' || type === 'bytes' || type === 'array') return type
   if (type === 'struct') return 'object'
-  // Maps whose keys are not text are lists of entries.
+  // Maps whose keys are not strings are lists of entries.
   if (type === 'map') return keys?.type === 'string' && keys.optional !== true ? 'object' : 'array'
   return 'number'
 }

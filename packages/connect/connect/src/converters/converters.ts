@@ -14,7 +14,7 @@ export type ConvertedPart = 'key' | 'value' | 'header'
 
 /** A converter as a configuration names it. */
 export interface ConverterClass {
-  /** The whole name of the Java class. */
+  /** The fully qualified name of the Java class. */
   readonly name: string
   readonly config: ConfigKeys
   create(
@@ -66,7 +66,7 @@ export const CONVERTER_CLASSES: readonly ConverterClass[] = [
   ),
 ]
 
-/** A class by its whole name, or by the last part of it. */
+/** A class by its fully qualified or simple name. */
 export function converterNamed(name: string): ConverterClass | null {
   return CONVERTER_CLASSES.find((one) => one.name === name || one.name.endsWith(`.${name}`)) ?? null
 }

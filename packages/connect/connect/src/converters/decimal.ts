@@ -6,7 +6,7 @@ import { DataError } from './data-error.ts'
 const MAX_DIGITS = 131_072 + decimal.MAX_SCALE
 const MAX_BYTES = Math.ceil((MAX_DIGITS * Math.log2(10) + 1) / 8)
 
-/** Whether the values of a schema are decimals, which the program has as text. */
+/** Whether the values of a schema are decimals, which connectors represent as strings. */
 export function isDecimal({ name, type }: Schema): boolean {
   return name === DECIMAL && type === 'bytes'
 }
@@ -17,7 +17,7 @@ export function scaleOf({ parameters }: Schema): number {
   return checkedScale(scale)
 }
 
-/** The number that digits stand for. Time for it grows faster than their count. */
+/** Parses digits as a number, which takes superlinear time. */
 export function wholeNumber(digits: string): bigint {
   if (digits.length > MAX_DIGITS + 1) throw tooLong()
   return BigInt(digits)
@@ -30,14 +30,14 @@ function checkedScale(scale: number): number {
 }
 
 function tooLong(): DataError {
-  return new DataError(`a number has more than ${MAX_DIGITS} digits, which is the most that PostgreSQL has`)
+  return new DataError(`a number has more than ${MAX_DIGITS} digits, which is the maximum in PostgreSQL`)
 }
 
 const DECIMAL_TEXT = /^([+-]?)(\d*)(?:\.(\d*))?$/
 /** How Java and JavaScript write small and large numbers, such as `1.0E-7`. */
 const WITH_EXPONENT = /^([+-]?)(\d+)(?:\.(\d*))?e([+-]?\d{1,4})$/i
 
-/** The number without its point, in the two's complement that Java's `BigInteger` writes. */
+/** The unscaled value, in the two's complement that Java's `BigInteger` writes. */
 export function decimalBytes(text: string, scale: number): Uint8Array {
   checkedScale(scale)
   if (text.length > MAX_DIGITS + '-.'.length) throw tooLong()
@@ -51,7 +51,7 @@ export function decimalBytes(text: string, scale: number): Uint8Array {
   return bytesOfInteger(sign === '-' ? -unscaled : unscaled)
 }
 
-/** A regular expression for zeros at the end would look at each run of zeros once for each of them. */
+/** A regular expression for trailing zeros would take quadratic time on runs of zeros. */
 function withoutLastZeros(digits: string): string {
   let end = digits.length
   while (digits.charAt(end - 1) === '0') end--

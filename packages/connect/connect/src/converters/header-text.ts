@@ -21,7 +21,7 @@ const TIMES: readonly (readonly [RegExp, Schema, (text: string) => number])[] = 
   ],
 ]
 
-/** Finds the type of a text, as Kafka Connect does for headers. What it would cut off or round remains text or a larger number. */
+/** Infers the type of a string, as Kafka Connect does for headers. What it would truncate or round remains a string or a larger number. */
 export function headerOfText(text: string): Data {
   if (text === 'null') return NOTHING
   if (text === 'true' || text === 'false') return { schema: { type: 'boolean' }, value: text === 'true' }
@@ -88,7 +88,7 @@ export function headerText({ schema, value }: Data): string | null {
   return typeof value === 'string' ? value : partText(schema, value)
 }
 
-/** `SimpleHeaderConverter`: text whose type is found when it is read. */
+/** `SimpleHeaderConverter`: text whose type is inferred when it is read. */
 export const headerConverter: Converter = {
   encode: (_topic, data) => headerText(data),
   decode: (_topic, bytes) =>

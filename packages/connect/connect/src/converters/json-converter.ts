@@ -18,7 +18,7 @@ export const JSON_CONFIG = {
   'schemas.cache.size': {
     type: 'INT',
     default: 1000,
-    doc: 'It has no effect: schemas are kept as long as they are used.',
+    doc: 'It has no effect: schemas are cached as long as they are used.',
   },
   'decimal.format': {
     type: 'STRING',

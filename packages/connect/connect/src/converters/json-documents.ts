@@ -8,7 +8,7 @@ export type JsonPart = Readonly<Record<string, unknown>>
 /** A JSON schema with those that it refers to. */
 export interface JsonDocument {
   readonly content: JsonPart
-  /** By the name that stands in `$ref`. */
+  /** By the name in `$ref`. */
   readonly references: ReadonlyMap<string, JsonDocument>
 }
 
@@ -41,7 +41,7 @@ export function resolved(document: JsonDocument, reference: string): JsonPlace {
         ? partAt(target?.content, path)
         : partWithId(target?.content, path)
   if (target !== undefined && found !== undefined) return { document: target, part: partOf(found) }
-  throw new DataError(`the JSON schema of the record refers to "${reference}", which is not there`)
+  throw new DataError(`the JSON schema of the record refers to "${reference}", which does not exist`)
 }
 
 function documentNamed(document: JsonDocument, name: string): JsonDocument | undefined {

@@ -27,7 +27,7 @@ const MAX_PARTS = 100_000
 
 class PartReader {
   private readonly rules: ReadRules
-  /** The parts around the present one, to notice one that contains itself. */
+  /** The parts that enclose the current one, to detect recursion. */
   private readonly around: JsonPart[] = []
   private count = 0
 

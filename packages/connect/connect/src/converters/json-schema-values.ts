@@ -79,7 +79,7 @@ interface Fit {
   readonly fewer: boolean
 }
 
-/** The closest fit counts. A schema does not tell which properties are required. */
+/** The closest match wins. A schema does not specify which properties are required. */
 const FITS: readonly Fit[] = [
   { more: false, fewer: false },
   { more: true, fewer: false },
@@ -122,12 +122,12 @@ function isObject(json: unknown): json is Readonly<Record<string, unknown>> {
 
 function objectOf(json: unknown): Readonly<Record<string, unknown>> {
   if (isObject(json)) return json
-  throw new DataError(`${shown(json)} is no object, as its JSON schema demands`)
+  throw new DataError(`${shown(json)} is not an object, which its JSON schema requires`)
 }
 
 function listOf(json: unknown): readonly unknown[] {
   if (Array.isArray(json)) return json
-  throw new DataError(`${shown(json)} is no list, as its JSON schema demands`)
+  throw new DataError(`${shown(json)} is not a list, which its JSON schema requires`)
 }
 
 function shown(json: unknown): string {

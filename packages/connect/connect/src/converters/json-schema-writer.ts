@@ -6,7 +6,7 @@ import { encodeValue, type ValueRules } from './json-values.ts'
 
 /** How the JSON schemas of structs are written. */
 export interface ObjectRules {
-  /** Whether records may have further properties. */
+  /** Whether records may have additional properties. */
   readonly additionalProperties: boolean
   /** Whether fields that are not null are listed in `required`. */
   readonly required: boolean
@@ -95,7 +95,7 @@ export function valueJson(schema: Schema, given: unknown, rules: ValueRules): st
     case 'struct':
       return isOneOf(schema) ? choiceJson(schema, value, rules) : structJson(schema, value, rules)
     case 'array':
-      if (!Array.isArray(value)) throw new DataError(`${shownValue(value)} is no list`)
+      if (!Array.isArray(value)) throw new DataError(`${shownValue(value)} is not a list`)
       return `[${value.map((one) => valueJson(schema.values as Schema, one, rules)).join()}]`
     case 'map':
       return mapJson(schema, value, rules)
@@ -115,7 +115,7 @@ function checkedJson(text: unknown): string {
 
 function structJson({ fields = [] }: Schema, value: unknown, rules: ValueRules): string {
   if (typeof value !== 'object' || Array.isArray(value) || value instanceof Uint8Array)
-    throw new DataError(`${shownValue(value)} is no struct`)
+    throw new DataError(`${shownValue(value)} is not a struct`)
   const parts = fields.map(({ name, schema }) => {
     try {
       return `${textJson(name)}:${valueJson(schema, (value as Record<string, unknown>)[name], rules)}`

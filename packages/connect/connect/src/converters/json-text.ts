@@ -3,7 +3,7 @@
 // oxlint-disable-next-line no-control-regex
 const ESCAPED = /[\u0000-\u001f\ud800-\udfff]/
 
-/** JSON of a string. Jackson writes characters beyond 16 bits as two escapes, and escapes with capital digits. */
+/** JSON of a string. Jackson writes characters beyond 16 bits as two escapes, and escapes with uppercase hex digits. */
 export function textJson(text: string): string {
   const json = JSON.stringify(text)
   if (!ESCAPED.test(text)) return json
@@ -12,13 +12,13 @@ export function textJson(text: string): string {
     .replaceAll(/[\ud800-\udfff]/g, (half) => `\\u${half.charCodeAt(0).toString(16).toUpperCase()}`)
 }
 
-/** JSON of a number of 64 bits, in Java's form, such as `1.0E10`. */
+/** JSON of a 64-bit float, in Java's form, such as `1.0E10`. */
 export function doubleJson(value: number): string {
   if (!Number.isFinite(value)) return `"${value}"`
   return javaNumber(value, Math.abs(value).toExponential())
 }
 
-/** JSON of a number of 32 bits with as few digits as tell it from its neighbours. */
+/** JSON of a 32-bit float, with the fewest digits that identify it. */
 export function floatJson(value: number): string {
   const rounded = Math.fround(value)
   if (!Number.isFinite(rounded)) return `"${rounded}"`
@@ -70,7 +70,7 @@ export function parseExactly(text: string): unknown {
   })
 }
 
-/** Parses JSON that becomes a part of other JSON: whole numbers that JavaScript would round are written again as they were. */
+/** Parses JSON that becomes a part of other JSON: integers that JavaScript would round are written again as they were. */
 export function parseToWrite(text: string): unknown {
   return JSON.parse(text, (_key, value: unknown, context?: { readonly source?: string }) => {
     const source = context?.source ?? ''

@@ -138,7 +138,7 @@ function structEncoder({ fields = [] }: Schema, rules: ValueRules): Encoder {
   }
 }
 
-/** A map whose keys are text is an object, any other a list of pairs. */
+/** A map whose keys are strings is an object, any other a list of pairs. */
 function mapEncoder({ keys, values }: Schema, rules: ValueRules): Encoder {
   const [key, item] = [encoderOf(keys as Schema, rules), encoderOf(values as Schema, rules)]
   const isObject = hasTextKeys(keys)

@@ -4,7 +4,7 @@ import { DataError } from './data-error.ts'
 /** The names that the fields of a struct have in a registered schema. */
 type NamesOf = (fields: NonNullable<Schema['fields']>) => readonly string[]
 
-/** Throws if a registered schema, which the settings demand, has no place for a field of a record: its values would be lost without notice. */
+/** Throws if the registered schema that the settings require lacks a field of a record: its values would be silently lost. */
 export function checkFields(own: Schema, registered: Schema, namesOf: NamesOf): void {
   const path = lackingField(own, registered, namesOf)
   if (path !== null) throw new DataError(`the registered schema has no field "${path}"`)

@@ -1,4 +1,4 @@
-/** What was made of a schema for a topic, each once. A failure is not kept. */
+/** Caches what is derived from a schema for a topic. Failures are not cached. */
 export class Prepared<K extends object, V> {
   private readonly values = new WeakMap<K, Map<string, V>>()
   private readonly loading = new WeakMap<K, Map<string, Promise<V>>>()
@@ -7,7 +7,7 @@ export class Prepared<K extends object, V> {
     return this.values.get(key)?.get(topic)
   }
 
-  /** Callers that come while it is made wait for the same. */
+  /** Concurrent callers share one result. */
   load(key: K, topic: string, make: () => Promise<V>): Promise<V> {
     const running = this.loading.get(key)?.get(topic)
     if (running !== undefined) return running

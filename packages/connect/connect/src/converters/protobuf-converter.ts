@@ -31,12 +31,12 @@ export const PROTOBUF_CONFIG = {
   'optional.for.nullables': {
     type: 'BOOLEAN',
     default: false,
-    doc: 'Declare fields that may be null as optional. Without it a null becomes 0, false or an empty text.',
+    doc: 'Declare nullable fields as optional. Otherwise a null becomes 0, false or an empty string.',
   },
   'wrapper.for.nullables': {
     type: 'BOOLEAN',
     default: false,
-    doc: 'Declare fields that may be null as messages such as google.protobuf.StringValue.',
+    doc: 'Declare nullable fields as wrapper messages such as google.protobuf.StringValue.',
   },
   'wrapper.for.raw.primitives': {
     type: 'BOOLEAN',

@@ -3,7 +3,7 @@ import type { Schema } from '../schema.ts'
 
 const OWN = 'io.confluent.connect.protobuf.'
 
-/** Parameters with which Confluent's converter keeps what a schema of a connector has no place for. */
+/** Parameters in which Confluent's converter preserves what a Connect schema cannot represent. */
 export const TAG = `${OWN}Tag`
 export const TYPE = `${OWN}Type`
 export const ENUM = `${OWN}Enum`
@@ -15,7 +15,7 @@ export const DATE_MESSAGE = '.google.type.Date'
 export const TIME_MESSAGE = '.google.type.TimeOfDay'
 export const TIMESTAMP_MESSAGE = '.google.protobuf.Timestamp'
 
-/** The messages that hold a single value, by the type of their field `value`. In this order they are in Google's file. */
+/** The wrapper messages, by the type of their field `value`, in the order of Google's file. */
 export const WRAPPERS: Readonly<Record<string, string>> = {
   double: 'DoubleValue',
   float: 'FloatValue',

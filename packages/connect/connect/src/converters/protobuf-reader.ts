@@ -43,7 +43,7 @@ function wrapperReader(type: Type): Reader | null {
 
 class MessageReaders {
   private readonly rules: ReadRules
-  /** The messages around the present one, to notice one that contains itself. */
+  /** The messages that enclose the current one, to detect recursion. */
   private readonly around: Type[] = []
   private readonly known = new Map<Type, Reader>()
 
@@ -113,7 +113,7 @@ class MessageReaders {
     }
   }
 
-  /** Whether the field has no value where the record does not have it. All others have the default of their type. */
+  /** Whether the field is null when the record omits it. All others have the default of their type. */
   private isNullable(field: Field): boolean {
     if (field.repeated || field.map) return false
     if (messageOf(field) !== null || isInOneof(field)) return true
@@ -151,7 +151,7 @@ class MessageReaders {
       const parameters = resolvedType.fullName === DECIMAL_MESSAGE ? { parameters: decimalParameters(params) } : {}
       return { schema: { ...logical.schema, ...parameters }, read: (message) => logical.read(message as never) }
     }
-    // A message that contains itself, as these of Google do, is text with JSON there: the schemas of connectors have an end.
+    // A recursive message, such as these of Google, becomes a JSON string there: Connect schemas cannot be recursive.
     const json = protobufJson[resolvedType.fullName]
     if (json !== undefined) return { schema: { type: 'string' }, read: (message) => JSON.stringify(json.read(message)) }
     if (this.around.includes(resolvedType))

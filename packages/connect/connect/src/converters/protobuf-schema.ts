@@ -36,7 +36,7 @@ const LOGICAL: Readonly<Record<string, { readonly type: string; readonly file: s
   [TIMESTAMP]: { type: 'google.protobuf.Timestamp', file: 'google/protobuf/timestamp.proto' },
 }
 
-/** The .proto file of a value that is no struct: Google's, with a message for each simple type. */
+/** The .proto file of a value that is not a struct: Google's, with a message for each simple type. */
 const WRAPPERS_FILE = [
   'syntax = "proto3";',
   'package google.protobuf;',
@@ -52,7 +52,7 @@ const WRAPPERS_FILE = [
 
 /**
  * The .proto file for a schema of a connector, as Confluent's converter writes it. `known` is the message in the latest version of the subject: its fields keep
- * their numbers, and those of fields that are gone are not given away again.
+ * their numbers, and those of removed fields are not reused.
  */
 export function protoOf(schema: Schema, rules: NullRules, known: Type | null = null): ProtoText {
   if (schema.type !== 'struct') return wrapperOf(schema)
@@ -76,7 +76,7 @@ function wrapperOf(schema: Schema): ProtoText {
 
 const UNNAMED = 'ConnectDefault'
 
-/** The messages that can be named in a place: those of the message around it, and of all further ones. */
+/** The messages that are in scope: those of the enclosing message, and of all outer ones. */
 interface Scope {
   /** The message in the latest version. */
   readonly known: Type | null
@@ -108,7 +108,7 @@ export function membersOf({ fields = [] }: Schema): readonly Member[] {
 class ProtoWriter {
   readonly imports = new Set<string>()
   private readonly rules: NullRules
-  /** How many messages have no name of their own. The message of the file counts as one. */
+  /** How many messages are anonymous. The top-level message counts as one. */
   private unnamed = 1
 
   constructor(rules: NullRules) {
@@ -191,7 +191,7 @@ class ProtoWriter {
     return this.nested(field, { type: 'struct', name: `${own}Entry`, fields }, scope)
   }
 
-  /** What the type does not tell. */
+  /** What the type does not express. */
   private options({ type, name, parameters = {} }: Schema): string {
     const params: Record<string, string | undefined> =
       name === DECIMAL
@@ -260,7 +260,7 @@ function numbersOf(members: readonly Member[], known: Type | null): readonly num
   return given.map((number) => number ?? nextNumber(() => ++last))
 }
 
-/** The numbers from 19,000 to 19,999 belong to Protobuf. */
+/** The numbers from 19,000 to 19,999 are reserved by Protobuf. */
 function nextNumber(next: () => number): number {
   let number = next()
   while (number >= 19_000 && number < 20_000) number = next()

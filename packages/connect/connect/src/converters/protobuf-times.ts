@@ -33,14 +33,15 @@ const date: LogicalMessage = {
   name: DATE,
   schema: { type: 'int32', name: DATE, version: 1 },
   read: ({ year, month, day }: { readonly year: number; readonly month: number; readonly day: number }) => {
-    // `Date.UTC` takes the years 0 to 99 for those after 1900.
+    // `Date.UTC` maps the years 0 to 99 to 1900 to 1999.
     const start = new Date(0)
     start.setUTCFullYear(year, month - 1, day)
     return start.getTime() / DAY_MS
   },
   write: (value) => {
     const day = new Date(numberOf(value, DATE) * DAY_MS)
-    if (Number.isNaN(day.getTime())) throw new DataError(`${shownValue(value)} is no day that Protobuf's Date can hold`)
+    if (Number.isNaN(day.getTime()))
+      throw new DataError(`${shownValue(value)} is not a day that Protobuf's Date can hold`)
     return { year: day.getUTCFullYear(), month: day.getUTCMonth() + 1, day: day.getUTCDate() }
   },
 }
@@ -69,20 +70,20 @@ const decimal: LogicalMessage = {
   schema: { type: 'bytes', name: DECIMAL, version: 1 },
   read: ({ value, scale }: { readonly value: Uint8Array; readonly scale: number }) => decimalText(value, scale),
   write: (value, schema) => {
-    if (typeof value !== 'string') throw new DataError(`${shownValue(value)} is no decimal`)
+    if (typeof value !== 'string') throw new DataError(`${shownValue(value)} is not a decimal`)
     const scale = scaleOf(schema)
     return { value: decimalBytes(value, scale), precision: digitsIn(value), scale }
   },
 }
 
-/** The digits of a number without zeros before it. */
+/** The digits of a number without leading zeros. */
 function digitsIn(text: string): number {
   return Math.max(1, text.replaceAll(/^[+-]?0*|\./g, '').length)
 }
 
 function numberOf(value: unknown, type: string): number {
   if (typeof value === 'number' || typeof value === 'bigint') return Number(value)
-  throw new DataError(`${shownValue(value)} is no number, as values of the type ${type} are`)
+  throw new DataError(`${shownValue(value)} is not a number, which the type ${type} requires`)
 }
 
 /** The messages of Google and Confluent for the logical types of Kafka Connect, by their full names. */

@@ -13,7 +13,7 @@ export function messageWriter(schema: Schema, type: Type, rule: NullRule): (valu
   const members = membersOf(schema).map((member) => ({ ...member, write: memberWriter(member, type, rule) }))
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array)
-      throw new DataError(`${shownValue(value)} is no struct`)
+      throw new DataError(`${shownValue(value)} is not a struct`)
     const message: Record<string, unknown> = {}
     for (const { name, schema: own, oneof, path, write } of members) {
       const part = orDefault(own, partAt(value, path), rule)
@@ -49,7 +49,7 @@ function valueWriter(schema: Schema, field: Field, rule: NullRule): Write {
   const write = elementWriter(schema.values as Schema, field, rule)
   const ofNull = nullIn(field)
   return (value) => {
-    if (!Array.isArray(value)) throw new DataError(`${shownValue(value)} is no list`)
+    if (!Array.isArray(value)) throw new DataError(`${shownValue(value)} is not a list`)
     return value.map((one: unknown) => (one === null || one === undefined ? ofNull() : write(one)))
   }
 }
@@ -99,7 +99,7 @@ function plainMapWriter(values: Schema, field: Field, rule: NullRule): Write {
 function entriesOf(value: unknown): readonly (readonly [unknown, unknown])[] {
   if (value instanceof Map) return [...(value as Map<unknown, unknown>)]
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return Object.entries(value)
-  throw new DataError(`${shownValue(value)} is no map`)
+  throw new DataError(`${shownValue(value)} is not a map`)
 }
 
 function elementWriter(schema: Schema, field: Field, rule: NullRule): Write {
@@ -119,7 +119,7 @@ function enumWriter(values: Readonly<Record<string, number>>, name: string): Wri
   return (value) => {
     const number = typeof value === 'string' && Object.hasOwn(values, value) ? values[value] : value
     if (Number.isInteger(number)) return number
-    throw new DataError(`${JSON.stringify(value)} is no value of ${name} (${Object.keys(values).join(', ')})`)
+    throw new DataError(`${JSON.stringify(value)} is not a value of ${name} (${Object.keys(values).join(', ')})`)
   }
 }
 
@@ -145,7 +145,7 @@ function integerWriter(type: string): Write {
     if (typeof value !== 'bigint' && !Number.isInteger(value)) return misfit(value, type)
     const whole = BigInt(value as number)
     const fits = (isUnsigned ? BigInt.asUintN : BigInt.asIntN)(bits, whole) === whole
-    // Connectors have no unsigned numbers of 64 bits: the highest of them are negative there.
+    // Connect schemas have no unsigned 64-bit integers: the highest values are negative there.
     if (!fits && !(bits === 64 && isUnsigned && BigInt.asIntN(64, whole) === whole)) return misfit(value, type)
     if (bits === 32 || (Number.isSafeInteger(Number(whole)) && fits)) return Number(whole)
     return {

@@ -14,12 +14,12 @@ export const REGISTRY_CONFIG = {
   'schema.registry.url': {
     type: 'LIST',
     importance: 'HIGH',
-    doc: 'Addresses of the schema registry, such as http://127.0.0.1:8081.',
+    doc: 'URLs of the schema registry, such as http://127.0.0.1:8081.',
   },
   'ignore.default.for.nullables': {
     type: 'BOOLEAN',
     default: false,
-    doc: 'Keep a null in a field that may be null, and do not replace it with the default.',
+    doc: 'Keep a null in an optional field instead of replacing it with the default.',
   },
   'auto.register.schemas': { type: 'BOOLEAN', default: true, doc: 'Register the schemas of records that are written.' },
   'use.latest.version': {
@@ -32,12 +32,12 @@ export const REGISTRY_CONFIG = {
     type: 'STRING',
     default: 'URL',
     oneOf: ['URL', 'USER_INFO'],
-    doc: 'USER_INFO takes the name and password from basic.auth.user.info.',
+    doc: 'USER_INFO takes the username and password from basic.auth.user.info.',
   },
   'basic.auth.user.info': {
     type: 'PASSWORD',
     default: null,
-    doc: 'The name and password for the registry, as NAME:PASSWORD.',
+    doc: 'The credentials for the registry, as NAME:PASSWORD.',
   },
   'schema.registry.basic.auth.user.info': {
     type: 'PASSWORD',
@@ -119,7 +119,7 @@ export class SchemaIds {
     return strategy === 'record' ? recordName : `${topic}-${recordName}`
   }
 
-  /** The schema that the settings demand for a subject; null if it is that of the record. */
+  /** The schema that the settings require for a subject; null if it is that of the record. */
   async chosen(subject: string): Promise<WrittenSchema | null> {
     const { registry, config } = this
     const given = config['use.schema.id']

@@ -7,7 +7,7 @@ import { anyJson } from './json-values.ts'
 
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
-/** `StringConverter`: text in UTF-8. What is no text is written as text, structs and lists as JSON. */
+/** `StringConverter`: strings in UTF-8. Other values are converted to strings, structs and lists to JSON. */
 export const stringConverter: Converter = {
   encode(_topic, { schema, value }) {
     if (value === null || value === undefined) return null

@@ -45,7 +45,7 @@ function lineOf(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value, exactly)
 }
 
-/** Numbers of 64 bits keep all their digits, and maps their entries. */
+/** 64-bit integers keep all their digits, and maps their entries. */
 function exactly(_: string, value: unknown): unknown {
   if (value instanceof Map) return Object.fromEntries(value as Map<string, unknown>)
   return typeof value === 'bigint' ? (JSON as ExactJson).rawJSON(String(value)) : value

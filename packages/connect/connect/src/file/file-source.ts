@@ -13,7 +13,7 @@ const CONFIG = {
     default: 2000,
     least: 1,
     importance: 'LOW',
-    doc: 'How many records are handed over at once at most.',
+    doc: 'The maximum number of records returned by one poll.',
   },
 } as const satisfies ConfigKeys
 
@@ -24,7 +24,7 @@ const LONGEST_LINE = 100 * 2 ** 20
 const NEWLINE = 0x0a
 const RETURN = 0x0d
 
-/** Reads the lines of a text file, and goes on as the file grows, is truncated or is replaced. Its offsets are those of Kafka's FileStreamSource. */
+/** Reads the lines of a text file, and continues as the file grows, is truncated or is replaced. Its offsets are those of Kafka's FileStreamSource. */
 export const fileSource: SourceConnector<typeof CONFIG> = {
   kind: 'source',
   name: 'file-source',
@@ -35,7 +35,7 @@ export const fileSource: SourceConnector<typeof CONFIG> = {
   checkPosition({ sourcePartition: { filename }, sourceOffset: { position } }) {
     if (typeof filename !== 'string') throw new Error("Partition objects should contain the key 'filename'")
     if (typeof position !== 'number' || !Number.isSafeInteger(position) || position < 0)
-      throw new Error('An offset of this connector is { "position": BYTES }, with a whole number of at least 0.')
+      throw new Error('An offset of this connector is { "position": BYTES }, with a non-negative integer.')
   },
   createTask: () => new FileSourceTask(),
 }
@@ -67,7 +67,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     await this.file?.close()
   }
 
-  /** Whether the file was truncated, or its name has another file with content now, as after the rotation of a log. */
+  /** Whether the file was truncated, or replaced by another non-empty file, as after log rotation. */
   private async isReplaced(): Promise<boolean> {
     if (this.file === null) return false
     const opened = await this.file.stat({ bigint: true })

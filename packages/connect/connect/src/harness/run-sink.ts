@@ -6,11 +6,11 @@ import { SinkDelivery } from '../tasks/sink-delivery.ts'
 import { type HarnessOptions, TaskContexts, type Told } from './task-contexts.ts'
 
 export interface SinkRunOptions extends HarnessOptions {
-  /** What tasks are told about topics. Default: any name is a topic with one partition. */
+  /** The topic descriptions that tasks get. Default: any name is a topic with one partition. */
   readonly topics?: Readonly<Record<string, TopicDescription>>
 }
 
-/** A record for a sink. What is missing is filled in: partition 0, the next offset, the present time, no key and no headers. */
+/** A record for a sink. What is missing is filled in: partition 0, the next offset, the current time, no key and no headers. */
 export interface RecordToPut {
   readonly topic: string
   readonly value: Data
@@ -28,20 +28,20 @@ export interface SinkRun extends AsyncDisposable {
   readonly rejected: readonly { readonly record: SinkRecord; readonly error: Error }[]
   /** The partitions that the task has paused. */
   readonly paused: readonly TopicPartition[]
-  /** The offsets that the task asked to read on from. */
+  /** The offsets that the task asked to seek to. */
   readonly sought: readonly SinkOffset[]
-  /** Hands records over; partitions that are new are opened first. */
+  /** Delivers records to the task; new partitions are opened first. */
   put(records: readonly RecordToPut[]): Promise<void>
   /** The offsets up to which everything is stored, of the partitions where they have changed. */
   flush(): Promise<readonly SinkOffset[]>
-  /** Takes partitions away, by default all. */
+  /** Revokes partitions, by default all. */
   close(partitions?: readonly TopicPartition[]): Promise<readonly SinkOffset[]>
-  /** Ends the task without closing its partitions, as after a crash. */
+  /** Stops the task without closing its partitions, as after a crash. */
   stop(): Promise<void>
 }
 
 /**
- * Runs a sink connector for a test. At the end the partitions are closed, as when a worker ends:
+ * Runs a sink connector for a test. At the end the partitions are closed, as when a worker stops:
  *
  * ```ts
  * await using run = await runSink(fileSink, { file: 'orders.txt' })

@@ -15,13 +15,13 @@ export interface SourceRunOptions extends HarnessOptions {
 /** A source connector that runs without a cluster. */
 export interface SourceRun extends AsyncDisposable {
   readonly told: Told
-  /** The committed offsets: those of the records that `take` has returned, and of what stands before the next one. */
+  /** The committed offsets: those of the records that `take` has returned, and the positions before the next one. */
   readonly offsets: readonly SourcePosition[]
-  /** Waits for the next records. They count as written to their topics when the next call comes, or `commit`. Rejects if a task fails, or after `timeoutMs` (30 s). */
+  /** Waits for the next records. The next call, or `commit`, treats them as written to their topics. Rejects if a task fails, or after `timeoutMs` (30 s). */
   take(count: number, timeoutMs?: number): Promise<readonly SourceRecord[]>
-  /** Commits the records that were taken, and tells the tasks. */
+  /** Commits the records that were taken, and notifies the tasks. */
   commit(): Promise<void>
-  /** Ends the tasks. What was taken since the last commit is not committed, as after a crash. Rejects if a task has failed. */
+  /** Stops the tasks. What was taken since the last commit is not committed, as after a crash. Rejects if a task has failed. */
   stop(): Promise<void>
 }
 
@@ -105,14 +105,15 @@ class HarnessedSource implements SourceRun {
         if (isRecord(next.item)) records.push(next.item)
         this.changed()
       } else if (this.failure !== null) throw this.failure.error
-      else if (late.aborted) throw new Error(`only ${records.length} of ${count} records came within ${timeoutMs} ms`)
+      else if (late.aborted)
+        throw new Error(`only ${records.length} of ${count} records arrived within ${timeoutMs} ms`)
       else await this.change()
     }
     return records
   }
 
   async commit(): Promise<void> {
-    // Positions that stand before the next record are taken with the record before them.
+    // Positions that precede the next record are taken with the record before them.
     const next = this.ready.findIndex(({ item }) => isRecord(item))
     this.taken.push(...this.ready.splice(0, next < 0 ? this.ready.length : next))
     this.changed()

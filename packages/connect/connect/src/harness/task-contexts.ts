@@ -7,13 +7,13 @@ import { validConfig } from '../settings/config-values.ts'
 export interface HarnessOptions {
   /** Default 1. The connector decides how many there are. */
   readonly tasksMax?: number
-  /** Gets what the tasks log: the level and the text first. Default: nothing is shown. */
+  /** Receives what the tasks log, with the level and the message first. Default: nothing is logged. */
   readonly log?: (level: string, event: string, fields: object) => void
   /** Default 16 MiB. */
   readonly bufferBytes?: number
 }
 
-/** What the tasks of a connector have told. */
+/** What the tasks of a connector have reported. */
 export interface Told {
   /** The last status text of each task. */
   readonly statuses: readonly string[]

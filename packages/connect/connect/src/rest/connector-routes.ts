@@ -206,7 +206,7 @@ function taskIn(request: FastifyRequest): number {
   return Number(task)
 }
 
-/** `unknown` begins the message when there is no such connector. Kafka Connect has one for each kind of request. */
+/** `unknown` is the message prefix when there is no such connector. Kafka Connect has one for each kind of request. */
 export function connectorOf(worker: RestWorker, request: FastifyRequest, unknown?: string): StoredConnector {
   const name = nameIn(request)
   if (unknown !== undefined && worker.configs.get(name) === null) throw new RestError(404, unknown + name)
@@ -246,7 +246,7 @@ interface ConnectorState {
   readonly type: string
 }
 
-/** What a connector and its tasks do, with their errors. */
+/** The status of a connector and its tasks, with their errors. */
 async function statusOf(worker: RestWorker, name: string): Promise<ConnectorState> {
   const { configs, statuses } = worker
   const [connector, stored] = [statuses.connector(name), configs.get(name)]

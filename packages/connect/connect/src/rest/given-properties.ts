@@ -2,7 +2,7 @@ import type { Properties } from '../connector.ts'
 import { anyJson } from '../converters/json-values.ts'
 import { RestError } from './rest-error.ts'
 
-/** The settings in the body of a request. Null leaves one out. */
+/** The settings in the body of a request. Null omits one. */
 export function propertiesOf(value: unknown): Properties {
   return Object.fromEntries(
     Object.entries(objectOf(value)).flatMap(([key, one]) => (one === null ? [] : [[key, settingText(key, one)]])),
@@ -17,7 +17,7 @@ export function settingText(key: string, value: unknown): string {
   if (unfit === undefined) return value.join()
   throw new RestError(
     400,
-    `The list ${anyJson(value)} of ${key} has the element ${anyJson(unfit)}, which would not be one element again. Write a comma-separated text instead of the list.`,
+    `The list ${anyJson(value)} of ${key} has the element ${anyJson(unfit)}, which would not be parsed back as one element. Use a comma-separated string instead of the list.`,
   )
 }
 

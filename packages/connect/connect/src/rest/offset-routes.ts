@@ -22,7 +22,7 @@ export function addOffsetRoutes({ server, worker, rest }: RoutePlace): void {
     const stored = connectorOf(worker, request)
     const { kind } = await pluginOf(worker, stored)
     const offsets = kind === 'sink' ? await sinkOffsets(worker, stored) : await sourceOffsets(worker, stored)
-    // Fastify cannot write numbers beyond those of JavaScript.
+    // Fastify cannot serialize numbers beyond JavaScript's safe range.
     return reply.type('application/json').send(anyJson({ offsets }))
   })
   server.patch(

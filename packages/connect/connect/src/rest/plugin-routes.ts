@@ -13,7 +13,7 @@ import { definitionOf, unknownClass, validateConfig, withoutClass } from './vali
 const VERSION = '0.1.0'
 const HEADER_CONVERTER = 'org.apache.kafka.connect.storage.SimpleHeaderConverter'
 
-/** The connectors, converters, transformations and predicates that there are, and their settings. */
+/** The available connectors, converters, transformations and predicates, and their settings. */
 export function addPluginRoutes({ server, worker }: RoutePlace): void {
   server.get('/connector-plugins', async (request) => {
     const connectors = (await worker.plugins.all()).map((one) => ({

@@ -1,4 +1,4 @@
-/** An answer with an error, as Kafka Connect gives it. */
+/** An error response in Kafka Connect's format. */
 export class RestError extends Error {
   override readonly name = 'RestError'
   readonly status: number

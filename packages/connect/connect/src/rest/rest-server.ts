@@ -21,22 +21,22 @@ import { RestError } from './rest-error.ts'
 import { addVerifyRoutes } from './verify-routes.ts'
 import { addWorkerRoutes } from './worker-routes.ts'
 
-/** Marks a request that another worker has passed on, so that it does not go round in circles. */
+/** Marks a request that another worker has forwarded, to prevent forwarding loops. */
 const FORWARDED = 'x-millrace-forwarded'
 const MAX_BODY_BYTES = 16 << 20
-/** A request that has not arrived completely after this time is answered with 408, within half a minute. Fastify's default is to wait for ever. */
+/** A request that has not fully arrived after this time gets a 408 response, within half a minute. Fastify's default is to wait forever. */
 const REQUEST_MS = 30_000
 const FORWARD_TIMEOUT_MS = 90_000
 const LEADER_TIMEOUT_MS = 30_000
 
 const ADVICE = {
-  name: 'If programs call it so, add the name to rest.allowed.hosts of the workers.',
-  origin: 'If they should, set access.control.allow.origin of the workers.',
+  name: 'If clients use this hostname, add it to rest.allowed.hosts of the workers.',
+  origin: 'To allow this origin, set access.control.allow.origin of the workers.',
 }
 
 export type Handler = (request: FastifyRequest, reply: FastifyReply) => unknown
 
-/** Kafka Connect's REST API. Every worker answers all requests: it asks the leader, or the worker that has a task, where it cannot know or decide itself. */
+/** Kafka Connect's REST API. Every worker serves all requests: it forwards to the leader, or to the owner of a task, those that it cannot handle itself. */
 export class RestServer {
   private readonly worker: RestWorker
   private readonly logins: ClusterLogins | null
@@ -44,7 +44,7 @@ export class RestServer {
   private readonly listeners: readonly Listener[]
   private readonly servers: readonly FastifyInstance[]
 
-  /** Without `logins` everybody who reaches the worker may use it. */
+  /** Without `logins` there is no authentication: anyone who reaches the worker may use it. */
   constructor(worker: RestWorker, logins: ClusterLogins | null) {
     this.worker = worker
     this.logins = logins
@@ -52,7 +52,7 @@ export class RestServer {
     this.servers = this.listeners.map(({ routes }) => this.create(routes))
   }
 
-  /** Resolves with the address that other workers use. */
+  /** Resolves with the URL that is advertised to other workers. */
   async listen(): Promise<string> {
     const { 'rest.advertised.host.name': name, 'rest.advertised.port': port } = this.worker.config
     const places = this.listeners.map(({ address }) => placeOf(address))
@@ -78,9 +78,9 @@ export class RestServer {
       throw new RestError(403, 'This user is not in rest.users of the workers.')
     }
     if (login.problem === 'busy')
-      throw new RestError(503, 'Too many users log in at the same time. Try again in a second.')
+      throw new RestError(503, 'Too many concurrent authentication attempts. Retry in a second.')
     reply.header('www-authenticate', HTTP_CHALLENGE)
-    throw new RestError(401, 'Log in as a user of the cluster: HTTP Basic with its password, or a bearer token.')
+    throw new RestError(401, 'Authenticate as a user of the cluster: HTTP Basic with its password, or a bearer token.')
   }
 
   private get knownNames(): KnownNames {
@@ -99,27 +99,29 @@ export class RestServer {
     await Promise.all(this.servers.map((server) => server.close()))
   }
 
-  /** Lets the leader divide the work of a connector again. */
+  /** Asks the leader to reconfigure the tasks of a connector. */
   requestPlan(connector: string): void {
     const { assignments, configs, log } = this.worker
     if (assignments.isLeader) return this.worker.plan(connector)
-    // Over the topic, because the worker has no login at the REST API of the leader.
+    // Through the topic, because the worker has no credentials for the REST API of the leader.
     configs
       .requestRestart({ connector, includeTasks: false, onlyFailed: false })
-      .catch((error: unknown) => log.warn({ connector, error }, 'the leader could not be asked for new tasks'))
+      .catch((error: unknown) =>
+        log.warn({ connector, error }, 'cannot request a task reconfiguration from the leader'),
+      )
   }
 
   /** The handler runs on the leader of the workers, which alone changes connectors. */
   onLeader(handler: Handler): Handler {
     return async (request, reply) => {
       const { assignments } = this.worker
-      // While the group divides its tasks anew there may be no leader for a moment.
+      // During a rebalance there may briefly be no leader.
       await assignments.untilLed(LEADER_TIMEOUT_MS)
       return assignments.isLeader ? handler(request, reply) : this.forward(assignments.leaderUrl, request, reply)
     }
   }
 
-  /** Passes a request on to another worker, and its answer back. */
+  /** Forwards a request to another worker, and relays its response. */
   async forward(url: string | null, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
     if (url === null || request.headers[FORWARDED] !== undefined) throw busy()
     const { method, url: path, body, headers } = request
@@ -139,7 +141,7 @@ export class RestServer {
     const location = answer.headers.get('location')
     if (location !== null) reply.header('location', location)
     const text = await answer.text()
-    // The next answer of this worker must have the change.
+    // The next response of this worker must reflect the change.
     if (method !== 'GET' && answer.ok) await this.worker.configs.topic.readToEnd().catch(() => undefined)
     reply.code(answer.status)
     return text === '' ? reply.send() : reply.type('application/json').send(text)
@@ -195,7 +197,7 @@ export interface RoutePlace {
   readonly rest: RestServer
 }
 
-/** An address of the REST API, and the requests that it answers. */
+/** A listener of the REST API, and the requests that it serves. */
 interface Listener {
   readonly address: string
   readonly routes: readonly ((place: RoutePlace) => void)[]
@@ -213,7 +215,7 @@ function listenersOf({ listeners, 'admin.listeners': admin }: RestWorker['config
   return [...own, ...others.map((address) => ({ address, routes: [addLoggerRoutes] }))]
 }
 
-/** Probes have no credentials, and load balancers send them with any name. */
+/** Probes have no credentials, and load balancers send them with any hostname. */
 function isProbe(url: string): boolean {
   return /^\/health\/?(?:\?|$)/.test(url)
 }
@@ -236,7 +238,7 @@ function placeOf(address: string): { readonly host: string; readonly port: numbe
     /^(?:(\w+):\/\/)?(?:\[?([^\]/]*?)\]?)?(?::(\d+))?\/?$/.exec(address) ?? []
   if (scheme.toLowerCase() !== 'http')
     throw new MillraceError('CONFIG_INVALID', `The listener ${address} cannot be served, only http.`, {
-      fix: 'Put a proxy with TLS in front of the worker.',
+      fix: 'Put a TLS-terminating proxy in front of the worker.',
     })
   return { host: host === '' ? '::' : host, port: Number(port) }
 }
@@ -252,7 +254,7 @@ function portTaken(host: string, port: number, cause: unknown): MillraceError {
     `The REST API cannot listen on ${addressText({ host, port })}, because the port is in use.`,
     {
       cause,
-      fix: 'Stop the other program, or choose another port with listeners=http://127.0.0.1:PORT.',
+      fix: 'Stop the other process, or choose another port with listeners=http://127.0.0.1:PORT.',
     },
   )
 }

@@ -25,12 +25,12 @@ export interface RestWorker {
   readonly statuses: StatusStore
   readonly offsets: OffsetStore
   readonly budget: { readonly usedBytes: number; readonly limit: number }
-  /** Whether it has begun to join its group, so that it can answer requests. */
+  /** Whether it has begun to join its group, so that it can serve requests. */
   readonly isReady: boolean
-  /** Where others reach the REST API of this worker. */
+  /** The advertised URL of this worker's REST API. */
   readonly url: string
   readonly assignments: RestAssignments
-  /** Divides the work of a connector again. Only the leader does something. */
+  /** Reconfigures the tasks of a connector. It has an effect only on the leader. */
   plan(connector: string): void
 }
 
@@ -42,16 +42,16 @@ interface RestPlugins {
 /** Which tasks the worker has, and who has the others. */
 interface RestAssignments {
   readonly isLeader: boolean
-  /** The address of the leader; null while there is none. */
+  /** The URL of the leader; null while there is none. */
   readonly leaderUrl: string | null
   readonly tasks: readonly RestTask[]
-  /** The address of the worker that has a task; null if none has it. */
+  /** The URL of the worker that has a task; null if none has it. */
   ownerOf(connector: string, task: number): string | null
   /** Null if another worker has the task. */
   runner(connector: string, task: number): { restart(): void } | null
   /** Resolves when the workers have a leader, or after the timeout. */
   untilLed(timeoutMs: number): Promise<void>
-  /** Resolves when every worker runs only tasks that were configured before this offset of the topic of configurations. */
+  /** Resolves when every worker runs only tasks that were configured before this offset of the config topic. */
   everyoneHasSeen(offset: number): Promise<void>
 }
 

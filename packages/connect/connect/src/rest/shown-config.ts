@@ -5,7 +5,7 @@ import type { RestWorker } from './rest-worker.ts'
 import { partKeys } from './part-keys.ts'
 import { RestError } from './rest-error.ts'
 
-/** The configuration of a connector or a task for an answer. References to secrets remain, because they tell none. */
+/** The configuration of a connector or a task for a response. References to secrets remain, because they reveal nothing. */
 export async function shownConfig({ plugins }: Pick<RestWorker, 'plugins'>, config: Properties): Promise<Properties> {
   const connector = await plugins.find(config['connector.class'] ?? '')
   return hiddenIn(config, { ...connector?.config, ...partKeys(config) })
@@ -29,7 +29,7 @@ export function withSecrets({ configs }: Pick<RestWorker, 'configs'>, name: stri
     if (own === null)
       throw new RestError(
         400,
-        `${key} has ${HIDDEN} in it, which stands for a secret that an answer has left out, but the connector ${name} has no such secret. Give the secret itself.`,
+        `${key} contains ${HIDDEN}, the placeholder for a secret that was redacted in a response, but the connector ${name} has no such secret. Provide the secret itself.`,
       )
     return [key, own] as const
   })

@@ -44,7 +44,7 @@ interface KeyValue {
 
 const VALIDATION_MS = 30_000
 
-/** Checks the configuration of a connector, as `PUT /connector-plugins/NAME/config/validate` answers. */
+/** Checks the configuration of a connector, as `PUT /connector-plugins/NAME/config/validate` does. */
 export async function validateConfig(
   worker: RestWorker,
   connector: Connector,
@@ -203,7 +203,7 @@ function neither(key: string): ConfigProblem {
   return { key, message: 'Must configure one of topics or topics.regex' }
 }
 
-/** What the connector finds itself, for example that its database does not answer. */
+/** The connector's own validation, for example that its database responds. */
 async function ownProblems(connector: Connector, properties: Properties): Promise<readonly ConfigProblem[]> {
   const { values } = parseConfig(connector.config, properties)
   const signal = AbortSignal.timeout(VALIDATION_MS)
@@ -211,7 +211,7 @@ async function ownProblems(connector: Connector, properties: Properties): Promis
   return connector.kind === 'source' ? [...found, ...transactionProblems(connector, properties)] : found
 }
 
-/** Promises about transactions that the connector cannot keep. */
+/** Transactional guarantees that the connector cannot provide. */
 function transactionProblems(connector: SourceConnector, properties: Properties): readonly ConfigProblem[] {
   const { values } = parseConfig(connector.config, properties)
   const isRequired = properties['exactly.once.support'] === 'required'
@@ -231,10 +231,10 @@ function transactionProblems(connector: SourceConnector, properties: Properties)
   return problems
 }
 
-/** Workers can forbid connectors to have their own settings of clients. */
+/** Workers can forbid connectors to override client settings. */
 function overrideProblems({ config }: RestWorker, properties: Properties): readonly ConfigProblem[] {
   const policy = config['connector.client.config.override.policy']
-  // `Principal` allows only settings of logins, which the client does not have.
+  // `Principal` allows only authentication settings, which the client does not have.
   if (policy === 'All') return []
   const keys = Object.keys(properties).filter((key) => /^(producer|consumer|admin)\.override\./.test(key))
   return keys.map((key) => ({

@@ -14,7 +14,7 @@ const LONGEST_TIMEOUT_SECONDS = 86_400
 /** Each has its own memory, files and connection. */
 const MAX_AT_ONCE = 4
 
-/** Verifies a connector on this worker. The answer has a line of JSON each second, and the verification ends when the caller goes away. */
+/** Verifies a connector on this worker. The response has a line of JSON each second, and the verification is canceled when the caller disconnects. */
 export function addVerifyRoutes({ server, worker }: RoutePlace): void {
   let running = 0
   server.post('/connectors/:name/verify', async (request, reply) => {
@@ -27,10 +27,10 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
     const connector = await worker.plugins.find(className)
     if (connector === null) throw new RestError(500, `This worker has no connector ${className}`)
     if (connector.verifier === undefined)
-      throw new RestError(400, `Connector ${name} cannot be verified: ${className} does not offer it.`)
+      throw new RestError(400, `Connector ${name} cannot be verified: ${className} does not support it.`)
     const foreignTopics = await topicsOfOtherSources(worker, name)
     if (running >= MAX_AT_ONCE)
-      throw new RestError(409, `This worker runs ${MAX_AT_ONCE} verifications. Try again when one has ended.`)
+      throw new RestError(409, `This worker is running ${MAX_AT_ONCE} verifications. Retry when one completes.`)
     const rest = (): string | null => {
       const target = worker.configs.get(name)?.target ?? 'DELETED'
       return target === 'STARTED' ? null : target.toLowerCase()
@@ -75,9 +75,10 @@ async function topicsOfOtherSources(worker: RoutePlace['worker'], own: string): 
 
 function optionsOf({ query }: FastifyRequest): { readonly repairs: boolean; readonly timeoutMs: number } {
   const { repair = 'false', timeout = String(TIMEOUT_SECONDS) } = query as Readonly<Record<string, string | undefined>>
-  if (repair !== 'true' && repair !== 'false') throw new RestError(400, `repair is true or false, not "${repair}".`)
+  if (repair !== 'true' && repair !== 'false')
+    throw new RestError(400, `repair must be true or false, not "${repair}".`)
   const seconds = Number(timeout)
   if (!(seconds > 0 && seconds <= LONGEST_TIMEOUT_SECONDS))
-    throw new RestError(400, `timeout is a number of seconds up to ${LONGEST_TIMEOUT_SECONDS}, not "${timeout}".`)
+    throw new RestError(400, `timeout must be a number of seconds up to ${LONGEST_TIMEOUT_SECONDS}, not "${timeout}".`)
   return { repairs: repair === 'true', timeoutMs: seconds * 1000 }
 }

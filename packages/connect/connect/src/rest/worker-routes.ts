@@ -5,7 +5,7 @@ import type { RestWorker } from './rest-worker.ts'
 /** The version of Kafka Connect whose API this is: tools ask for it. */
 const API_VERSION = '4.3.1'
 
-/** What the worker is, whether it is well, and its metrics. */
+/** The version, health and metrics of the worker. */
 export function addWorkerRoutes({ server, worker }: RoutePlace): void {
   server.get('/', async () => {
     const { clusterId } = await worker.client.admin.describeCluster()
@@ -25,14 +25,12 @@ function workerMetrics({ assignments, budget }: RestWorker): string {
   const of = (value: (task: (typeof tasks)[number]) => number): readonly MetricSample[] =>
     tasks.map((task) => [{ connector: task.connector, task: task.task }, value(task)])
   metrics.addAll('millrace_connect_tasks', 'Tasks of this worker.', [[{}, tasks.length]])
-  metrics.addAll('millrace_connect_leader', 'Whether this worker leads the others.', [
-    [{}, assignments.isLeader ? 1 : 0],
-  ])
-  metrics.addAll('millrace_connect_memory_used_bytes', 'Records on their way to topics.', [[{}, budget.usedBytes]])
+  metrics.addAll('millrace_connect_leader', 'Whether this worker is the leader.', [[{}, assignments.isLeader ? 1 : 0]])
+  metrics.addAll('millrace_connect_memory_used_bytes', 'Bytes of in-flight source records.', [[{}, budget.usedBytes]])
   metrics.addAll('millrace_connect_memory_limit_bytes', 'The setting memory.bytes.', [[{}, budget.limit]])
   metrics.addAll(
     'millrace_connect_task_running',
-    'Whether the task runs.',
+    'Whether the task is running.',
     of(({ runner }) => (runner.state === 'RUNNING' ? 1 : 0)),
   )
   metrics.addAll(
@@ -47,17 +45,17 @@ function workerMetrics({ assignments, budget }: RestWorker): string {
   )
   metrics.addAll(
     'millrace_connect_task_records_skipped_total',
-    'Records that were left out because of errors.',
+    'Records that were skipped because of errors.',
     of(({ runner }) => runner.counts.skipped),
   )
   metrics.addAll(
     'millrace_connect_task_failures_total',
-    'How often the task has failed.',
+    'Failures of the task.',
     of(({ runner }) => runner.failures),
   )
   const own = tasks.flatMap(({ connector, task, runner }) =>
     Array.from(runner.gauges, ([name, value]) => [{ connector, task, name }, value] as const),
   )
-  metrics.addAll('millrace_connect_task_gauge', 'What the connectors measure by themselves.', own)
+  metrics.addAll('millrace_connect_task_gauge', 'Connector-specific gauges.', own)
   return [...metrics.texts()].join('')
 }

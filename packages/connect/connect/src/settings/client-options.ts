@@ -5,7 +5,7 @@ type Read = (text: string) => unknown
 
 const whole: Read = Number
 
-/** Kafka's settings of producers with the option of this client. */
+/** Maps Kafka's producer settings to the options of this client. */
 const PRODUCER: Readonly<Record<string, readonly [keyof ProducerOptions, Read]>> = {
   acks: ['acks', (text) => (text === '1' || text === '0' ? Number(text) : 'all')],
   'batch.size': ['batchBytes', whole],
@@ -37,7 +37,7 @@ export function consumerOptions(worker: Properties, connector: Properties): Part
   return { ...optionsOf(CONSUMER, worker, 'consumer.'), ...optionsOf(CONSUMER, connector, 'consumer.override.') }
 }
 
-/** How many records a sink gets at once: all that have come, unless `max.poll.records` says otherwise. */
+/** How many records a sink gets at once: all that have arrived, unless `max.poll.records` limits them. */
 export function mostRecords(worker: Properties, connector: Properties): number {
   const text = connector['consumer.override.max.poll.records'] ?? worker['consumer.max.poll.records']
   const most = Number(text ?? Infinity)
@@ -50,7 +50,7 @@ export function groupOf(connector: string, properties: Properties): string {
   return properties['consumer.override.group.id'] ?? `connect-${connector}`
 }
 
-/** Settings of consumers that are no options of this client, and have an effect. */
+/** Consumer settings that have an effect, although they are not options of this client. */
 const OF_SINKS = ['group.id', 'max.poll.records']
 
 /** Settings of the client that have no effect here. */

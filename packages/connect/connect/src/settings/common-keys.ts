@@ -142,7 +142,7 @@ export const SOURCE_KEYS = {
     importance: 'MEDIUM',
     group: 'Exactly Once Support',
     displayName: 'Exactly once support',
-    doc: 'With "required" a connector that cannot write exactly once is refused.',
+    doc: 'If "required", a connector that does not support exactly-once semantics is rejected.',
   },
   'transaction.boundary': {
     type: 'STRING',
@@ -151,7 +151,7 @@ export const SOURCE_KEYS = {
     importance: 'MEDIUM',
     group: 'Exactly Once Support',
     displayName: 'Transaction Boundary',
-    doc: 'Where transactions end when the connector writes exactly once: after each batch that the task hands over, at an interval, or where the connector says.',
+    doc: 'Where transactions end with exactly-once semantics: after each batch that the task returns, at an interval, or at boundaries that the connector defines.',
   },
   'transaction.boundary.interval.ms': {
     type: 'LONG',
@@ -220,11 +220,11 @@ export const SINK_KEYS = {
 export type SourceSettings = ConfigOf<typeof SOURCE_KEYS>
 export type SinkSettings = ConfigOf<typeof SINK_KEYS>
 
-/** Keys that belong to something else than the connector, and may have any name after the prefix. */
+/** Keys that belong to something other than the connector, and may have any name after the prefix. */
 const PREFIXES =
   /^(transforms|predicates|topic\.creation|(key|value|header)\.converter|(producer|consumer|admin)\.override)\./
 
-/** The keys of a configuration that have no effect: those that the connector ignores, and those that nobody knows. */
+/** The keys of a configuration that have no effect: those that the connector ignores, and unknown ones. */
 export function keysWithoutEffect(connector: Connector, properties: Properties): readonly string[] {
   const keys: ConfigKeys = { ...(connector.kind === 'source' ? SOURCE_KEYS : SINK_KEYS), ...connector.config }
   const isKnown = (key: string): boolean => PREFIXES.test(key) || connector.hasKey?.(key) === true

@@ -89,10 +89,10 @@ function providerOf(name: string, settings: Properties): Provider {
   }
 }
 
-/** What restricts a provider. Kafka's ignore all other parameters, such as those of older versions. */
+/** The parameters that restrict a provider. Kafka's providers ignore all others, such as those of older versions. */
 const RESTRICTIVE = ['allowed.paths', 'allowlist.pattern']
 
-/** Refuses a parameter that is misspelled, or of another provider: the worker would read more than its file allows. */
+/** Rejects a parameter that is misspelled, or of another provider: the worker would read more than its configuration allows. */
 function checkParameters(name: string, settings: Properties, own: string): void {
   const prefix = `config.providers.${name}.param.`
   for (const key of Object.keys(settings).filter((one) => one.startsWith(prefix))) {
@@ -110,7 +110,7 @@ async function contentOf(path: string): Promise<Uint8Array> {
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `The secrets in ${path} cannot be read: ${(error as Error).message}`, {
       cause: error,
-      fix: 'Each worker needs the file, and the right to read it.',
+      fix: 'Each worker needs the file, and permission to read it.',
     })
   }
 }

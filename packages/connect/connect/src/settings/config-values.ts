@@ -7,7 +7,7 @@ export interface ParsedConfig<Keys extends ConfigKeys> {
   readonly problems: readonly ConfigProblem[]
 }
 
-/** Reads the values of all keys. The words of the problems are those of Kafka Connect. */
+/** Reads the values of all keys. The error messages are those of Kafka Connect. */
 export function parseConfig<Keys extends ConfigKeys>(keys: Keys, properties: Properties): ParsedConfig<Keys> {
   const values: Record<string, unknown> = {}
   const problems: ConfigProblem[] = []

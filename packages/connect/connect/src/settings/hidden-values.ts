@@ -1,4 +1,4 @@
-/** What stands for a secret in answers and errors. Kafka has the same. */
+/** The placeholder for a secret in responses and errors, as in Kafka. */
 export const HIDDEN = '[hidden]'
 
 /** Settings with a secret, where nobody has declared their type. */
@@ -20,7 +20,7 @@ export function isReference(value: string): boolean {
 const LOGIN = /:\/\/[^:/?#@\s]*:/g
 const PARAMETER = /(?:password|passwd|secret|token)=([^&;,\s]+)/dgi
 
-/** The beginning of a URL, such as `https://…`, `jdbc:…` or `postgresql:shop?user=…`; others can stand behind the first one. */
+/** The beginning of a URL, such as `https://…`, `jdbc:…` or `postgresql:shop?user=…`; others can follow the first one. */
 const URL_START = /:\/\/|^[a-z][a-z\d+.-]*:\S/i
 
 /** Where a URL has passwords: before the host, and in parameters. */

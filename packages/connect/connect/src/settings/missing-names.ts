@@ -1,13 +1,13 @@
 import { byLikeness } from '@millrace/base'
 
-/** A status names at most so many entries, so that it remains readable. */
+/** A status names at most this many entries, so that it remains readable. */
 const MOST = 3
 /** The nearest name is searched among the first names only, because a search among all would take long. */
 const MAX_NAMES = 10_000
 
 /**
- * What a status says about the entries of a setting that match nothing: each with the nearest of the names that there are. Empty if there are no such entries. `names`
- * may have parts with dots between them, some of which people leave out.
+ * The status text for the entries of a setting that match nothing, each with the nearest existing name. Empty if there are no such entries. `names`
+ * may be qualified with dots, and users omit some of the qualifiers.
  */
 export function missingNames(key: string, missing: readonly string[], names: readonly string[]): string {
   if (missing.length === 0) return ''

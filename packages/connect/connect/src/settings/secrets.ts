@@ -6,10 +6,10 @@ import { HIDDEN } from './hidden-values.ts'
 const SURELY_SECRET = 4
 /** Each line of a secret, such as a key in PEM, is hidden alone if it has this length. A shorter one may be any word. */
 const LINE = 20
-/** Variables also have settings that are no secrets. To hide them would make many messages unreadable. */
+/** Environment variables also hold values that are not secrets. Redacting them would make many messages unreadable. */
 const PLAIN = /^(?:|true|false|null|\d{1,3})$/i
 
-/** Knows the secrets that configurations have got from files and variables, and hides them in errors and logs. */
+/** Tracks the secrets that configurations have read from files and environment variables, and redacts them in errors and logs. */
 export class Secrets {
   private readonly known = new Map<string, RegExp>()
 
@@ -26,7 +26,7 @@ export class Secrets {
     return shown
   }
 
-  /** The error itself, whose texts have no secrets any more, and neither has what it refers to. A frozen error is replaced by a copy. */
+  /** Redacts the error, and what it refers to, in place. A frozen error is replaced by a copy. */
   hideInError(error: unknown): unknown {
     return this.shown(error, new Map())
   }
@@ -52,7 +52,7 @@ export class Secrets {
     }
   }
 
-  /** `seen` has what stands for each object that was met before, because they can refer to each other. */
+  /** `seen` maps each visited object to its replacement, because references can be cyclic. */
   private shown(value: unknown, seen: Map<unknown, unknown>): unknown {
     if (typeof value === 'string') return this.hideIn(value)
     if (typeof value !== 'object' || value === null) return value
@@ -97,13 +97,13 @@ function emptyLike(value: object): Container | null {
   return prototype === Object.prototype || prototype === null ? {} : null
 }
 
-/** Some messages have a value in small letters. */
+/** Some messages contain a value in lowercase. */
 function patternOf(secret: string): RegExp {
   const text = secret.replaceAll(/[\\^$.*+?()[\]{}|]/g, String.raw`\$&`)
   return new RegExp(secret.length >= SURELY_SECRET ? text : `(?<![\\p{L}\\p{N}])${text}(?![\\p{L}\\p{N}])`, 'giu')
 }
 
-/** The value, and what errors can have of it alone: lines, and the passwords in `user:password` and in the settings of a login. */
+/** The value, and the parts of it that errors can contain: lines, and the passwords in `user:password` and in authentication settings. */
 function partsOf(value: string): readonly string[] {
   const whole = value.trim()
   const lines = whole.split('\n').map((line) => line.trim())

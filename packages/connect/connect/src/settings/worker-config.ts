@@ -9,13 +9,13 @@ const replication = {
   type: 'SHORT',
   default: 3,
   least: -1,
-  doc: 'Copies of the topic, when the worker creates it; -1 is the default of the brokers.',
+  doc: 'The replication factor used when the worker creates the topic; -1 uses the broker default.',
 } as const
 const ignored = (doc: string) => ({ type: 'STRING', default: null, ignored: true, doc }) as const
 
-/** Settings of Kafka's clients, which all programs for Kafka have. */
+/** Settings that all Kafka clients have. */
 function ignoredOfClient() {
-  const own = ignored('The client finds good values itself.')
+  const own = ignored('The client tunes this itself.')
   return {
     'client.dns.lookup': own,
     'connections.max.idle.ms': own,
@@ -31,7 +31,7 @@ function ignoredOfClient() {
   } as const
 }
 
-/** Settings for the signatures by which Java's workers know each other. */
+/** Settings for the request signatures with which Java workers authenticate each other. */
 function ignoredOfSessions() {
   const own = ignored('Requests between workers are not signed.')
   return {
@@ -46,81 +46,81 @@ function ignoredOfSessions() {
 /** The settings of a worker. They are those of Kafka Connect's `connect-distributed.properties`, unless the text says otherwise. */
 export const WORKER_CONFIG = {
   'bootstrap.servers': { type: 'LIST', default: ['127.0.0.1:9092'], doc: 'Addresses of brokers.' },
-  'group.id': text('Workers with the same id share connectors and tasks.'),
-  'config.storage.topic': text('The topic of configurations.'),
+  'group.id': text('Workers with the same group ID share connectors and tasks.'),
+  'config.storage.topic': text('The topic that stores connector and task configurations.'),
   'config.storage.replication.factor': replication,
-  'offset.storage.topic': text('The topic of the offsets of sources.'),
+  'offset.storage.topic': text('The topic that stores source connector offsets.'),
   'offset.storage.replication.factor': replication,
   'offset.storage.partitions': {
     type: 'INT',
     default: 25,
     least: -1,
-    doc: 'Partitions of that topic, when the worker creates it.',
+    doc: 'The number of partitions used when the worker creates the offsets topic.',
   },
-  'status.storage.topic': text('The topic of statuses.'),
+  'status.storage.topic': text('The topic that stores connector and task statuses.'),
   'status.storage.replication.factor': replication,
   'status.storage.partitions': {
     type: 'INT',
     default: 5,
     least: -1,
-    doc: 'Partitions of that topic, when the worker creates it.',
+    doc: 'The number of partitions used when the worker creates the status topic.',
   },
   'key.converter': {
     type: 'CLASS',
     default: 'org.apache.kafka.connect.json.JsonConverter',
-    doc: 'Converter of keys, unless a connector has its own.',
+    doc: 'The converter for keys, unless a connector overrides it.',
   },
   'value.converter': {
     type: 'CLASS',
     default: 'org.apache.kafka.connect.json.JsonConverter',
-    doc: 'Converter of values.',
+    doc: 'The converter for values.',
   },
   'header.converter': {
     type: 'CLASS',
     default: 'org.apache.kafka.connect.storage.SimpleHeaderConverter',
-    doc: 'Converter of headers.',
+    doc: 'The converter for headers.',
   },
   listeners: {
     type: 'LIST',
     default: ['http://127.0.0.1:8083'],
-    doc: 'Where the REST API listens. Without a host, as in http://:8083, on all addresses.',
+    doc: 'Where the REST API listens. Without a host, as in http://:8083, on all interfaces.',
   },
   'rest.advertised.host.name': {
     type: 'STRING',
     default: null,
-    doc: 'The host at which other workers reach this one.',
+    doc: 'The hostname advertised to other workers.',
   },
   'rest.advertised.port': {
     type: 'INT',
     default: null,
     least: 1,
     most: 65_535,
-    doc: 'The port at which other workers reach this one.',
+    doc: 'The port advertised to other workers.',
   },
   'access.control.allow.origin': {
     type: 'STRING',
     default: '',
-    doc: 'The value of the header Access-Control-Allow-Origin for browsers.',
+    doc: 'The value of the Access-Control-Allow-Origin header, for cross-origin requests.',
   },
   'access.control.allow.methods': {
     type: 'STRING',
     default: '',
-    doc: 'The value of the header Access-Control-Allow-Methods.',
+    doc: 'The value of the Access-Control-Allow-Methods header.',
   },
   'rest.allowed.hosts': {
     type: 'LIST',
     default: [],
-    doc: 'Further names by which programs call the REST API, such as that of a proxy. * allows all.',
+    doc: 'Additional hostnames that clients use for the REST API, such as that of a proxy. * allows all.',
   },
   'rest.users': {
     type: 'LIST',
     default: [],
-    doc: 'Users of the cluster who may use the REST API. They must log in.',
+    doc: 'Users of the cluster who may use the REST API. They must authenticate.',
   },
   'admin.listeners': {
     type: 'LIST',
     default: null,
-    doc: 'Where log levels can be seen and changed, if not at all listeners. An empty value turns it off.',
+    doc: 'The listeners that serve the log level endpoints, if not all. An empty value disables these endpoints.',
   },
   'offset.flush.interval.ms': {
     type: 'LONG',
@@ -132,25 +132,25 @@ export const WORKER_CONFIG = {
     type: 'LONG',
     default: 5_000,
     least: 1,
-    doc: 'How long an ending task may write and commit what it has read.',
+    doc: 'How long a stopping task may take to write and commit what it has read.',
   },
   'task.shutdown.graceful.timeout.ms': {
     type: 'LONG',
     default: 5_000,
     least: 0,
-    doc: 'How long a task may go on after it was told to end.',
+    doc: 'How long a task may take to shut down gracefully.',
   },
   'session.timeout.ms': {
     type: 'INT',
     default: 10_000,
     least: 1_000,
-    doc: 'Others get the tasks of a worker that was not heard of for so long.',
+    doc: 'The time without heartbeats after which the tasks of a worker are reassigned.',
   },
   'rebalance.timeout.ms': {
     type: 'INT',
     default: 60_000,
     least: 1_000,
-    doc: 'How long the group waits until a worker has ended tasks that others get.',
+    doc: 'How long the group waits for a worker to stop its revoked tasks in a rebalance.',
   },
   'exactly.once.source.support': {
     type: 'STRING',
@@ -161,12 +161,12 @@ export const WORKER_CONFIG = {
   'topic.creation.enable': {
     type: 'BOOLEAN',
     default: true,
-    doc: 'Create the topics of source connectors, by their topic.creation… settings.',
+    doc: 'Create the topics of source connectors, using their topic.creation… settings.',
   },
   'topic.tracking.enable': {
     type: 'BOOLEAN',
     default: true,
-    doc: 'Tell in the REST API which topics a connector uses.',
+    doc: 'Track which topics a connector uses, and report them in the REST API.',
   },
   'topic.tracking.allow.reset': { type: 'BOOLEAN', default: true, doc: 'Let users reset the list of these topics.' },
   'connector.client.config.override.policy': {
@@ -184,13 +184,13 @@ export const WORKER_CONFIG = {
     type: 'STRING',
     default: 'hybrid_warn',
     oneOf: ['only_path', 'only_scan', 'hybrid_warn', 'hybrid_fail', 'service_load'],
-    doc: 'only_path loads connectors only from plugin.path. All others also find packages by their names.',
+    doc: 'only_path loads connectors only from plugin.path. All other values also find packages by their names.',
   },
   'memory.bytes': {
     type: 'LONG',
     default: 256 << 20,
     least: 1 << 20,
-    doc: 'How many bytes of records the tasks of this worker may hold together. Only Millrace has it.',
+    doc: 'The maximum total bytes of records that the tasks of this worker may buffer. Specific to Millrace.',
   },
   'config.providers': {
     type: 'LIST',
@@ -201,12 +201,12 @@ export const WORKER_CONFIG = {
     type: 'LONG',
     default: 10_000,
     least: 100,
-    doc: 'How often sinks look for new topics and partitions. Kafka Connect waits 5 minutes.',
+    doc: 'How often sinks check for new topics and partitions. Kafka Connect waits 5 minutes.',
   },
   'client.id': { type: 'STRING', default: null, doc: 'The name of this worker in logs and metrics of brokers.' },
-  'heartbeat.interval.ms': ignored('It follows from session.timeout.ms.'),
-  'scheduled.rebalance.max.delay.ms': ignored('Others get the tasks of a lost worker at once.'),
-  'connect.protocol': ignored('All workers must be of Millrace.'),
+  'heartbeat.interval.ms': ignored('It is derived from session.timeout.ms.'),
+  'scheduled.rebalance.max.delay.ms': ignored('The tasks of a lost worker are reassigned immediately.'),
+  'connect.protocol': ignored('All workers must be Millrace workers.'),
   'internal.key.converter': ignored('It is always JSON.'),
   'internal.value.converter': ignored('It is always JSON.'),
   'metric.reporters': ignored('Prometheus reads /metrics.'),
@@ -217,7 +217,7 @@ export const WORKER_CONFIG = {
   'worker.unsync.backoff.ms': ignored('A worker that lags behind gets no tasks that it does not know.'),
   'rest.extension.classes': ignored('They are Java classes.'),
   'response.http.headers.config': ignored('A proxy in front of the worker can add headers.'),
-  'rest.advertised.listener': ignored('Workers reach each other by http.'),
+  'rest.advertised.listener': ignored('Workers connect to each other over HTTP.'),
   ...ignoredOfClient(),
   ...ignoredOfSessions(),
 } as const satisfies ConfigKeys
@@ -244,7 +244,7 @@ const PREFIXES = [
 ]
 /** How the worker connects to the brokers, which is checked when it starts. */
 const SECURITY = /^(security\.protocol$|ssl\.|sasl\.)/
-/** The REST API cannot do these: extensions check logins. A worker must not be more open than its file says. */
+/** The REST API does not support these; extensions perform authentication. A worker must not be less secure than its configuration specifies. */
 const REST_SECURITY = /^((admin\.)?listeners\.https\.|rest\.extension\.classes$)/
 
 /** Settings that restrict what others may do with the worker. */
@@ -270,8 +270,8 @@ export function readWorkerConfig(properties: Properties): ReadWorkerConfig {
   if (secured.length > 0)
     throw new MillraceError(
       'CONFIG_INVALID',
-      `The REST API would have neither TLS nor logins, but these settings ask for them: ${secured.join(', ')}.`,
-      { fix: 'Remove them. For logins set rest.users, and for TLS put a proxy in front of the worker.' },
+      `The REST API would have neither TLS nor authentication, but these settings ask for them: ${secured.join(', ')}.`,
+      { fix: 'Remove them. For authentication set rest.users, and for TLS put a proxy in front of the worker.' },
     )
   checkKind(properties)
   checkSpelling(properties)
@@ -285,7 +285,7 @@ export function readWorkerConfig(properties: Properties): ReadWorkerConfig {
   if (values['rest.users'].length > 0 && !/^SASL_/i.test(properties['security.protocol'] ?? ''))
     throw new MillraceError(
       'CONFIG_INVALID',
-      'rest.users needs a cluster at which users log in, and the worker, too.',
+      'rest.users needs a cluster with SASL authentication, and a worker that uses it.',
       {
         fix: 'Set security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
       },
@@ -301,7 +301,7 @@ export function readWorkerConfig(properties: Properties): ReadWorkerConfig {
   }
 }
 
-/** A misspelled setting has no effect. If it was meant to restrict the worker, this would be more open than its file says. */
+/** A misspelled setting has no effect. If it was meant to restrict the worker, the worker would be less secure than intended. */
 function checkSpelling(properties: Properties): void {
   const known = Object.keys(WORKER_CONFIG)
   for (const key of Object.keys(properties)) {
@@ -309,7 +309,7 @@ function checkSpelling(properties: Properties): void {
     if (nearest !== null && RESTRICTIVE.includes(nearest))
       throw new MillraceError(
         'CONFIG_INVALID',
-        `There is no setting ${key}. If ${nearest} was meant, the worker would allow more than its file says.`,
+        `There is no setting ${key}. If ${nearest} was meant, the worker would allow more than its configuration intends.`,
         { fix: `Write ${nearest}, or remove it.` },
       )
   }

@@ -2,10 +2,10 @@ import type { Logger } from '@millrace/base'
 import type { Properties } from '../connector.ts'
 import { type NewRecord, type StoredRecord, TopicLog, type TopicLogParts, type TopicLogSettings } from './topic-log.ts'
 
-/** What a user wants a connector to do. */
+/** The target state of a connector. */
 export type TargetState = 'STARTED' | 'PAUSED' | 'STOPPED'
 
-/** A connector as the topic of configurations has it. */
+/** A connector as the config topic stores it. */
 export interface StoredConnector {
   readonly name: string
   /** References to secrets are still in it. */
@@ -17,7 +17,7 @@ export interface StoredConnector {
   readonly committedAt: number
 }
 
-/** A request to start a connector again, which every worker sees. */
+/** A request to restart a connector, which every worker sees. */
 export interface RestartRequest {
   readonly connector: string
   readonly includeTasks: boolean
@@ -28,7 +28,7 @@ export interface RestartRequest {
 export interface ConfigListener {
   /** The configuration or the target state; also when the connector was deleted. */
   changed(connector: string): void
-  /** The tasks of a connector have other configurations. */
+  /** The task configurations of a connector have changed. */
   committed(connector: string): void
   restart(request: RestartRequest): void
   level(logger: string, level: string): void
@@ -97,7 +97,7 @@ export class ConfigStore {
     await this.write([targetRecord(name, target)])
   }
 
-  /** The tasks count only when the last record is there. */
+  /** The task configurations take effect only with the last record. */
   async putTasks(name: string, tasks: readonly Properties[]): Promise<void> {
     if (tasks.length > 0)
       await this.write(
@@ -106,7 +106,7 @@ export class ConfigStore {
     await this.write([{ key: COMMIT + name, value: JSON.stringify({ tasks: tasks.length }) }])
   }
 
-  /** Notes for Kafka Connect that no older producer of these tasks can write any more. */
+  /** Records for Kafka Connect that all older producers of these tasks are fenced. */
   async putFencing(name: string, tasks: number): Promise<void> {
     await this.write([{ key: `tasks-fencing-${name}`, value: JSON.stringify({ tasks }) }])
   }
@@ -126,7 +126,7 @@ export class ConfigStore {
     try {
       json = value === null ? null : (JSON.parse(value) as Json)
     } catch (error) {
-      return this.log.error({ key, error }, 'record in the topic of configurations is not JSON and is ignored')
+      return this.log.error({ key, error }, 'ignoring a record in the config topic that is not JSON')
     }
     this.applyJson(key, json, offset)
   }
@@ -206,7 +206,7 @@ interface Json {
   readonly 'only-failed'?: boolean
 }
 
-/** Workers before Kafka 3.5 know no stopped connectors, and pause them. */
+/** Workers before Kafka 3.5 do not know the STOPPED state, and pause such connectors. */
 function targetRecord(name: string, target: TargetState): NewRecord {
   const state = target === 'STOPPED' ? 'PAUSED' : target
   return { key: TARGET + name, value: JSON.stringify({ state, 'state.v2': target }) }

@@ -26,7 +26,7 @@ export class OffsetStore {
 
   /**
    * Resolves when all positions that are in the topic were read. An open transaction hides those after it. Positions are the last records of a transaction, so one that
-   * stays open here was left by a worker that was killed, perhaps for a connector that is paused since. It is ended instead of waiting for its timeout.
+   * stays open here was left by a worker that was killed, perhaps for a connector that is paused since. It is aborted instead of waiting for its timeout.
    */
   async readToEnd(): Promise<void> {
     let before: ReadonlySet<string> = new Set()
@@ -34,7 +34,7 @@ export class OffsetStore {
       before = await this.endAbandoned(before)
     }
     const timer = setInterval(() => {
-      look().catch((error: unknown) => this.parts.log.info({ error }, 'open transactions of offsets cannot be ended'))
+      look().catch((error: unknown) => this.parts.log.info({ error }, 'cannot abort open offset transactions'))
     }, ABANDONED_MS)
     try {
       await this.topic.readToEnd()
@@ -43,7 +43,7 @@ export class OffsetStore {
     }
   }
 
-  /** Ends the transactions that were open before, too. Returns those that are open now. */
+  /** Aborts the transactions that were also open at the previous check. Returns those that are open now. */
   private async endAbandoned(before: ReadonlySet<string>): Promise<ReadonlySet<string>> {
     const { admin } = this.parts.client
     const { topic } = this.topic
@@ -54,7 +54,7 @@ export class OffsetStore {
     )
     const ids = new Set([...named].flatMap(([name, id]) => (id !== null && before.has(name) ? [id] : [])))
     if (ids.size > 0) {
-      this.parts.log.warn({ transactionalIds: [...ids] }, 'ending transactions that a lost worker has left open')
+      this.parts.log.warn({ transactionalIds: [...ids] }, 'aborting transactions that a lost worker has left open')
       await admin.transactions.fenceProducers([...ids])
     }
     return new Set(named.keys())
@@ -86,7 +86,7 @@ export class OffsetStore {
       found = decodeValue(null, parseExactly(key)) as [string, SourceMap]
       sourceOffset = value === null ? null : (decodeValue(null, parseExactly(value)) as SourceMap | null)
     } catch {
-      // Other programs may use the topic, too.
+      // Other applications may use the topic, too.
       return
     }
     if (!Array.isArray(found) || typeof found[1] !== 'object' || found[1] === null) return

@@ -3,7 +3,7 @@ import { type StoredRecord, TopicLog, type TopicLogParts, type TopicLogSettings 
 
 export type RunState = 'UNASSIGNED' | 'RUNNING' | 'PAUSED' | 'FAILED' | 'RESTARTING' | 'STOPPED'
 
-/** What a connector or a task does, as its worker has reported it. */
+/** The status of a connector or a task, as its worker has reported it. */
 export interface Status {
   readonly state: RunState
   /** `host:port` of the worker's REST API. */
@@ -11,7 +11,7 @@ export interface Status {
   readonly generation: number
   /** The error of a failed one. */
   readonly trace?: string | null
-  /** What a task says about itself. Kafka Connect ignores it. */
+  /** The task's own status text. Kafka Connect ignores it. */
   readonly detail?: string
 }
 
@@ -33,7 +33,7 @@ export class StatusStore {
   readonly topic: TopicLog
   private readonly log: Logger
   private readonly statuses = new Map<string, Status>()
-  /** The statuses from before the start of this worker, or from before its group counted from 1 again. Their generations cannot be compared with those of today. */
+  /** The statuses from before this worker started, or before the group's generation was reset to 1. Their generations cannot be compared with current ones. */
   private earlier: ReadonlySet<Status> = new Set()
   private generation = 0
   /** The topics of each connector, in the order in which they were found. */
@@ -44,13 +44,13 @@ export class StatusStore {
     this.topic = new TopicLog(settings, { ...parts, apply: (record) => this.apply(record) })
   }
 
-  /** Resolves when the present statuses are known. */
+  /** Resolves when the current statuses are known. */
   async load(): Promise<void> {
     await this.topic.readToEnd()
     this.earlier = new Set(this.statuses.values())
   }
 
-  /** The group of the workers has another generation. A group that nobody could reach for long is forgotten, and counts from 1 again. */
+  /** The group has a new generation. A group that was unreachable for a long time expires, and restarts at generation 1. */
   follow(generation: number): void {
     if (generation < 0) return
     if (generation < this.generation) this.earlier = new Set(this.statuses.values())
@@ -78,7 +78,7 @@ export class StatusStore {
     return [...(this.topics.get(connector) ?? [])]
   }
 
-  /** Writes nothing if another worker has reported meanwhile, because this one stood still and the group has given its work away. */
+  /** Writes nothing if another worker has reported meanwhile, because this one stalled and the group has reassigned its work. */
   putConnector(name: string, status: Status | null): Promise<void> {
     return this.putOwn(CONNECTOR + name, status)
   }
@@ -88,7 +88,7 @@ export class StatusStore {
     return this.putOwn(taskKey(connector, task), status)
   }
 
-  /** Notes that a connector uses a topic. */
+  /** Records that a connector uses a topic. */
   async putTopic(
     name: string,
     { connector, task }: { readonly connector: string; readonly task: number },
@@ -102,7 +102,7 @@ export class StatusStore {
     if (keys.length > 0) await this.topic.write(keys.map((key) => ({ key, value: null })))
   }
 
-  /** Forgets a connector that was deleted. */
+  /** Removes the statuses of a deleted connector. */
   async delete(connector: string): Promise<void> {
     const tasks = this.tasksOf(connector).map((task) => taskKey(connector, task))
     await this.topic.write([CONNECTOR + connector, ...tasks].map((key) => ({ key, value: null })))
@@ -131,7 +131,7 @@ export class StatusStore {
     try {
       this.statuses.set(key, JSON.parse(value) as Status)
     } catch (error) {
-      this.log.error({ key, error }, 'record in the topic of statuses is not JSON and is ignored')
+      this.log.error({ key, error }, 'ignoring a record in the status topic that is not JSON')
     }
   }
 

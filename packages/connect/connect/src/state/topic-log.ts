@@ -6,7 +6,7 @@ export interface TopicLogSettings {
   readonly topic: string
   /** How the topic is created if it does not exist. */
   readonly partitions: number
-  /** Whether all records must be in one order, which only a single partition has. */
+  /** Whether the records need a total order, which only a single partition provides. */
   readonly isOrdered: boolean
   readonly replicationFactor: number
   /** Additional settings for the creation. */
@@ -34,7 +34,7 @@ export type NewRecord = Pick<StoredRecord, 'key' | 'value'>
 const RETRY_MS = 500
 const LOOK_MS = 50
 
-/** A compacted topic whose records every worker reads from the start on, as the state that the workers share. */
+/** A compacted topic whose records every worker reads from the beginning, as the state that the workers share. */
 export class TopicLog {
   readonly topic: string
   private readonly settings: TopicLogSettings
@@ -47,7 +47,7 @@ export class TopicLog {
   private consumer: Consumer | null = null
   private waiting: (() => void)[] = []
   private reading: Promise<void> = Promise.resolve()
-  /** The running search for the end, and the next one. All callers that come during a search share the next one. */
+  /** The end offset lookup in progress, and the next one. All callers that arrive during a lookup share the next one. */
   private search: Promise<void> = Promise.resolve()
   private nextSearch: Promise<void> | null = null
 
@@ -125,7 +125,7 @@ export class TopicLog {
     if (!isOrdered || count === 1) return
     throw new MillraceError(
       'CONFIG_INVALID',
-      `Topic ${topic} has ${count} partitions, but the configurations of connectors need an order that only a single partition has.`,
+      `Topic ${topic} has ${count} partitions, but the config topic must have a single partition to keep its records in order.`,
       { fix: 'Name another topic in config.storage.topic: the worker creates it if it does not exist.' },
     )
   }
@@ -137,7 +137,7 @@ export class TopicLog {
     if (policy === 'compact' || policy === undefined) return
     throw new MillraceError(
       'CONFIG_INVALID',
-      `Topic ${this.topic} has cleanup.policy=${policy}, so that it would lose the state of connectors.`,
+      `Topic ${this.topic} has cleanup.policy=${policy}, so it would lose the state of connectors.`,
       {
         fix: `Set it to compact: millrace topic alter ${this.topic} --config cleanup.policy=compact.`,
       },
@@ -151,7 +151,7 @@ export class TopicLog {
         await this.readOn()
       } catch (error) {
         if (signal.aborted) return
-        this.parts.log.warn({ topic: this.topic, error }, 'state topic cannot be read, trying again')
+        this.parts.log.warn({ topic: this.topic, error }, 'cannot read state topic, retrying')
         await pause(RETRY_MS, { signal })
       }
     }
@@ -189,9 +189,9 @@ export class TopicLog {
       if (this.closing.signal.aborted) throw new MillraceError('REQUEST_REFUSED', 'The worker was stopped.')
       const { promise, resolve } = Promise.withResolvers<void>()
       this.waiting.push(resolve)
-      // The topic may have got more partitions: then reading begins again, with all of them.
+      // Partitions may have been added to the topic: then reading restarts, with all of them.
       if (this.consumer?.position.some((one) => one.partition === partition) === false) this.consumer.close()
-      // The consumer passes the end of a transaction without returning a record.
+      // The consumer passes a transaction marker without returning a record.
       const timer = setTimeout(() => this.look(), LOOK_MS)
       await promise
       clearTimeout(timer)

@@ -57,7 +57,7 @@ export class DeadLetters {
     const context = this.parts.settings['errors.deadletterqueue.context.headers.enable']
       ? this.contextOf(record, error)
       : []
-    // Records of old producers have no time, which is -1.
+    // Records of old producers have no timestamp, which is -1.
     const time = timestamp < 0 ? {} : { timestamp }
     await this.parts.producer.send({ topic: this.topic, key, value, headers: [...headers, ...context], ...time })
   }

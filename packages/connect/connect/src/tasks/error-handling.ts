@@ -4,7 +4,7 @@ import { pause } from '../pause.ts'
 import type { COMMON_KEYS } from '../settings/common-keys.ts'
 import { pauseAfter } from './retried.ts'
 
-/** What was done with a record when it failed, by Kafka Connect's names. */
+/** The stage at which a record failed, by Kafka Connect's names. */
 export type Stage =
   | 'TRANSFORMATION'
   | 'KEY_CONVERTER'
@@ -31,7 +31,7 @@ export class StageError extends Error {
   }
 }
 
-/** The task has ended before the repetitions of a step. Its record is neither done nor left out: the next task gets it again. */
+/** The task stopped while a step was being retried. Its record is neither processed nor skipped: the next task gets it again. */
 class InterruptedError extends Error {
   override readonly name = 'InterruptedError'
 }
@@ -48,7 +48,7 @@ const STAGES: Readonly<Record<Stage, string>> = {
 export interface ErrorCounts {
   /** Records that failed at least once. */
   failed: number
-  /** Records that were left out, because `errors.tolerance` is `all`. */
+  /** Records that were skipped, because `errors.tolerance` is `all`. */
   skipped: number
 }
 
@@ -72,14 +72,14 @@ export class ErrorHandling {
     return this.settings['errors.tolerance'] === 'all'
   }
 
-  /** Repeats a step that has failed, within `errors.retry.timeout`. Rejects with the last error. */
+  /** Retries a failed step, within `errors.retry.timeout`. Rejects with the last error. */
   async again<T>(step: () => Promise<T> | T, first: unknown): Promise<T> {
     const { 'errors.retry.timeout': timeoutMs, 'errors.retry.delay.max.ms': delayMaxMs } = this.settings
     const deadline = timeoutMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + timeoutMs
     let error = first
     for (let failures = 0; isRetriable(error); failures++) {
       if (this.parts.signal.aborted)
-        throw new InterruptedError(`the task has ended after an error: ${(error as Error).message}`, { cause: error })
+        throw new InterruptedError(`the task stopped after an error: ${(error as Error).message}`, { cause: error })
       const pauseMs = pauseAfter(failures, delayMaxMs)
       if (Date.now() + pauseMs > deadline) break
       await pause(pauseMs, { signal: this.parts.signal })
@@ -92,7 +92,7 @@ export class ErrorHandling {
     throw error
   }
 
-  /** A record cannot be handled: throws the error unless such records are left out. `where` names the record. */
+  /** A record cannot be handled: throws the error unless such records are skipped. `where` names the record. */
   giveUp(error: unknown, where: object, record: unknown): void {
     if (error instanceof InterruptedError) throw error
     const { counts, log } = this.parts

@@ -5,15 +5,15 @@ import { converted, type DeliveryParts, Positions, roomFor } from './source-deli
 import type { Delivery, SourceItem } from './source-loop.ts'
 
 export interface TransactionRules {
-  /** Where transactions end: after each `poll`, at an interval, or where the connector says. */
+  /** The transaction boundary: after each `poll`, at an interval, or defined by the connector. */
   readonly boundary: 'poll' | 'interval' | 'connector'
-  /** It must be shorter than the timeout of transactions. */
+  /** It must be shorter than the transaction timeout. */
   readonly intervalMs: number
 }
 
 /**
- * Writes records exactly once (KIP-618): a transaction has the records and their offsets, so that a new task begins after the last record that readers of
- * committed records can see.
+ * Writes records exactly once (KIP-618): a transaction has the records and their offsets, so that a new task resumes after the last record that
+ * `read_committed` consumers can see.
  */
 export class ExactlyOnceDelivery implements Delivery {
   private readonly parts: DeliveryParts
@@ -49,7 +49,7 @@ export class ExactlyOnceDelivery implements Delivery {
     await this.next(() => (this.rules.boundary === 'interval' ? this.commit() : this.abort()))
   }
 
-  /** Splits the records where the connector says that a transaction ends. With other boundaries there is one part. */
+  /** Splits the records at the transaction boundaries that the connector defines. With other boundaries there is one part. */
   private partsOf(items: readonly SourceItem[]): readonly (readonly SourceItem[])[] {
     if (this.rules.boundary !== 'connector') return [items]
     const parts: SourceItem[][] = [[]]
@@ -62,7 +62,7 @@ export class ExactlyOnceDelivery implements Delivery {
 
   private async send(items: readonly SourceItem[]): Promise<void> {
     const { producer, budget, fail } = this.parts
-    if (this.hasFailed) throw new Error('the transaction before could not be committed')
+    if (this.hasFailed) throw new Error('the previous transaction could not be committed')
     this.open ??= await StreamedTransaction.begin(producer, fail)
     const { open } = this
     for await (const { records, bytes, positions } of converted(items, this.parts)) {
@@ -163,7 +163,7 @@ class StreamedTransaction {
   }
 
   async abort(): Promise<void> {
-    this.end.reject(new Aborted('the task has ended in the midst of a transaction of its source'))
+    this.end.reject(new Aborted('the task stopped in the middle of a source transaction'))
     await this.ended.catch(() => undefined)
   }
 }

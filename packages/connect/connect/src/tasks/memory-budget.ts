@@ -13,7 +13,7 @@ export class MemoryBudget {
     return this.used
   }
 
-  /** The part of each task, for what it buffers by itself. Half of the memory is for records on their way. */
+  /** The share of each task, for its own buffers. Half of the memory is for in-flight records. */
   get bytesOfTask(): number {
     return Math.floor(this.limit / 2 / Math.max(1, this.tasks))
   }
@@ -34,7 +34,7 @@ export class MemoryBudget {
     const place = { bytes, proceed: resolve }
     const leave = (): void => {
       const at = this.waiting.indexOf(place)
-      // The caller releases the bytes in any case, so they count as taken.
+      // The caller releases the bytes in any case, so they are counted as used.
       if (at >= 0) {
         this.waiting.splice(at, 1)
         this.used += bytes

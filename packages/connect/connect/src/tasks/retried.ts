@@ -5,20 +5,20 @@ const FIRST_PAUSE_MS = 100
 const LONGEST_PAUSE_MS = 30_000
 
 export interface Retrying {
-  /** Ends the repetitions: then the last error is thrown. */
+  /** Stops the retries: the last error is then thrown. */
   readonly signal: AbortSignal
-  /** Called before each pause. */
+  /** Called before each backoff. */
   readonly failed: (error: Error, pauseMs: number) => void
-  /** Asked before each attempt. When the signal is aborted, the step is repeated at once, and the pauses grow from the first one on again. */
+  /** Called before each attempt. When the signal is aborted, the step is retried immediately, and the backoff is reset. */
   readonly change?: () => AbortSignal
 }
 
-/** The pause after `failures` failures in a row. The random part keeps tasks that failed together apart. */
+/** The backoff after `failures` consecutive failures. Jitter spreads out tasks that failed together. */
 export function pauseAfter(failures: number, longest = LONGEST_PAUSE_MS): number {
   return growingPause({ first: FIRST_PAUSE_MS, longest }, failures, Math.random)
 }
 
-/** Repeats a step with growing pauses while it throws errors whose `retriable` is true. */
+/** Retries a step with exponential backoff while it throws errors whose `retriable` is true. */
 export async function retried<T>(step: () => Promise<T> | T, { signal, failed, change }: Retrying): Promise<T> {
   for (let failures = 0; ; failures++) {
     const changed = change?.()

@@ -19,7 +19,7 @@ export class SinkConversion {
     this.parts = parts
   }
 
-  /** Null for a record that is left out, because of a transformation or an error. */
+  /** Null for a record that is dropped, because of a transformation or an error. */
   convert(record: ConsumedRecord, source: TopicPartition): SinkRecord | null | Promise<SinkRecord | null> {
     try {
       const converted = this.attempt(record, source)
@@ -33,7 +33,7 @@ export class SinkConversion {
     }
   }
 
-  /** The connector cannot store a record: it goes to the dead letter queue or is left out. Rejects if neither is allowed. */
+  /** The connector cannot store a record: it goes to the dead letter queue or is skipped. Rejects if neither is allowed. */
   async reject(record: SinkRecord, error: Error): Promise<void> {
     const { source, offset } = record
     this.parts.errors.giveUp(error, { ...source, offset }, record)

@@ -4,7 +4,7 @@ import { placeKey } from '../settings/map-key.ts'
 import { inTime, LateError } from './in-time.ts'
 import { retried } from './retried.ts'
 
-/** A record for the task, or null where one was left out, with the offset after it. */
+/** A record for the task, or null where one was skipped, with the offset after it. */
 export interface SinkItem {
   readonly record: SinkRecord | null
   readonly source: TopicPartition
@@ -15,7 +15,7 @@ interface Progress {
   readonly source: TopicPartition
   /** The offset after the last record that `put` has taken. */
   given: number
-  /** The offset after the last item, with those that were left out. */
+  /** The offset after the last item, including skipped ones. */
   next: number
   /** What the task has reported as stored. */
   stored: number
@@ -23,7 +23,7 @@ interface Progress {
 }
 
 export interface DeliveryRules {
-  /** How long a method may go on when the signal of the context was aborted. */
+  /** The grace period of a method after the signal of the context was aborted. */
   readonly graceMs: number
   /** Null while it is certain that the task has its partitions, otherwise a promise that resolves when it is certain again. */
   readonly doubt: () => Promise<void> | null
@@ -32,17 +32,17 @@ export interface DeliveryRules {
 const RULES: DeliveryRules = { graceMs: 5_000, doubt: () => null }
 /** The step was not run, because another task may have the partitions. */
 const DOUBTFUL = Symbol('doubtful')
-/** `close` may take longer than other methods, because it stores the rest. */
+/** `close` may take longer than other methods, because it stores the remaining records. */
 const CLOSE_MS = 30_000
 
-/** Calls the methods of a sink task, one after the other, and knows up to where the records are stored. */
+/** Calls the methods of a sink task sequentially, and tracks the offsets up to which records are stored. */
 export class SinkDelivery<Config> {
   private readonly task: SinkTask<Config>
   private readonly context: SinkContext<Config>
   private readonly rules: DeliveryRules
-  /** A method has not returned although the task must end. Only `stop` is called after that. */
+  /** A method has not returned although the task must stop. Only `stop` is called after that. */
   private isStuck = false
-  /** How many exclusions from the group the task has not been told of yet. */
+  /** How many removals from the group the task has not been notified of yet. */
   private untoldExclusions = 0
   private last: Promise<unknown> = Promise.resolve()
   private readonly partitions = new Map<string, Progress>()
@@ -67,14 +67,14 @@ export class SinkDelivery<Config> {
     })
   }
 
-  /** Ignores the records of a partition that `put` has not taken yet. The task reads on from another offset. */
+  /** Ignores the records of a partition that `put` has not taken yet. The task resumes from another offset. */
   restart(source: TopicPartition): Promise<void> {
     return this.after(() => this.begin(source))
   }
 
   /**
-   * Calls the method again while it fails with retriable errors: after a pause, or as soon as offsets are committed, because a task with a full memory may wait for
-   * that. An attempt leaves out the records of partitions that the task has lost since the last one.
+   * Retries the method while it fails with retriable errors: after a backoff, or as soon as offsets are committed, because a task with full memory may wait for
+   * that. An attempt omits the records of partitions that the task has lost since the last one.
    */
   async put(items: readonly SinkItem[]): Promise<void> {
     const { signal } = this.context
@@ -98,12 +98,12 @@ export class SinkDelivery<Config> {
     return this.certainly(async () => this.stored((await this.task.flush?.()) ?? []))
   }
 
-  /** The task gives these partitions up. The result is that of `flush`. */
+  /** These partitions are revoked from the task. The result is that of `flush`. */
   close(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {
     return this.after(() => this.giveUp(sources, how))
   }
 
-  /** The group has excluded the task. Another one may have these partitions already, so that nothing can be committed. */
+  /** The task was removed from the group. Another one may already own these partitions, so nothing can be committed. */
   exclude(sources: readonly TopicPartition[]): Promise<void> {
     this.untoldExclusions++
     return this.after(async () => {
@@ -115,11 +115,11 @@ export class SinkDelivery<Config> {
     })
   }
 
-  /** See `SinkContext`. A method that is running delays `close`, and would otherwise go on writing for partitions that are lost. */
+  /** See `SinkContext`. A method that is running delays `close`, and would otherwise keep writing for partitions that are lost. */
   async certainty(): Promise<void> {
     await this.rules.doubt()
     if (this.untoldExclusions === 0) return
-    const error = new Error('The group has excluded the task, and another task may have its partitions.')
+    const error = new Error('The task was removed from the group, and another task may own its partitions.')
     throw Object.assign(error, { retriable: true })
   }
 
@@ -187,13 +187,13 @@ export class SinkDelivery<Config> {
       if (progress !== undefined) progress.stored = offset
     }
     return Array.from(this.partitions.values()).flatMap(({ source, given, next, stored, committed }) => {
-      // Records that were left out count as stored when all before them are.
+      // Skipped records are treated as stored when all before them are.
       const offset = stored >= given ? Math.max(next, stored) : stored
       return offset > committed ? [{ topic: source.topic, partition: source.partition, offset }] : []
     })
   }
 
-  /** Runs a step that may write. After a standstill of the process, older values must not replace those that the next task has written. */
+  /** Runs a step that may write. After a process pause, older values must not replace those that the next task has written. */
   private async certainly<T>(step: () => Promise<T>): Promise<T> {
     for (;;) {
       const doubt = this.rules.doubt()
@@ -205,7 +205,7 @@ export class SinkDelivery<Config> {
 
   private next<T>(step: () => Promise<T> | T): Promise<Awaited<T>> {
     return this.after(() => {
-      if (this.isStuck) throw new LateError('the task is given up')
+      if (this.isStuck) throw new LateError('the task was abandoned')
       return this.limited(step, this.rules.graceMs)
     })
   }
@@ -216,7 +216,7 @@ export class SinkDelivery<Config> {
     } catch (error) {
       if (error instanceof LateError) {
         this.isStuck = true
-        this.context.log.warn({ afterMs: graceMs }, 'task has not ended in time, and is given up')
+        this.context.log.warn({ afterMs: graceMs }, 'task did not stop in time and was abandoned')
       }
       throw error
     }

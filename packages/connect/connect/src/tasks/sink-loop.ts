@@ -27,9 +27,9 @@ export interface SinkLoopParts<Config> {
   readonly deadLetters: DeadLetters
   readonly reading: SinkReading
   readonly flushIntervalMs: number
-  /** How long a method of the task may go on when the signal was aborted. */
+  /** The grace period of a method of the task after the signal was aborted. */
   readonly graceMs: number
-  /** How many records `put` gets at most. */
+  /** The maximum number of records per `put`. */
   readonly mostRecords: number
   /** Called for each topic once. */
   readonly used: (topic: string) => void
@@ -38,7 +38,7 @@ export interface SinkLoopParts<Config> {
   readonly stored: (records: number) => void
 }
 
-/** Runs a sink task: reads its share of the topics, hands the records over in batches, and commits what is stored. */
+/** Runs a sink task: reads its share of the topics, delivers the records in batches, and commits what is stored. */
 export class SinkLoop<Config> {
   private readonly parts: SinkLoopParts<Config>
   private readonly delivery: SinkDelivery<Config>
@@ -46,13 +46,13 @@ export class SinkLoop<Config> {
   /** The partitions of this task, as records name them. */
   private readonly sources = new Map<string, TopicPartition>()
   private readonly pausedByTask = new Set<string>()
-  /** Partitions with a seek that has not ended yet. Records that are read from them meanwhile are dropped. */
+  /** Partitions with a seek that has not completed yet. Records that are read from them meanwhile are dropped. */
   private readonly seeking = new Set<string>()
   private readonly usedTopics = new Set<string>()
   private inbox: SinkItem[] = []
   private inboxBytes = 0
   private isFull = false
-  /** How often the group has taken all partitions away. */
+  /** How often the task has lost all its partitions. */
   private exclusions = 0
   private wake: (() => void) | null = null
   private commitRequest = new AbortController()
@@ -139,7 +139,7 @@ export class SinkLoop<Config> {
     const sources = new Map(this.sources)
     const stored = await store()
     await this.parts.deadLetters.flush()
-    // A topic may have been deleted and created again meanwhile. The offsets are not valid in the new one.
+    // A topic may have been deleted and recreated meanwhile. The offsets are not valid in the new one.
     const offsets = stored.filter((one) => this.sources.get(placeKey(one)) === sources.get(placeKey(one)))
     if (offsets.length === 0) return
     try {
@@ -148,7 +148,7 @@ export class SinkLoop<Config> {
       const isReplaced = (key: string): boolean => this.sources.has(key) && this.sources.get(key) !== sources.get(key)
       this.delivery.committed(offsets.filter((one) => !isReplaced(placeKey(one))))
     } catch (error) {
-      // The group is changing, or its coordinator is away. What is not committed by then is read again.
+      // The group is rebalancing, or its coordinator is unavailable. What is not committed by then is read again.
       this.parts.context.log.warn({ error }, 'offsets cannot be committed now')
     }
   }
@@ -169,7 +169,7 @@ export class SinkLoop<Config> {
     for (const place of assigned) this.sourceOf(place)
   }
 
-  /** The topic was deleted and created again. Its partition is another one, although it has the name of the one before. */
+  /** The topic was deleted and recreated. Its partition is a different one, although it has the same name. */
   private recreated(partition: TopicPartition): void {
     const lost = this.forget([partition])
     if (lost.length === 0) return
@@ -198,7 +198,7 @@ export class SinkLoop<Config> {
     return source
   }
 
-  /** A slow sink pauses its topics. The consumer itself goes on, so that the task stays in its group. */
+  /** A slow sink pauses its topics. The consumer itself keeps running, so that the task stays in its group. */
   private pauseAll(): void {
     this.isFull = true
     for (const source of this.sources.values()) this.setPaused(source, true)
@@ -269,7 +269,7 @@ export class SinkLoop<Config> {
     this.notify()
   }
 
-  /** The task has the time in the settings to store its last records. */
+  /** The task gets the configured grace period to store its last records. */
   private closeConsumer(): Promise<void> {
     return this.consumer.close({ timeoutMs: CLOSE_MS + this.parts.graceMs })
   }
@@ -280,9 +280,9 @@ export class SinkLoop<Config> {
   }
 }
 
-/** How much longer than the end of the task the end of the consumer may take. */
+/** How much longer closing the consumer may take than stopping the task. */
 const CLOSE_MS = 30_000
 /** Enough for the next call of `put`. Converted records need several times as much memory. */
 const MAX_INBOX_BYTES = 16 << 20
-/** What a record needs besides its bytes. */
+/** The memory overhead of a record. */
 const RECORD_BYTES = 200

@@ -7,7 +7,7 @@ import type { ConnectRecord } from '../transforms/transformation.ts'
 import type { ConversionParts } from './conversion-parts.ts'
 import { staged } from './error-handling.ts'
 
-/** Turns records of a source into those of a topic: transformations, then converters. Null for a record that is left out. */
+/** Turns records of a source into those of a topic: transformations, then converters. Null for a record that is dropped. */
 export class SourceConversion {
   private readonly parts: ConversionParts
 
@@ -73,7 +73,7 @@ function recordOf(
   }
 }
 
-/** How much memory a record needs on its way: its text or bytes, and the objects around them. */
+/** How much memory an in-flight record needs: its text or bytes, and the objects around them. */
 export function sizeOf({ key, value }: ProducerRecord): number {
   return 200 + (key?.length ?? 0) + (value?.length ?? 0)
 }

@@ -19,17 +19,17 @@ export interface DeliveryParts {
   readonly errors: ErrorHandling
   readonly offsets: OffsetStore
   readonly budget: MemoryBudget
-  /** Aborted when the task must end. */
+  /** Aborted when the task must stop. */
   readonly signal: AbortSignal
-  /** False when another worker may have the task, for example because this process stood still. */
+  /** False when another worker may have the task, for example after a process pause. */
   readonly mayWrite: () => boolean
   /** Prepares a topic before its first record. */
   readonly topic: (name: string) => Promise<void> | undefined
   /** Records are in their topics. */
   readonly written: (records: number) => void
-  /** Tells the task that its records are safe. */
+  /** Notifies the task that its records are committed. */
   readonly committed: (positions: readonly SourcePosition[]) => Promise<void> | void
-  /** Ends the task, also while it waits for its source. */
+  /** Stops the task, even while it waits for its source. */
   readonly fail: (error: unknown) => void
   readonly flushIntervalMs: number
   readonly flushTimeoutMs: number
@@ -43,7 +43,7 @@ export class Positions {
     return [...this.last.values()]
   }
 
-  /** The positions in parts of the source that still exist. */
+  /** The positions of source partitions that still exist. */
   get present(): readonly SourcePosition[] {
     return this.all.filter((one) => one.sourceOffset !== null)
   }
@@ -68,7 +68,7 @@ interface SentPart {
 }
 
 /**
- * Writes records at least once: their offsets are committed when they are in their topics, and then the source hears of it. While records are on their way
+ * Writes records at least once: their offsets are committed when they are in their topics, and then the source is notified. While records are in flight
  * the next ones are read.
  */
 export class AtLeastOnceDelivery implements Delivery {
@@ -113,7 +113,7 @@ export class AtLeastOnceDelivery implements Delivery {
     this.sent.push(part)
     const count = records.length
     const writing = count === 0 ? Promise.resolve() : producer.sendAll(records)
-    // The producer copies the records. They are kept here only to report those that a topic refuses.
+    // The producer copies the records. They are kept here only to report those that a topic rejects.
     const outcome = errors.toleratesAll ? tolerant(writing, records, errors) : writing
     const sent = this.settled(outcome, () => {
       written(count)
@@ -179,7 +179,7 @@ const PART_BYTES = 256 << 10
 interface ConvertedPart {
   readonly records: readonly ProducerRecord[]
   readonly bytes: number
-  /** The positions after the records, including those that are left out. */
+  /** The positions after the records, including those that are dropped. */
   readonly positions: Positions
 }
 
@@ -214,7 +214,7 @@ export async function* converted(
   if (failure !== null) throw failure.error
 }
 
-/** Resolves when the buffer of the producer is not full and the worker has memory for the records, or when the task ends. */
+/** Resolves when the buffer of the producer is not full and the worker has memory for the records, or when the task stops. */
 export async function roomFor(
   bytes: number,
   { producer, budget, signal }: Pick<DeliveryParts, 'producer' | 'budget' | 'signal'>,
@@ -230,7 +230,7 @@ export async function roomFor(
   await budget.take(bytes, signal)
 }
 
-/** Errors that a record gets again at each attempt. After any other error it may be written later. */
+/** Errors that recur at every retry of a record. After any other error it may be written later. */
 const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.MESSAGE_TOO_LARGE,
   ErrorCode.RECORD_LIST_TOO_LARGE,
@@ -239,7 +239,7 @@ const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_TOPIC_EXCEPTION,
 ])
 
-/** With `errors.tolerance=all` a record that its topic refuses for good, such as one that is too large, is left out. */
+/** With `errors.tolerance=all` a record that its topic rejects permanently, such as one that is too large, is skipped. */
 async function tolerant(
   sending: Promise<unknown>,
   records: readonly ProducerRecord[],

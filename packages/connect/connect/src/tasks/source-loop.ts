@@ -21,7 +21,7 @@ export interface SourceLoop<Config> {
   readonly task: SourceTask<Config>
   readonly context: SourceContext<Config>
   readonly delivery: Delivery
-  /** How long `start` and `poll` may go on when the signal was aborted, and `stop` after that. */
+  /** The grace period of `start` and `poll` after the signal was aborted, and of `stop` after that. */
   readonly graceMs: number
   /** Called once when the task has started. */
   readonly started?: () => void
@@ -36,20 +36,20 @@ export async function runSourceTask<Config>(loop: SourceLoop<Config>): Promise<v
     await pollUntilAborted(loop)
     await delivery.finish()
   } catch (error) {
-    // What was written before the error need not come again.
+    // What was written before the error need not be read again.
     await delivery.finish().catch(() => undefined)
     if (!context.signal.aborted) throw error
-    context.log.warn({ error }, 'task did not end cleanly')
+    context.log.warn({ error }, 'task did not stop cleanly')
   } finally {
     await stop(loop)
   }
 }
 
-/** A task that waits for something that never comes must not keep the next one from its start. */
+/** A task that hangs must not keep the next one from starting. */
 async function stop<Config>({ task, context, graceMs }: SourceLoop<Config>): Promise<void> {
   await inTime(() => task.stop?.(), { signal: AbortSignal.abort(), graceMs }).catch((error: unknown) => {
     if (!(error instanceof LateError)) throw error
-    context.log.warn({ afterMs: graceMs }, 'task has not stopped in time, and is given up')
+    context.log.warn({ afterMs: graceMs }, 'task did not stop in time and was abandoned')
   })
 }
 

@@ -114,7 +114,7 @@ function castValue(value: unknown, type: SchemaType, schema: Schema | null): unk
   return Number.isSafeInteger(Number(kept)) ? Number(kept) : kept
 }
 
-/** Without a schema nobody knows that 0.1 has 32 bits, and it would be written as 0.10000000149011612. */
+/** Without a schema it is unknown that 0.1 is a 32-bit float, and it would be written as 0.10000000149011612. */
 function float32Of(value: number, schema: Schema | null): number {
   const rounded = Math.fround(value)
   return schema === null && Number.isFinite(rounded) ? Number(floatJson(rounded)) : rounded
@@ -127,11 +127,11 @@ function numberOf(value: unknown, type: string): number {
   return number
 }
 
-/** The whole part of a value. Of an integer that is too long for the new type the lowest bits are kept, as Java does. */
+/** The integer part of a value. Of an integer that is too long for the new type the lowest bits are kept, as Java does. */
 function wholeOf(value: unknown, schema: Schema | null, bits: number): bigint {
   if (schema !== null && isDecimal(schema)) return BigInt(String(value).split('.', 1)[0] ?? '')
   if (typeof value === 'string' && !/^[+-]?\d+$/.test(value.trim()))
-    throw new DataError(`"${value}" cannot be cast to int${bits}: it is not a whole number`)
+    throw new DataError(`"${value}" cannot be cast to int${bits}: it is not an integer`)
   const isFloat = schema === null ? !Number.isSafeInteger(value) : schema.type.startsWith('float')
   if (typeof value === 'number' && isFloat) return nearestWhole(value, bits === 64 ? 64 : 32)
   return typeof value === 'string' ? wholeNumber(value.trim()) : BigInt(value as number | bigint | boolean)

@@ -136,7 +136,7 @@ function made<Made>(
   }
 }
 
-/** Applies the transformations one after the other; null if one leaves the record out. */
+/** Applies the transformations in order; null if one drops the record. */
 export function transformed<R extends Parameters<Transform>[0]>(transforms: readonly Transform[], record: R): R | null {
   let at: R | null = record
   for (const transform of transforms) {

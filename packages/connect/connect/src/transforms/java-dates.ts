@@ -9,12 +9,12 @@ const MONTHS = 'January February March April May June July August September Octo
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ')
 
 interface Part {
-  /** Null for text that stands for itself. */
+  /** Null for literal text. */
   readonly letter: string | null
   readonly text: string
 }
 
-/** Throws an error that names the letter which is unknown. */
+/** Throws an error that names the unknown pattern letter. */
 export function datePattern(pattern: string): DatePattern {
   const parts = partsOf(pattern)
   for (const { letter } of parts)
@@ -176,7 +176,7 @@ function dayOfYear(date: Date): number {
 function parseDate(text: string, pattern: string, parts: readonly Part[]): number {
   const expected = parts.map(({ letter, text: own }, at) => {
     if (letter === null) return own.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`)
-    // Numbers without anything between them have as many digits as the pattern.
+    // Adjacent numeric fields have as many digits as the pattern.
     const next = parts[at + 1]?.letter ?? null
     const field = fieldOf(letter).expected(own.length)
     return field === DIGITS && next !== null ? `(\\d{${own.length}})` : `(${field})`
@@ -199,7 +199,7 @@ function parseDate(text: string, pattern: string, parts: readonly Part[]): numbe
     fieldOf(letter).read?.(values[at + 1] as string, found, length)
   const hour = found.isAfternoon === null ? found.hour : (found.hour % 12) + (found.isAfternoon ? 12 : 0)
   const { year, month, day, minute, second, ms, zoneMinutes } = found
-  // `Date.UTC` takes the years before 100 for those after 1900.
+  // `Date.UTC` maps the years 0 to 99 to 1900 to 1999.
   const midnight = new Date(0).setUTCFullYear(year, month - 1, day)
   return midnight + ((hour * 60 + minute - zoneMinutes) * 60 + second) * 1_000 + ms
 }

@@ -1,4 +1,4 @@
-/** A setting of a transformation that is wrong, although its type is right. */
+/** A setting of a transformation that is invalid, although its type is correct. */
 export class SettingError extends Error {
   override readonly name = 'SettingError'
   readonly key: string
@@ -10,7 +10,7 @@ export class SettingError extends Error {
 }
 
 /**
- * A regular expression of Java that must match a whole text. Flags at its start, such as `(?i)`, count for all of it. Throws `SettingError`, with the key of
+ * A Java regular expression that must match a whole string. Flags at its start, such as `(?i)`, apply to all of it. Throws `SettingError`, with the key of
  * the setting, if it is invalid.
  */
 export function javaRegex(text: string, key: string): RegExp {
@@ -23,8 +23,8 @@ export function javaRegex(text: string, key: string): RegExp {
 }
 
 /**
- * The replacement of Java's `replaceFirst` for `String.replace`: `$1` and `${name}` are groups, `$0` is the whole match, and a backslash takes the next
- * character as it is.
+ * The replacement of Java's `replaceFirst` for `String.replace`: `$1` and `${name}` are groups, `$0` is the whole match, and a backslash escapes the next
+ * character.
  */
 export function javaReplacement(text: string): string {
   return text.replaceAll(/\\(.)|\$\{(\w+)\}|\$0/g, (all, plain: string | undefined, name: string | undefined) => {

@@ -45,7 +45,7 @@ export const maskField: TransformClass<typeof MASK_FIELD> = {
   },
 }
 
-/** What stands for nothing in the type of a value. */
+/** The empty value of the type of a value. */
 function zeroOf(value: unknown, schema: Schema | null): unknown {
   if (value === null || value === undefined) return null
   if (schema !== null && isDecimal(schema)) return unscaledText(0n, Number(schema.parameters?.['scale'] ?? 0))

@@ -8,7 +8,7 @@ const NEW_RECORD_STATE = {
     type: 'STRING',
     default: 'drop',
     oneOf: ['drop', 'tombstone', 'rewrite', 'rewrite-with-tombstone', 'delete-to-tombstone'],
-    doc: 'What becomes of the record of a deletion and of the tombstone after it: drop both, keep one tombstone, keep the deleted row with __deleted=true, or keep that and the tombstone.',
+    doc: 'How to handle a delete event and the tombstone after it: drop both, keep one tombstone, keep the deleted row with __deleted=true, or keep that and the tombstone.',
   },
   'drop.tombstones': { type: 'BOOLEAN', default: null, doc: 'Older form of delete.tombstone.handling.mode.' },
   'delete.handling.mode': {
@@ -22,9 +22,9 @@ const NEW_RECORD_STATE = {
     default: [],
     doc: 'Metadata to add to the value, such as op, table or source.ts_ms:when.',
   },
-  'add.fields.prefix': { type: 'STRING', default: '__', doc: 'Put before the names of these fields.' },
+  'add.fields.prefix': { type: 'STRING', default: '__', doc: 'The prefix of the added fields.' },
   'add.headers': { type: 'LIST', default: [], doc: 'Metadata to add as headers.' },
-  'add.headers.prefix': { type: 'STRING', default: '__', doc: 'Put before the names of these headers.' },
+  'add.headers.prefix': { type: 'STRING', default: '__', doc: 'The prefix of the added headers.' },
   'route.by.field': { type: 'STRING', default: null, doc: 'The column with the name of the topic.' },
   'replace.null.with.default': {
     type: 'BOOLEAN',
@@ -51,7 +51,7 @@ const MODES: Readonly<Record<Config['delete.tombstone.handling.mode'], Deletions
 
 /** A part of the change event that is added to the row. */
 interface Addition {
-  /** The place in the event: `op`, or `source.lsn`. */
+  /** The path in the event: `op`, or `source.lsn`. */
   readonly path: readonly string[]
   readonly name: string
 }

@@ -39,13 +39,13 @@ const EVENT_ROUTER = {
     type: 'STRING',
     default: 'warn',
     oneOf: ['warn', 'error', 'fatal'],
-    doc: 'What is done with an update of the outbox table. "warn" and "error" leave it out.',
+    doc: 'How to handle an update of the outbox table. "warn" and "error" skip it.',
   },
   'route.by.field': column('aggregatetype', 'The column that chooses the topic.'),
   'route.topic.regex': {
     type: 'STRING',
     default: '(?<routedByValue>.*)',
-    doc: 'What the value of that column must match.',
+    doc: 'The regular expression that the value of route.by.field must match.',
   },
   'route.topic.replacement': {
     type: 'STRING',
@@ -92,7 +92,7 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
       return {
         ...record,
         topic: route.replace(topics, replacement),
-        // The place in the table's topic says nothing about the new one.
+        // The partition in the table's topic does not apply to the new one.
         partition: partition === undefined ? undefined : partitionOf(partOf(row, partition.column), partition.column),
         key: partOf(row, config['table.field.event.key'] ?? ''),
         value: valueOf(config, row, { added: at('envelope'), route }),
@@ -166,7 +166,7 @@ function valueOf(
   }
 }
 
-/** The fields of a payload that is text with a JSON object or list. It stays text if no schema has place for all of it. */
+/** The fields of a payload that is a string with a JSON object or list. It stays a string if no schema can represent all of it. */
 function expanded(config: Config, payload: Data): Data {
   const { value: text } = payload
   if (!config['table.expand.json.payload'] || typeof text !== 'string') return payload
@@ -180,7 +180,7 @@ function expanded(config: Config, payload: Data): Data {
   }
 }
 
-/** Tells 1 from 1.0, and keeps all digits. */
+/** Distinguishes 1 from 1.0, and keeps all digits. */
 function wholeNumbers(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
   const source = context?.source ?? ''
   return typeof value === 'number' && /^-?\d+$/.test(source) ? BigInt(source) : value
@@ -190,7 +190,7 @@ const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
 interface JsonPlace {
   readonly name: string
-  /** The schema of a null; null leaves such fields out. */
+  /** The schema of a null; null omits such fields. */
   readonly ofNull: Schema | null
 }
 

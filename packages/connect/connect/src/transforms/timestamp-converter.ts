@@ -94,8 +94,7 @@ function converterOf(config: Config): (value: unknown, schema: Schema | null) =>
     if (typeof value === 'bigint' && unit < 1) return Number(value / BigInt(Math.round(1 / unit)))
     if (typeof value === 'number' || typeof value === 'bigint') return Math.trunc(Number(value) * unit)
     if (typeof value !== 'string') throw new DataError('TimestampConverter does not support this type of timestamp')
-    if (dates === null)
-      throw new DataError('TimestampConverter needs the option format to read timestamps that are text')
+    if (dates === null) throw new DataError('TimestampConverter needs the format option to parse string timestamps')
     return dates.parse(value)
   }
   const write: Readonly<Record<Config['target.type'], (ms: number) => unknown>> = {

@@ -15,7 +15,7 @@ export interface ConnectRecord {
   readonly headers: readonly Header[]
 }
 
-/** Returns the changed record, or null if the record is to be left out. */
+/** Returns the changed record, or null if the record is to be dropped. */
 export type Transform = <R extends ConnectRecord>(record: R) => R | null
 
 export type Test = (record: ConnectRecord) => boolean
@@ -28,7 +28,7 @@ export interface TransformClass<Keys extends ConfigKeys = ConfigKeys, Made = Tra
   /** Whether there is one class for keys and one for values, such as `Cast$Key` and `Cast$Value`. */
   readonly hasParts: boolean
   readonly config: Keys
-  /** Throws an error that says what is wrong with the configuration. */
+  /** Throws an error that describes what is wrong with the configuration. */
   create(config: ConfigOf<Keys>, part: 'key' | 'value'): Made
 }
 
@@ -43,7 +43,7 @@ export function ofPart(part: 'key' | 'value', change: (data: Data, record: Conne
   }
 }
 
-/** Remembers what was made of a schema, so that the records of a table share their new schema, too. */
+/** Caches what is derived from a schema, so that the records of a table share their new schema, too. */
 export function bySchema<T>(make: (schema: Schema) => T): (schema: Schema) => T {
   const made = new WeakMap<Schema, T>()
   return (schema) => {

@@ -25,7 +25,7 @@ const JSON_TEXT = 'io.debezium.data.Json'
 /** How the records of a source's log differ from the rows of its queries. */
 export type ValueForms = Pick<SourceVerifier, 'placeholder' | 'comparedJson'>
 
-/** Makes the cells of a column, so that a value has the same one after its column was widened. `original` is its present schema before the converter. */
+/** Makes the cells of a column, so that a value has the same one after its column was widened. `original` is its current schema before the converter. */
 export function cellMaker(schema: Schema | null, forms: ValueForms = {}, original?: Schema): (value: unknown) => Cell {
   const { placeholder, comparedJson } = forms
   const isLeftOut = placeholder === undefined ? isUnavailable : placeholderTest(placeholder)
@@ -65,7 +65,7 @@ export function typeOf(schema: Schema | null): string | null {
 }
 
 /**
- * Records without schemas do not tell that a column was altered since, and converters write the present default for a null. A difference that either would
+ * Records without schemas do not show that a column was altered since, and converters write the current default for a null. A difference that either would
  * explain is not certain. `schema` is that of the column now, `decoded` what the converter keeps of it.
  */
 export function doubtOf(name: string, schema: Schema, decoded: Schema | null): NonNullable<ComparedColumn['doubt']> {

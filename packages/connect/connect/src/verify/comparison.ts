@@ -9,23 +9,23 @@ export interface TopicChange {
   readonly at: RecordPlace
 }
 
-/** The topics and tables of a connector. The waits resolve with null, or with the reason why they were given up. */
+/** The topics and tables of a connector. The waits resolve with null, or with the reason why they were abandoned. */
 export interface Sides {
   readonly copy: 'topic' | 'table'
-  /** The records from where the last call has ended to the present end of the topics. */
+  /** The records from where the last call stopped to the current end of the topics. */
   records(): AsyncIterable<readonly TopicChange[]>
   tables(): readonly string[]
   /** Waits until the tables show what was read from the topics. */
   tablesCaughtUp(): Promise<string | null>
-  /** `wants` tells which rows are needed; others may come, too. */
+  /** `wants` indicates which rows are needed; others may come, too. */
   rows(table: string, wants: (key: string) => boolean): AsyncIterable<readonly TableRow[]>
   /** Waits until the topics have what was read from the tables. */
   topicsCaughtUp(): Promise<string | null>
   /** Why a table cannot be compared at all; null if it can. */
   problemOf(table: string): string | null
-  /** Why a difference may be none; null if it is one. */
+  /** Why a difference may be spurious; null if it is real. */
   doubtOf(judged: Judged): string | null
-  /** A key as people read it. */
+  /** A key in human-readable form. */
   shown(table: string, key: string): string
 }
 
@@ -69,7 +69,7 @@ export class Comparison {
     this.suspectLines = new Lines(options)
   }
 
-  /** Runs rounds until each difference was seen again and no key is changing. Another call looks at the suspects again. */
+  /** Runs rounds until each difference was seen again and no key is changing. Another call checks the suspects again. */
   async run(): Promise<void> {
     for (let rounds = 1; ; rounds++) {
       const { isFirst } = this
@@ -79,7 +79,7 @@ export class Comparison {
     }
   }
 
-  /** Reads the topics to their end. `changed` hears of the records, with null for a truncation. */
+  /** Reads the topics to their end. `changed` is notified of the records, with null for a truncation. */
   async follow(changed: (table: string, key: string | null) => void): Promise<void> {
     await this.readRecords('early', changed)
   }

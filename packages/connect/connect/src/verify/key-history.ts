@@ -29,8 +29,8 @@ export interface Truncations {
 const EQUAL: Verdict = { kind: 'equal', newColumns: [] }
 
 /**
- * What one round knows of a key. It is told the records from before the table was read, then the row, then the records since. The row was read at some moment in
- * between, so it must be one of the versions from the last early record on. If it is none, and there is no late record, the difference is certain.
+ * What one round knows of a key. It gets the records from before the table was read, then the row, then the records since. The row was read at some moment in
+ * between, so it must be one of the versions from the last early record on. If none matches, and there is no late record, the difference is certain.
  */
 export class KeyHistory {
   /** Null if the topic has no record of the key. */
@@ -84,7 +84,7 @@ export class KeyHistory {
     if (version === null || version.row === null) return compared(null, row)
     let order = -1
     for (const truncation of this.truncations.early) order = Math.max(order, orderOf(truncation, version))
-    // Nothing orders the records of two partitions within one millisecond: either order counts.
+    // Nothing orders the records of two partitions within one millisecond: either order is accepted.
     const isGone = order > 0 || (order === 0 && row === null)
     return compared(isGone ? null : version.row, row)
   }
@@ -98,7 +98,7 @@ function cellOf(row: RowImage | null, name: string): Cell | undefined {
   return row?.cells[row.columns.findIndex((column) => column.name === name)]
 }
 
-/** Takes the values that a record does not tell from the version before. */
+/** Takes the values that a record omits from the previous version. */
 function completed({ columns, cells }: RowImage, before: RowImage | null): RowImage {
   const known = (cell: Cell, at: number): Cell => {
     const earlier = cell === false ? cellOf(before, columns[at]?.name ?? '') : cell

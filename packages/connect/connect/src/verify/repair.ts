@@ -4,10 +4,10 @@ import type { Comparison } from './comparison.ts'
 import type { Session } from './session.ts'
 import type { FollowedTable, SourceSides } from './source-sides.ts'
 
-/** With more or longer keys to read again the whole table is read: each order is in every offset until it is done, and an offset must fit into a record. */
+/** With more or longer keys to reread, the whole table is read: each signal is in every offset until it is done, and an offset must fit into a record. */
 const MAX_PLACES = 2_000
 const MAX_PLACE_BYTES = 128 << 10
-/** So many keys are removed in one attempt. */
+/** The maximum number of keys removed in one attempt. */
 const MAX_REMOVALS = 100_000
 
 interface Work {
@@ -32,7 +32,7 @@ export class Repair {
     this.comparison = comparison
   }
 
-  /** Repairs the suspects of the last round. Resolves with whether anything was ordered, when it is in the topics. */
+  /** Repairs the suspects of the last round. Resolves with whether any signal was sent, once its records are in the topics. */
   async attempt(): Promise<boolean> {
     const works = await this.collect()
     if (works.size === 0 || !(await this.isDelivered())) return false
@@ -40,7 +40,7 @@ export class Repair {
       const table = this.sides.followed.get(name) as FollowedTable
       this.session.step(`repairing ${name}`)
       if (surplus.size > 0) await this.remove(table, works)
-      // A surplus row may have a unique value of a row that is read again, which a sink would refuse for good.
+      // A surplus row may have a unique value of a row that is read again, which a sink would reject permanently.
       if (surplus.size === 0 && !hasMore && places?.length !== 0) await table.open.reread(places)
       if (!(await this.isDelivered())) break
     }
@@ -67,7 +67,7 @@ export class Repair {
 
   /**
    * A surplus key may have been inserted since it was judged. If that was before the task began to watch, the topic has the record by the time the task has passed
-   * the order. If it was later, the task knows. Keys whose removal was lost, as by a restart of the task, stay in `surplus`.
+   * the signal. If it was later, the task knows. Keys whose removal was lost, as by a restart of the task, stay in `surplus`.
    */
   private async remove({ name, open, format }: FollowedTable, works: ReadonlyMap<string, Work>): Promise<void> {
     const watch: KeyWatch = await open.watch()
@@ -79,7 +79,7 @@ export class Repair {
         if (found !== null) keys.push(found)
         else {
           works.get(name)?.surplus.delete(key)
-          this.advice.add(`Some keys of ${name} do not fit its present key. Write tombstones for them.`)
+          this.advice.add(`Some keys of ${name} do not fit its current key. Write tombstones for them.`)
         }
       }
       await watch.remove(keys)

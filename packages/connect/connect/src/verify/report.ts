@@ -30,7 +30,7 @@ export interface TableReport {
   /** What differed before a repair. */
   readonly beforeRepair?: Differences
   readonly unverified: readonly Unverified[]
-  /** Columns that were not compared in so many rows, because the last record of the row does not have them. */
+  /** Columns that were not compared in this many rows, because the last record of the row does not have them. */
   readonly newColumns: Readonly<Record<string, number>>
 }
 
@@ -41,7 +41,7 @@ export interface VerifyReport {
   /** `different` if any key differs, else `incomplete` if anything is not verified. */
   readonly result: 'equal' | 'different' | 'incomplete'
   readonly tables: readonly TableReport[]
-  /** Why a repair has left something undone, and what to do. */
+  /** Why a repair is incomplete, and what to do. */
   readonly advice: readonly string[]
 }
 
@@ -52,13 +52,13 @@ export interface VerifyProgress {
   readonly rows: number
 }
 
-/** A line of the answer to `POST /connectors/NAME/verify`. The last one has the report or an error. */
+/** A line of the response to `POST /connectors/NAME/verify`. The last one has the report or an error. */
 export type VerifyLine =
   | { readonly progress: VerifyProgress }
   | { readonly report: VerifyReport }
   | { readonly error: string }
 
-/** So many keys of a table are named for each kind of difference, and for each reason. */
+/** The maximum number of keys of a table that are listed for each kind of difference, and for each reason. */
 const NAMED_KEYS = 100
 const MAX_REASONS = 20
 

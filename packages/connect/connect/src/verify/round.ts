@@ -20,7 +20,7 @@ export interface Judged {
 /** Longer values are replaced by their SHA-256, which has 44 characters. */
 const LONGEST_CELL = 43
 
-/** Gives numbers to what many lines share. */
+/** Interns values that many lines share as numbers. */
 class Numbers<Thing> {
   readonly all: Thing[] = []
   private readonly numbers = new Map<Thing, number>()

@@ -6,7 +6,7 @@ import type { VerifyProgress } from './report.ts'
 export interface SessionParts {
   readonly clients: { readonly admin: Client; readonly consumer: Client }
   readonly signal: AbortSignal
-  /** So long may what is awaited stay the same. */
+  /** How long a wait may go without progress. */
   readonly timeoutMs: number
   /** `paused` or `stopped`; null if the connector should run. */
   readonly rest: () => string | null
@@ -15,10 +15,10 @@ export interface SessionParts {
 }
 
 const ASK_MS = 100
-/** A connector that moves and never arrives gets so many timeouts. */
+/** How many timeouts a connector gets that makes progress but never catches up. */
 const MAX_TIMEOUTS = 30
 
-/** What all parts of one verification share: its progress, its end, and how it waits. */
+/** What all parts of one verification share: its progress, its cancellation, and how it waits. */
 export class Session {
   readonly clients: SessionParts['clients']
   readonly signal: AbortSignal
@@ -27,7 +27,7 @@ export class Session {
   private readonly rest: SessionParts['rest']
   private readonly isReconfigured: () => boolean
   private text = 'connecting'
-  /** What was awaited in vain. Nobody waits for it twice. */
+  /** Waits that have timed out. They are not repeated. */
   private readonly givenUp = new Set<string>()
 
   constructor({ clients, signal, timeoutMs, rest, isReconfigured }: SessionParts) {

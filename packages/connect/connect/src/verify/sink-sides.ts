@@ -24,7 +24,7 @@ export class SinkSides implements Sides {
   private readonly topicsOfTables = new Map<string, Set<string>>()
   private readonly withRecords = new Set<string>()
   private readonly problems = new Map<string, string>()
-  /** Behind the last record of each partition that does something to a table. */
+  /** The offset after the last record of each partition that does something to a table. */
   private readonly ends = new Map<number, SinkOffset>()
   /** The last record of each partition whose effect is not known. */
   private readonly unread = new Map<number, SinkOffset>()
@@ -124,7 +124,7 @@ export class SinkSides implements Sides {
     return made === null ? [] : this.parts.verifier.changesOf(made)
   }
 
-  /** The sink may have stored the record all the same, with other settings or at a better moment. */
+  /** The sink may still have stored the record, with other settings or at another time. */
   private failed(record: ConsumedRecord, error: unknown): readonly SinkChange[] {
     const { topic, partition, offset } = record
     this.unread.set(this.topics.placeOf(record).stream, { topic, partition, offset })

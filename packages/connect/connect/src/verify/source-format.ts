@@ -20,12 +20,12 @@ interface Shape {
 const CANNOT_FOLLOW = 'its transformations cannot be followed'
 
 /**
- * How the rows of one table look in their topic. Rows of the table take the way of the connector's own records, through transformations and converters and back, so
- * that both sides have lost the same. What the transformations do is found out by trying them on an example.
+ * How the rows of one table look in their topic. Rows take the same path as the connector's own records, through transformations and converters and back, so
+ * that both sides lose the same information. The effect of the transformations is determined by applying them to an example.
  */
 export class SourceFormat {
   readonly topic: string
-  /** Whether the deletion of a row leaves a record that says so. */
+  /** Whether the deletion of a row leaves a record that shows it. */
   hasDeletions = false
   private readonly table: string
   private readonly parts: Parts
@@ -34,7 +34,7 @@ export class SourceFormat {
   private readonly keyNames: readonly string[]
   /** Of a row, before the converter. */
   private readonly rowSchema: Schema | null
-  /** Fields that tell about the change instead of the row, such as `__op`. */
+  /** Fields that describe the change instead of the row, such as `__op`. */
   private metadata: ReadonlySet<string> = new Set()
   private readonly shapes = new Map<string, Shape>()
   private bySchema = new WeakMap<Schema, Shape>()
@@ -205,7 +205,7 @@ function keyText({ value }: Data): string {
   return anyJson(Object.values(fieldsIn(value)))
 }
 
-/** What says which table a change is of. */
+/** The fields that identify the table of a change. */
 const OF_TABLE: ReadonlySet<string> = new Set(['connector', 'name', 'db', 'schema', 'table', 'after'])
 
 /** The same row in a change event that differs in everything else. */

@@ -7,7 +7,7 @@ import type { Session } from './session.ts'
 import { SourceFormat } from './source-format.ts'
 import { Topics } from './topics.ts'
 
-/** A table with the way to its topic. */
+/** A table with the mapping to its topic. */
 export interface FollowedTable {
   readonly name: string
   readonly open: OpenSourceTable
@@ -44,7 +44,7 @@ export class SourceSides implements Sides {
   static async of(session: Session, parts: SourceParts): Promise<SourceSides> {
     const { verifier } = parts
     const sides = new SourceSides(session, verifier)
-    // During a snapshot all rows would be suspects. If the connector stands still, the rounds say so.
+    // During a snapshot all rows would be suspects. If the connector is stalled, the rounds report it.
     await sides.topicsCaughtUp()
     for (const table of await verifier.tables()) await sides.add(table, parts)
     return sides

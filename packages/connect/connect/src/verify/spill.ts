@@ -12,7 +12,7 @@ export interface Scratch {
 
 export interface SpillOptions {
   readonly scratch: () => Scratch
-  /** So many characters wait in memory before they are written. */
+  /** The number of characters that are buffered before they are written. */
   readonly bufferSize: number
   /** A larger bucket is divided before it is read. */
   readonly bucketSize: number
@@ -128,7 +128,7 @@ function hashOf(text: string): number {
 
 const READ_BYTES = 256 << 10
 
-/** The file loses its name at once, so that not even a killed worker leaves it behind. */
+/** The file is unlinked immediately, so that not even a killed worker leaves it behind. */
 function temporaryFile(): Scratch {
   const path = join(tmpdir(), `millrace-verify-${randomUUID()}`)
   const opening = open(path, 'ax+', 0o600).then(async (file): Promise<FileHandle> => {
@@ -152,7 +152,7 @@ function temporaryFile(): Scratch {
 
 function unwritable(cause: Error): never {
   throw new Error(
-    `A temporary file in ${tmpdir()} cannot be written: ${cause.message}. Make room there, or give the worker another TMPDIR.`,
+    `A temporary file in ${tmpdir()} cannot be written: ${cause.message}. Free up space there, or give the worker another TMPDIR.`,
     { cause },
   )
 }

@@ -30,7 +30,7 @@ export class Topics {
     return { stream: this.streams.get(`${topic} ${partition}`)?.number ?? 0, offset, timestamp }
   }
 
-  /** The records from where the last call has ended to the present end. Transactions that are open there are waited for. */
+  /** The records from where the last call stopped to the current end. Waits for transactions that are open there. */
   async *read(): AsyncGenerator<readonly ConsumedRecord[]> {
     const { session } = this
     session.step('reading the topics')
@@ -39,7 +39,7 @@ export class Topics {
     const late = new AbortController()
     const timer = setTimeout(() => late.abort(), 2 * session.timeoutMs)
     const signal = AbortSignal.any([session.signal, late.signal])
-    // `until: 'end'` would stop before an open transaction, and the next call begins behind it.
+    // `until: 'end'` would stop before an open transaction, and the next call begins after it.
     const consumer = this.client.consumer({ assign, prefetchBytes: PREFETCH_BYTES, signal })
     try {
       for await (const records of consumer.batches()) {
@@ -55,7 +55,9 @@ export class Topics {
     }
     session.signal.throwIfAborted()
     if (late.signal.aborted)
-      throw new Error(`The topics gave no record for ${session.timeoutMs / 500} s. A transaction may be open in them.`)
+      throw new Error(
+        `The topics returned no record for ${session.timeoutMs / 500} s. A transaction may be open in them.`,
+      )
   }
 
   private async unread() {
@@ -69,7 +71,7 @@ export class Topics {
         const known = this.streams.get(name)
         if (known === undefined && earliest > 0 && (await this.deletes(topic))) this.shortened.add(topic)
         const stream = known ?? { number: this.streams.size, topicId, next: earliest }
-        if (stream.topicId !== topicId) throw new Error(`The topic ${topic} was deleted and created again meanwhile.`)
+        if (stream.topicId !== topicId) throw new Error(`The topic ${topic} was deleted and recreated meanwhile.`)
         if (stream.next < latest) assign.push({ topic, partition, from: { offset: stream.next }, to: latest })
         this.streams.set(name, { ...stream, next: latest })
       }

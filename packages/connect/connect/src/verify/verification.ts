@@ -30,10 +30,10 @@ export interface VerificationParts {
 type Outcome = Pick<VerifyReport, 'tables' | 'advice'>
 
 const BUFFER_BYTES = 32 << 20
-/** An order is lost when the task starts again at the wrong moment. */
+/** A signal is lost when the task restarts at the wrong moment. */
 const REPAIR_ATTEMPTS = 3
 
-/** Compares the topics of a connector with its tables. Rejects if it cannot begin or go on. */
+/** Compares the topics of a connector with its tables. Rejects if it cannot start or continue. */
 export async function verify(connector: Connector, parts: VerificationParts): Promise<VerifyReport> {
   const { kind } = connector
   const { tables, advice } = await (kind === 'source' ? ofSource(connector, parts) : ofSink(connector, parts))
@@ -88,7 +88,7 @@ function sinkAdvice(name: string): string {
   return `A repair changes nothing in the tables of a sink. Delete surplus rows with SQL. For missing and changed rows, use insert.mode=upsert and trigger an incremental snapshot at the source. Or, if the topics still have all rows: stop the connector, empty all its tables, send DELETE /connectors/${encodeURIComponent(name)}/offsets to a worker, and resume it.`
 }
 
-/** What waits for a database ends with the connection, so that is closed as soon as the caller has gone. */
+/** Closing the connection aborts pending database calls, so it is closed as soon as the caller disconnects. */
 async function opened<Verifier extends { close(): Promise<void> }>(
   stack: AsyncDisposableStack,
   { session: { signal } }: VerificationParts,

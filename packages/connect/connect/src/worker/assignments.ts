@@ -5,9 +5,9 @@ import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore } from '../state/config-store.ts'
 import type { TaskRunner } from './task-runner.ts'
 
-/** What each worker tells the others. */
+/** The metadata that each worker shares with the others. */
 interface MemberData {
-  /** The address of its REST API. */
+  /** The URL of its REST API. */
   readonly url: string
   /** It has seen all configurations before this offset, and runs no task with an older one. */
   readonly seen: number
@@ -18,10 +18,10 @@ export interface AssignmentParts {
   readonly config: WorkerConfig
   readonly configs: ConfigStore
   readonly log: Logger
-  /** The address of this worker for others. */
+  /** The advertised URL of this worker. */
   readonly url: string
   readonly runnerOf: (connector: string, task: number, mayWrite: () => boolean) => TaskRunner
-  /** The group has divided the tasks; `isLeader` tells whether this worker leads it now. */
+  /** The group has rebalanced; `isLeader` indicates whether this worker is now the leader. */
   readonly divided: (isLeader: boolean, generation: number) => void
   readonly failed: (error: Error) => void
 }
@@ -35,15 +35,15 @@ interface OwnTask {
 }
 
 /**
- * The tasks of this worker. The workers are a group that divides all tasks. Tasks with a new configuration begin when every worker has ended those with the
- * old one, so that no two read the same.
+ * The tasks of this worker. The worker group distributes all tasks. Tasks with a new configuration start when every worker has stopped those with the
+ * old one, so that no two read the same data.
  */
 export class Assignments {
   generation = 0
   private readonly parts: AssignmentParts
   private readonly group: WorkGroup
   private readonly own = new Map<string, OwnTask>()
-  /** Tasks that were given up and have not ended yet. */
+  /** Tasks that were revoked and have not stopped yet. */
   private readonly ending = new Map<string, Promise<void>>()
   private members: readonly (WorkGroupMember & MemberData)[] = []
   private memberId = ''
@@ -74,7 +74,7 @@ export class Assignments {
     return this.members.find(({ memberId }) => memberId === this.memberId)?.isLeader === true
   }
 
-  /** The address of the leader; null while there is none. */
+  /** The URL of the leader; null while there is none. */
   get leaderUrl(): string | null {
     return this.members.find(({ isLeader }) => isLeader)?.url ?? null
   }
@@ -83,7 +83,7 @@ export class Assignments {
     return [...this.own.values()]
   }
 
-  /** The address of the worker that has a task; null if none has it. */
+  /** The URL of the worker that has a task; null if none has it. */
   ownerOf(connector: string, task: number): string | null {
     return (
       this.members.find(({ parts }) => parts.some(({ work, part }) => work === connector && part === task))?.url ?? null
@@ -94,15 +94,15 @@ export class Assignments {
     return this.own.get(keyOf({ work: connector, part: task }))?.runner ?? null
   }
 
-  /** Tells the group about new tasks, and applies new target states. */
+  /** Notifies the group of new tasks, and applies new target states. */
   refresh(): Promise<void> {
     this.refreshing = this.refreshing
       .then(() => this.refreshOnce())
-      .catch((error: unknown) => this.parts.log.warn({ error }, 'tasks cannot be shared now'))
+      .catch((error: unknown) => this.parts.log.warn({ error }, 'cannot rebalance tasks now'))
     return this.refreshing
   }
 
-  /** Resolves when every worker runs only tasks that were configured before this offset of the topic of configurations. */
+  /** Resolves when every worker runs only tasks that were configured before this offset of the config topic. */
   async everyoneHasSeen(offset: number): Promise<void> {
     while (this.lowestSeen < offset) await this.change()
   }
@@ -144,14 +144,14 @@ export class Assignments {
     this.memberId = own.memberId
     this.generation = own.generation
     const { log } = this.parts
-    if (members.length === 0) log.warn({}, 'the group does not know this worker any more, which joins again')
+    if (members.length === 0) log.warn({}, 'worker is no longer a member of the group, rejoining')
     else log.info({ generation: own.generation, workers: members.length, leader: this.leaderUrl }, 'tasks divided')
     this.wake()
     this.parts.divided(this.isLeader, own.generation)
     this.reconcile()
   }
 
-  /** Resolves when the group has divided the tasks anew. */
+  /** Resolves when the group has rebalanced. */
   private change(): Promise<void> {
     return new Promise((resolve) => this.waiting.push(resolve))
   }

@@ -3,7 +3,7 @@ import { ClusterLogins } from '@millrace/http-auth'
 import type { Properties } from '../connector.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
 
-/** The clients for the connectors. They can log in as other users than the worker itself. */
+/** The clients for the connectors. They can authenticate as other users than the worker itself. */
 export interface ConnectorClients {
   /** For the records of sources and dead letters, with the settings `producer.…`. */
   readonly producer: Client
@@ -57,7 +57,7 @@ export function connectorClients(config: WorkerConfig, own: Client, { connectors
   return { producer: clientOf('producer'), consumer: clientOf('consumer'), admin: clientOf('admin') }
 }
 
-/** Lets users of the cluster log in to the REST API; null if they need not. */
+/** Authenticates users of the cluster at the REST API; null if authentication is disabled. */
 export function loginsOf(config: WorkerConfig, { worker }: Connections): ClusterLogins | null {
   const { sasl } = worker
   if (config['rest.users'].length === 0 || !sasl) return null

@@ -47,7 +47,7 @@ export class Planner {
     this.parts = parts
   }
 
-  /** Begins when this worker leads the group, and ends when another one does. */
+  /** Starts when this worker becomes the leader, and stops when another one does. */
   lead(isLeader: boolean): void {
     if (isLeader === (this.ending !== null)) return
     this.ending?.abort()
@@ -57,16 +57,14 @@ export class Planner {
     if (this.ending !== null) void this.planAll(this.ending.signal)
   }
 
-  /** What the leader before has written last may not have arrived here yet. */
+  /** The last writes of the previous leader may not have arrived here yet. */
   private async planAll(signal: AbortSignal): Promise<void> {
     const { configs, log } = this.parts
-    await configs.topic
-      .readToEnd()
-      .catch((error: unknown) => log.warn({ error }, 'topic of configurations cannot be read'))
+    await configs.topic.readToEnd().catch((error: unknown) => log.warn({ error }, 'config topic cannot be read'))
     if (!signal.aborted) for (const name of configs.names) this.changed(name)
   }
 
-  /** A connector has changed, or one of its tasks asks for another division. */
+  /** A connector has changed, or one of its tasks requests a reconfiguration. */
   changed(name: string): void {
     if (this.ending === null) return
     const { signal } = this.ending
@@ -126,7 +124,7 @@ export class Planner {
       this.parts.log.warn({ connector: name, keys }, 'some settings of the connector have no effect and are ignored')
   }
 
-  /** The connector may have changed meanwhile, so that another plan follows; or this worker stood still, and another one leads. */
+  /** The connector may have changed meanwhile, so that another plan follows; or this worker stalled, and another one leads. */
   private async isCurrent({ name, config, target }: StoredConnector, signal: AbortSignal): Promise<boolean> {
     await this.parts.configs.topic.readToEnd()
     const now = this.parts.configs.get(name)
@@ -140,7 +138,7 @@ export class Planner {
     throw new Error(`There is no connector ${name}. Install its package on the workers, or name it in plugin.path.`)
   }
 
-  /** When there are fewer tasks than before, a lost worker may still run one that has no successor. None of them can write any more after this. */
+  /** When there are fewer tasks than before, a lost worker may still run one that has no successor. This fences all of them. */
   private async fenceTasks(connector: Connector, name: string, count: number): Promise<void> {
     const { clients, config, configs, everyoneHasSeen } = this.parts
     if (connector.kind !== 'source' || config['exactly.once.source.support'] !== 'enabled') return
@@ -175,6 +173,6 @@ async function tasksOf(
   const single = Array.from({ length: connector.kind === 'sink' ? most : 1 }, () => ({}))
   const tasks = (await connector.taskConfigs?.(config, { properties, signal, most })) ?? single
   if (tasks.length > most && isStrict)
-    throw new Error(`The connector has made ${tasks.length} tasks, but tasks.max is ${most}.`)
+    throw new Error(`The connector generated ${tasks.length} tasks, but tasks.max is ${most}.`)
   return tasks
 }

@@ -14,7 +14,7 @@ import { runSourceTask } from '../tasks/source-loop.ts'
 import type { TaskResources, TaskRunParts } from './task-context.ts'
 import { TopicCreation } from './topic-creation.ts'
 
-/** The buffer of a producer, unless `buffer.memory` sets it. Even with a cluster that answers after 50 ms it is enough for 40 MB a second. */
+/** The buffer of a producer, unless `buffer.memory` sets it. Even with a cluster that responds after 50 ms it is enough for 40 MB a second. */
 const BUFFER_BYTES = 2 << 20
 
 /** Unless `transaction.timeout.ms` sets it. */
@@ -26,7 +26,7 @@ export class SourceRun<Keys extends ConfigKeys> {
   private readonly resources: TaskResources
   private readonly context: TaskContext<ConfigOf<Keys>>
   private readonly settings: SourceSettings
-  /** What has ended the task while it waited for its source. */
+  /** What has stopped the task while it waited for its source. */
   private failure: { readonly error: unknown } | null = null
 
   constructor(parts: TaskRunParts, resources: TaskResources, context: TaskContext<ConfigOf<Keys>>) {
@@ -46,12 +46,12 @@ export class SourceRun<Keys extends ConfigKeys> {
     const { transactionTimeoutMs = TRANSACTION_TIMEOUT_MS } = options
     const task = connector.createTask()
     const producer = this.producer(options, isExact ? transactionTimeoutMs : null)
-    // It logs in as the worker, because the user of the connectors may have no right to write offsets.
+    // It authenticates as the worker, because the user of the connectors may lack the permission to write offsets.
     const offsetProducer = client.producer({ lingerMs: 0, mayWrite })
     const close = (timeoutMs: number): Promise<unknown> =>
       Promise.all([producer, offsetProducer].map((one) => one.close({ timeoutMs })))
     const { signal } = ending
-    // A task that is lost does not wait for its records. `mayWrite` can drop tasks, so it is not called in the midst of a restart, which aborts the signal.
+    // A task that is lost does not wait for its records. `mayWrite` can drop tasks, so it is not called during a restart, which aborts the signal.
     const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
     signal.addEventListener('abort', lost, { once: true })
     try {

@@ -32,11 +32,11 @@ export interface TaskCounts extends ErrorCounts {
 export interface TaskRunParts {
   readonly connector: string
   readonly task: number
-  /** As the topic of configurations has it, with references to secrets. */
+  /** As the config topic stores it, with references to secrets. */
   readonly stored: Properties
   readonly log: Logger
   readonly ending: AbortController
-  /** False when another worker may have the task, for example because this process stood still. */
+  /** False when another worker may have the task, for example after a process pause. */
   readonly mayWrite: () => boolean
   readonly counts: TaskCounts
   readonly started: () => void

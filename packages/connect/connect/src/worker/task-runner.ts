@@ -8,9 +8,9 @@ import { SourceRun } from './source-run.ts'
 import { type TaskCounts, type TaskResources, type TaskRunParts, WorkerContext } from './task-context.ts'
 
 const RESTART_MS = { first: 1_000, longest: 300_000 }
-/** A task that has run for so long counts as sound: its next failure is a first one again. */
+/** A task that has run this long is treated as healthy: its backoff is reset. */
 const SOUND_MS = 60_000
-/** After a failure a task must run for so long before it is called running. */
+/** After a failure a task must run this long before it is reported as running. */
 const PROOF_MS = 3_000
 /** Status texts change often, and each one that is reported costs a record. */
 const DETAIL_MS = 5_000
@@ -31,19 +31,19 @@ export interface TaskRunnerParts {
   readonly requestTaskConfigs: () => void
 }
 
-/** Keeps a task running: after a failure it starts again, each time after a longer pause. */
+/** Keeps a task running: after a failure it restarts it with exponential backoff. */
 export class TaskRunner {
   readonly counts: TaskCounts = { records: 0, failed: 0, skipped: 0 }
-  /** What the present run has measured. */
+  /** The gauges of the current run. */
   gauges: ReadonlyMap<string, number> = new Map()
   /** How often it has failed since the start of the worker. */
   failures = 0
   private readonly parts: TaskRunnerParts
   private stored: Properties | null = null
   private isPaused = false
-  /** Ends the present run. */
+  /** Stops the current run. */
   private current: AbortController | null = null
-  /** Of the last run, which may still be ending. */
+  /** Of the last run, which may still be stopping. */
   private ended: Promise<void> = Promise.resolve()
   private detail: string | undefined
   private trace: string | undefined
@@ -69,7 +69,7 @@ export class TaskRunner {
     else this.begin(stored, before)
   }
 
-  /** Ends the present run and begins another one at once. */
+  /** Stops the current run and starts another one immediately. */
   restart(): void {
     const { stored } = this
     if (stored === null || this.isPaused) return
@@ -77,9 +77,9 @@ export class TaskRunner {
     this.begin(stored, before)
   }
 
-  /** Resolves when the task has ended. */
+  /** Resolves when the task has stopped. */
   async stop(): Promise<void> {
-    // When the task has ended, the worker may be in a newer generation than the one in which it had the task.
+    // When the task has stopped, the worker may be in a newer generation than the one in which it had the task.
     const reporter = this.parts.reporter()
     if (this.detailTimer !== null) clearTimeout(this.detailTimer)
     this.detailTimer = null
@@ -137,7 +137,7 @@ export class TaskRunner {
     }
     const { connector, task, log, resources, usedTopic, requestTaskConfigs, mayWrite } = this.parts
     const tell = {
-      // A task that was given up may still say something.
+      // An abandoned task may still report a status.
       status: (text: string) => void (ending.signal.aborted || this.describe(text)),
       gauge: (name: string, value: number) => void gauges.set(name, value),
       requestTaskConfigs,
@@ -149,7 +149,7 @@ export class TaskRunner {
     try {
       const { counts } = this
       await runTask({ connector, task, stored, log, ending, mayWrite, counts, started, usedTopic, tell }, resources)
-      return new Error('The task has ended by itself.')
+      return new Error('The task stopped unexpectedly.')
     } catch (error) {
       return error
     } finally {
@@ -181,7 +181,7 @@ export class TaskRunner {
   }
 }
 
-/** Resolves when the signal was aborted and the task has ended. Rejects with the error that ended it. */
+/** Resolves when the signal was aborted and the task has stopped. Rejects with the error that ended it. */
 async function runTask(run: TaskRunParts, resources: TaskResources): Promise<void> {
   const properties = await resources.providers.resolve(run.stored)
   const name = properties['connector.class'] ?? ''

@@ -30,7 +30,7 @@ export interface WorkerOptions {
   readonly log: Logger
   /** Connectors besides the built-in ones and those of packages. */
   readonly connectors?: readonly Connector[]
-  /** Called when the worker cannot go on, for example because its group has workers of Kafka Connect. It has stopped its tasks. */
+  /** Called when the worker cannot continue, for example because its group has workers of Kafka Connect. It has stopped its tasks. */
   readonly failed?: (error: Error) => void
 }
 
@@ -43,7 +43,7 @@ export class Worker implements AsyncDisposable {
   readonly log: Logger
   readonly levels = new LogLevels()
   readonly plugins: Plugins
-  /** No error repeats them. */
+  /** They are redacted in errors. */
   readonly secrets = SECRETS
   readonly providers: ConfigProviders
   readonly configs: ConfigStore
@@ -89,7 +89,7 @@ export class Worker implements AsyncDisposable {
     })
   }
 
-  /** Whether it has begun to join its group, so that it can answer requests. */
+  /** Whether it has begun to join its group, so that it can serve requests. */
   get isReady(): boolean {
     return this.assignments_ !== null
   }
@@ -99,7 +99,7 @@ export class Worker implements AsyncDisposable {
     return this.assignments_ as Assignments
   }
 
-  /** Where others reach the REST API of this worker. */
+  /** The advertised URL of this worker's REST API. */
   get url(): string {
     return this.url_
   }
@@ -108,7 +108,7 @@ export class Worker implements AsyncDisposable {
   async start(): Promise<void> {
     const { configs, statuses, offsets } = this
     await Promise.all([configs, statuses, offsets].map(({ topic }) => topic.start()))
-    // A killed worker may have left a transaction open in the topic of offsets. Only who needs an offset waits for its end.
+    // A killed worker may have left a transaction open in the offsets topic. Only callers that need an offset wait for it.
     await Promise.all([configs.topic.readToEnd(), statuses.load()])
     this.url_ = await this.rest.listen()
     const divided = Promise.withResolvers<void>()
@@ -143,12 +143,12 @@ export class Worker implements AsyncDisposable {
     this.log.info({ url: this.url_, group: this.config['group.id'] }, 'worker ready')
   }
 
-  /** Divides the work of a connector again. Only the leader does something. */
+  /** Reconfigures the tasks of a connector. It has an effect only on the leader. */
   plan(connector: string): void {
     this.planner.changed(connector)
   }
 
-  /** Ends the tasks, commits what they have done, and leaves the group. Never rejects. */
+  /** Stops the tasks, commits what they have done, and leaves the group. Never rejects. */
   stop(): Promise<void> {
     this.stopping ??= this.shutDown()
     return this.stopping
@@ -202,7 +202,7 @@ export class Worker implements AsyncDisposable {
     if (!this.config['topic.tracking.enable'] || this.statuses.topicsOf(connector).includes(topic)) return
     this.statuses
       .putTopic(topic, { connector, task })
-      .catch((error: unknown) => this.log.warn({ error, topic }, 'topic of a connector cannot be noted'))
+      .catch((error: unknown) => this.log.warn({ error, topic }, 'cannot record the active topic of a connector'))
   }
 
   private restart({ connector, includeTasks, onlyFailed }: RestartRequest): void {

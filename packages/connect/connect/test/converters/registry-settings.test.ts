@@ -98,7 +98,7 @@ describe.each<[string, SchemaType, string | object]>([
     await expect(latest.encode(`${type}.few`, data)).rejects.toThrow('the registered schema has no field "note"')
   })
 
-  it('names subjects by the record, and logs in', async () => {
+  it('names subjects by the record, and authenticates', async () => {
     await using server = await FakeRegistry.start()
     const data = { schema: order('id'), value: { id: '7' } }
     const strategy = 'io.confluent.kafka.serializers.subject.TopicRecordNameStrategy'

@@ -57,13 +57,13 @@ describe.each(['topic', 'table'] as const)('a comparison whose copy is the %s', 
     }
   })
 
-  it('names keys as not verified, and none as different, while the connector stands still', async () => {
+  it('names keys as not verified, and none as different, while the connector is stalled', async () => {
     const model = new Model(copy, FIRST_SEED, { truncates: false })
     model.standsStill = true
     model.plant()
     const report = await compared(model)
     expect(namesOf(report)).toEqual([])
-    expect(report.unverified).toMatchObject([{ reason: 'the connector stands still' }])
+    expect(report.unverified).toMatchObject([{ reason: 'the connector is stalled' }])
   })
 
   it('counts all differences and names the first hundred of a kind', async () => {

@@ -92,7 +92,7 @@ export class Model implements Sides {
   readonly shown = (_table: string, key: string): string => key
 
   private catchUp(side: 'topic' | 'table'): string | null {
-    if (side === this.copy && this.standsStill) return 'the connector stands still'
+    if (side === this.copy && this.standsStill) return 'the connector is stalled'
     this.deliver(side, this.log.length)
     return null
   }

@@ -61,7 +61,7 @@ function ask(
 }
 
 it.each([
-  ['without a login', 401, undefined],
+  ['without credentials', 401, undefined],
   ['with a wrong password', 401, basic('ada:wrong')],
   ['of somebody unknown', 401, basic('bob:word')],
   ['with a token, which this cluster does not take', 401, 'Bearer a.b.c'],
@@ -75,7 +75,7 @@ it.each([
   }
 })
 
-it('answers probes without a login, and gives metrics only with one', async () => {
+it('answers probes without credentials, and gives metrics only with them', async () => {
   expect((await ask(workers[0], '/health')).status).toBe(200)
   expect((await ask(workers[0], '/metrics')).status).toBe(401)
   expect((await ask(workers[0], '/connectors?/health')).status).toBe(401)
@@ -100,7 +100,7 @@ it('passes requests and the wishes of tasks on to the leader', async () => {
   await expect.poll(() => divisions).toBeGreaterThan(before)
 })
 
-it('does not start a worker with rest.users that does not log in itself', () => {
+it('does not start a worker with rest.users that does not authenticate itself', () => {
   const properties = workerProperties(['127.0.0.1:9092'], { 'rest.users': 'ada' })
-  expect(() => readWorkerConfig(properties)).toThrow(/rest.users needs a cluster at which users log in/)
+  expect(() => readWorkerConfig(properties)).toThrow(/rest.users needs a cluster with SASL authentication/)
 })

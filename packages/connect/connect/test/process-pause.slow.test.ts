@@ -1,4 +1,4 @@
-// A worker that stood still, for example in a suspended machine, while the group has given its tasks to others.
+// A worker that was paused, for example in a suspended machine, while the group has given its tasks to others.
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
@@ -17,7 +17,7 @@ import { ask, startCluster, startTestWorker, startWorkerProcess, statesOf, type 
 
 const fileOf = (name: string): string => fileURLToPath(new URL(`programs/${name}.ts`, import.meta.url))
 
-const folder = mkdtempSync(join(tmpdir(), 'connect-standstill-'))
+const folder = mkdtempSync(join(tmpdir(), 'connect-pause-'))
 let server: Server
 const children: ChildProcess[] = []
 const stored = new Map<string, string>()
@@ -109,7 +109,7 @@ it.concurrent('writes no older records after those of the next task', async ({ e
   expect(returns.length).toBeLessThanOrEqual(1)
 })
 
-it.concurrent('shows who runs a task after its former worker has stood still for a while', async ({ expect }) => {
+it.concurrent('shows who runs a task after its former worker was paused for a while', async ({ expect }) => {
   await using cluster = await startCluster({ topics: { values: {} } })
   const frozen = await startProcess(cluster)
   const config = { 'connector.class': 'file-sink', topics: 'values', file: join(folder, 'out') }
