@@ -32,15 +32,15 @@ export interface ClientOptions {
   readonly clientId?: string
   /** Default 3 s. */
   readonly connectTimeoutMs?: number
-  /** The timeout of a request. A fetch has `maxWaitMs` more. Default 30 s. */
+  /** The timeout of a request. `maxWaitMs` is added for a fetch. Default 30 s. */
   readonly requestTimeoutMs?: number
   /** How long admin calls and metadata requests are retried after temporary errors. Default 30 s. */
   readonly retryTimeoutMs?: number
   /** The metadata of topics in use is refreshed after this time, to find new partitions. Default 5 minutes. */
   readonly metadataMaxAgeMs?: number
-  /** Encrypts the connections. True trusts the authorities that Node trusts. */
+  /** Enables TLS. `true` trusts Node's default CAs. */
   readonly tls?: boolean | TlsOptions | null | undefined
-  /** Logs in with a user's password or a token. */
+  /** SASL authentication with a password or a token. */
   readonly sasl?: SaslOptions | null | undefined
   /** Closes the client when it is aborted: the consumers finish and commit their records, and the producers send theirs. */
   readonly signal?: AbortSignal
@@ -79,7 +79,7 @@ const CLIENT_OPTIONS = objectOf<ClientOptions>(
   },
 )
 
-/** The client of one cluster. Its producers, its consumers and `admin` share the metadata of brokers and topics. */
+/** A client for one cluster. Its producers, its consumers and `admin` share the metadata of brokers and topics. */
 export class Client implements AsyncDisposable {
   /** Describes and changes topics and consumer groups. */
   readonly admin: Admin
@@ -99,7 +99,7 @@ export class Client implements AsyncDisposable {
 
   /**
    * Creates a producer with its own connections. With `key` and `value`, such as `text` and `json<Order>()`, its records have these types; without
-   * them they are text or bytes. Throws `MillraceError` CONFIG_INVALID for invalid options.
+   * them they are strings or bytes. Throws `MillraceError` CONFIG_INVALID for invalid options.
    */
   producer<K = Data, V = Data>(options: ProducerOptions<K, V> = {}): Producer<K, V> {
     const producer: Producer<K, V> = new Producer(this.cluster, options, () => this.producers.delete(producer))
@@ -124,35 +124,35 @@ export class Client implements AsyncDisposable {
     return consumer
   }
 
-  /** Creates a member of a group of processes that divide work among themselves. It joins with `share`. */
+  /** Creates a member of a group of processes that distribute work among themselves. It joins when `share` is called. */
   workGroup(options: WorkGroupOptions): WorkGroup {
     const group: WorkGroup = new WorkGroup(this.cluster, options, () => this.consumers.delete(group))
     this.consumers.add(group)
     return group
   }
 
-  /** Reads batches as they are stored, for programs that copy topics. Others use a consumer. `partitionBytes`: how much a call returns at most. */
+  /** Reads raw batches, for tools that mirror topics; otherwise use a consumer. `partitionBytes` is the maximum that a call returns. */
   batchReader(partitionBytes?: number): BatchReader {
     const reader: BatchReader = new BatchReader(this.cluster, () => this.consumers.delete(reader), partitionBytes)
     this.consumers.add(reader)
     return reader
   }
 
-  /** What this client has done so far, as plain numbers for a library such as prom-client. It sends no request. */
+  /** The metrics of this client, as plain numbers for a library such as prom-client. It sends no request. */
   metrics(): ClientMetrics {
     const { counts, requests, lags } = this.cluster.options.telemetry
     const bufferedBytes = [...this.producers].reduce((sum, { stats }) => sum + stats.bufferedBytes, 0)
     return { ...counts, bufferedBytes, requests, lag: [...lags].flatMap((lag) => lag()) }
   }
 
-  /** Ends the consumers, flushes the producers, then closes all connections. Never rejects. Afterwards nothing keeps the process running. */
+  /** Closes the consumers, flushes the producers, then closes all connections. Never rejects. Afterwards nothing keeps the process running. */
   async close(options: CloseOptions = {}): Promise<void> {
     const rules = validOrDefaults('client.close', CLOSE_OPTIONS, options)
     const deadline = this.cluster.world.now() + (rules.timeoutMs ?? 0)
     this.forgetSignal()
     if (this.consumers.size > 0) {
       for (const producer of this.producers) void producer.flush()
-      // Handlers that are at work may still need the producers.
+      // Running handlers may still need the producers.
       await Promise.all([...this.consumers].map(async (consumer) => consumer.close(rules)))
     }
     const left = rules.timeoutMs === undefined ? {} : { timeoutMs: Math.max(0, deadline - this.cluster.world.now()) }
@@ -180,14 +180,14 @@ export function createClient(options: ClientOptions): Client {
   return createClientIn(PROCESS, options)
 }
 
-/** Creates a client in another world than this process. */
+/** Creates a client with its own clock, timers and sockets, for example in a simulator. */
 export function createClientIn(world: ClientWorld, options: ClientOptions): Client {
   check('createClient', CLIENT_OPTIONS, options)
   const { tls, sasl, ...others } = options
   const given = withDefaults(DEFAULTS, others)
   if (given.bootstrap.length === 0)
     throw new MillraceError('CONFIG_INVALID', 'the list of broker addresses is empty', {
-      fix: 'Give the address of a broker, e.g. 127.0.0.1:9092.',
+      fix: 'Specify the address of a broker, e.g. 127.0.0.1:9092.',
     })
   const cluster = {
     ...given,
@@ -198,7 +198,7 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
     retryBackoffMs: 50,
     retryBackoffMaxMs: 1_000,
     telemetry: new Telemetry(),
-    // Some programs give null, an empty text or PLAINTEXT for "none".
+    // Some applications pass null, an empty string or PLAINTEXT for "none".
     tls: tls && !NONE.has(tls) ? tlsConnector(tls === true ? {} : tls) : null,
     login: sasl && !NONE.has(sasl) ? loginOf(sasl) : null,
     tracing: options.openTelemetry === undefined ? null : new Tracing(options.openTelemetry, given.clientId),
@@ -211,7 +211,7 @@ function brokerAddress(text: string): Address {
   const address = parseAddress(text)
   if (address === null || address.host === '' || address.port === 0)
     throw new MillraceError('CONFIG_INVALID', `"${text}" is not host:port`, {
-      fix: 'Give the address of a broker, e.g. 127.0.0.1:9092 or [::1]:9092.',
+      fix: 'Specify the address of a broker, e.g. 127.0.0.1:9092 or [::1]:9092.',
     })
   return address
 }

@@ -5,11 +5,11 @@ import type { ClientTimer, ClientWorld } from './world.ts'
 const { numberFrom, objectOf, optional } = argument
 
 export interface CloseOptions {
-  /** Records that are not acknowledged within this time fail with `ClosedError`. Default: only the delivery timeout limits them. */
+  /** Records that are not acknowledged within this time fail with `ClosedError`. Default: only the delivery timeout applies. */
   readonly timeoutMs?: number
 }
 
-export const CLOSE_OPTIONS = objectOf<CloseOptions>('an object with options', { timeoutMs: optional(numberFrom(0)) })
+export const CLOSE_OPTIONS = objectOf<CloseOptions>('an options object', { timeoutMs: optional(numberFrom(0)) })
 
 /** A signal that is aborted by `own` or any of the others. It can have any number of listeners. */
 export function closingSignal(own: AbortController, ...others: readonly AbortSignal[]): AbortSignal {
@@ -27,10 +27,10 @@ export function closeOnAbort(signal: AbortSignal | undefined, close: () => void)
   return () => signal.removeEventListener('abort', close)
 }
 
-/** How long a close may take. It can be called again with a shorter time, for example when the process must end now. */
+/** The deadline of a close. Another call can shorten it, for example when the process must exit immediately. */
 export class CloseLimit {
   private readonly world: ClientWorld
-  /** Ends what still runs. */
+  /** Aborts whatever is still running. */
   private readonly expire: (timeoutMs: number) => void
   private readonly timers = new Set<ClientTimer>()
   private isOver = false
@@ -40,7 +40,7 @@ export class CloseLimit {
     this.expire = expire
   }
 
-  /** The shortest of all times counts. */
+  /** The earliest deadline applies. */
   add(timeoutMs: number): void {
     if (this.isOver) return
     const late = (): void => {
@@ -50,7 +50,7 @@ export class CloseLimit {
     this.timers.add(this.world.after(timeoutMs, late))
   }
 
-  /** The close has ended. */
+  /** The close has completed. */
   end(): void {
     this.isOver = true
     for (const timer of this.timers) timer.cancel()

@@ -1,14 +1,14 @@
 import { ErrorCode, errorName } from '@millrace/base'
 
 /**
- * What the client does after an error of a broker:
+ * How the client handles a broker error:
  *
- * - `repeat`: the error is temporary. The same request is sent again.
- * - `look up`: the leader, the coordinator or the id of a topic has changed. The request is sent again after a look-up.
- * - `rebalance`: the group is not ready for the member. The next heartbeat tells more, and then the request is repeated.
- * - `join`: the group does not know the member any more, which has lost its partitions and joins again.
- * - `go on`: nobody knows what has happened. The caller of a function is told, and work that has no caller, such as fetching, goes on.
- * - `give up`: the request can't succeed. The caller is told, and work that has no caller ends.
+ * - `retry`: the error is retriable. The same request is sent again.
+ * - `look up`: the leader, the coordinator or the topic id has changed. The request is retried after a lookup.
+ * - `rebalance`: the group is not ready for the member. The request is retried after the next heartbeat.
+ * - `join`: the group no longer knows the member, which has lost its partitions and rejoins.
+ * - `continue`: the outcome is unknown. A call fails, but background work, such as fetching, continues.
+ * - `fail`: the request cannot succeed. A call fails, and background work stops.
  */
 export type Reaction = 'repeat' | 'look up' | 'rebalance' | 'join' | 'go on' | 'give up'
 
@@ -149,12 +149,12 @@ const REACTIONS: Readonly<Record<Exclude<keyof typeof ErrorCode, 'NONE'>, Reacti
   SHARE_SESSION_LIMIT_REACHED: 'repeat',
 }
 
-/** Errors that are newer than this client end a request. */
+/** Error codes that are newer than this client fail the request. */
 export function reactionTo(code: number): Reaction {
   return (REACTIONS as Readonly<Partial<Record<string, Reaction>>>)[errorName(code)] ?? 'give up'
 }
 
-/** Whether the same request may succeed later, whichever it is. Errors of groups are not among these: only a member can react to them. */
+/** Whether a request of any type may succeed on retry. Group membership errors are excluded: only a member can handle them. */
 export function isRetriableCode(code: number): boolean {
   const reaction = reactionTo(code)
   return reaction === 'repeat' || reaction === 'look up'

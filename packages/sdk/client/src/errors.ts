@@ -2,7 +2,7 @@ import { ErrorCode, errorName, isRetriable } from '@millrace/base'
 import { isRetriableCode, type Reaction, reactionTo } from './error-reactions.ts'
 import type { SentRecord } from './records/record.ts'
 
-/** An error that a broker returned. `code` is Kafka's error code, `fix` says what to do. */
+/** An error that a broker returned. `code` is Kafka's error code, `fix` suggests a remedy. */
 export class KafkaError extends Error {
   override readonly name = 'KafkaError'
   readonly code: ErrorCode
@@ -22,7 +22,7 @@ export class KafkaError extends Error {
   }
 }
 
-/** No broker could be reached, or a connection broke. In the second case the request may have been executed. */
+/** No broker could be reached, or a connection was lost. In the second case the request may have been executed. */
 export class ConnectionError extends Error {
   override readonly name = 'ConnectionError'
   readonly retriable: boolean = true
@@ -37,7 +37,7 @@ export class TimeoutError extends Error {
   readonly fix: string = 'Check that the cluster is healthy, or increase the timeout in the message.'
 }
 
-/** The other side does not follow Kafka's protocol. The connection was closed. */
+/** The peer does not follow Kafka's protocol. The connection was closed. */
 export class ProtocolError extends Error {
   override readonly name = 'ProtocolError'
   readonly retriable = false
@@ -59,7 +59,7 @@ export class ClosedError extends Error {
   readonly fix: string = 'Close it only after its last use, or create a new one.'
 }
 
-/** The signal of a call was aborted before its end. `cause` is the reason of the signal. A record whose `send` rejects with it was not written. */
+/** The signal of a call was aborted before it completed. `cause` is the reason of the signal. A record whose `send` rejects with it was not written. */
 export class AbortError extends Error {
   override readonly name = 'AbortError'
   readonly code = 'ABORT_ERR'
@@ -75,18 +75,18 @@ export class AbortError extends Error {
 export interface SendError extends Error {
   readonly retriable?: boolean
   readonly fix?: string | null
-  /** Whether the record may be in the topic all the same, because an attempt to write it had no clear result. */
+  /** Whether the record may still be in the topic, because the outcome of a write attempt is unknown. */
   readonly maybeWritten: boolean
 }
 
-/** Adds to an error whether the record may have been written. */
+/** Sets `maybeWritten` on an error. */
 export function sendError(error: Error, maybeWritten: boolean): SendError {
-  // The batches of one request can share an error, so `true` stays. Not enumerable, as `cause`, so that errors compare as equal without it.
+  // The batches of one request can share an error, so `true` stays. Not enumerable, like `cause`, so that errors compare as equal without it.
   const value = maybeWritten || (error as Partial<SendError>).maybeWritten === true
   return Object.defineProperty(error, 'maybeWritten', { value, configurable: true }) as SendError
 }
 
-/** Some items of a call with several failed. The others are done. `cause` is the first error. */
+/** Some items of a multi-item call failed. The others succeeded. `cause` is the first error. */
 export class BatchError extends Error {
   override readonly name: string = 'BatchError'
   /** Whether all items that failed may succeed later. */
@@ -117,12 +117,12 @@ export class SendAllError extends BatchError {
   }
 }
 
-/** Whether the error says that a retry cannot succeed. Errors from elsewhere, such as those of `fetch`, do not say: it may. */
+/** Whether the error is marked as non-retriable. Foreign errors, such as those of `fetch`, are unmarked and assumed to be retriable. */
 export function isFinal(error: unknown): boolean {
   return (error as { readonly retriable?: unknown } | null | undefined)?.retriable === false
 }
 
-/** Whether work that has no caller, such as fetching, goes on after an error. */
+/** Whether background work, such as fetching, continues after an error. */
 export function mayGoOn(error: unknown): boolean {
   if (isRetriable(error)) return true
   return error instanceof KafkaError && GOES_ON.has(reactionTo(error.code))
@@ -145,7 +145,7 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.INVALID_REPLICATION_FACTOR]: 'Use at most as many replicas as there are brokers.',
   [ErrorCode.INVALID_CONFIG]: 'Correct the setting as described in the message.',
   [ErrorCode.INVALID_TIMESTAMP]:
-    'Use milliseconds since 1970, within the limits message.timestamp.before.max.ms and message.timestamp.after.max.ms of the topic.',
+    'Use milliseconds since the Unix epoch, within the limits message.timestamp.before.max.ms and message.timestamp.after.max.ms of the topic.',
   [ErrorCode.INVALID_RECORD]: 'Set a key for every record: compacted topics require it.',
   [ErrorCode.NOT_ENOUGH_REPLICAS]:
     'Start the missing brokers: fewer replicas are in sync than min.insync.replicas requires.',
@@ -158,7 +158,7 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.OFFSET_OUT_OF_RANGE]: 'Read from "earliest" or "latest", or set onOutOfRange: the log has no such offset.',
   [ErrorCode.INVALID_TOPIC_EXCEPTION]: 'Use a name with 1 to 249 of the characters a-z, A-Z, 0-9, ".", "_" and "-".',
   [ErrorCode.GROUP_ID_NOT_FOUND]: 'List the groups: millrace group list.',
-  [ErrorCode.INVALID_GROUP_ID]: 'Use a group name that is not empty.',
+  [ErrorCode.INVALID_GROUP_ID]: 'Use a non-empty group name.',
   [ErrorCode.NON_EMPTY_GROUP]:
     'Stop its consumers first (millrace group describe NAME --members lists them), or wait until their sessions time out.',
   [ErrorCode.UNKNOWN_MEMBER_ID]:
@@ -167,25 +167,25 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
     'Choose a session timeout between group.min.session.timeout.ms and group.max.session.timeout.ms of the brokers.',
   [ErrorCode.INCONSISTENT_GROUP_PROTOCOL]: 'Give all members of the group the same assignor, or use another group.',
   [ErrorCode.GROUP_MAX_SIZE_REACHED]: 'Start fewer members, or raise group.max.size of the brokers.',
-  [ErrorCode.FENCED_INSTANCE_ID]: 'Give each member an instance id of its own: another one has joined with this id.',
+  [ErrorCode.FENCED_INSTANCE_ID]: 'Give each member a unique instance id: another one has joined with this id.',
   [ErrorCode.INVALID_TRANSACTION_TIMEOUT]:
     'Choose a transaction timeout of at most transaction.max.timeout.ms of the brokers.',
   [ErrorCode.TRANSACTIONAL_ID_NOT_FOUND]: 'List the transactional ids: millrace transaction list.',
-  [ErrorCode.PRODUCER_FENCED]: 'Give each running producer a transactionalId of its own.',
+  [ErrorCode.PRODUCER_FENCED]: 'Give each running producer a unique transactionalId.',
   [ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC]: 'Stop the consumers of this group that read the topic first.',
   [ErrorCode.COORDINATOR_NOT_AVAILABLE]:
     'Check that the brokers are running and that the partitions of __consumer_offsets have leaders.',
-  [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS]: 'Try again in a moment: the coordinator is still loading its groups.',
+  [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS]: 'Retry shortly: the coordinator is still loading its groups.',
   [ErrorCode.GROUP_AUTHORIZATION_FAILED]: 'Ask the operator of the cluster for access to this group.',
-  [ErrorCode.UNSUPPORTED_COMPRESSION_TYPE]: 'Use another codec, such as lz4: this broker does not take this one.',
+  [ErrorCode.UNSUPPORTED_COMPRESSION_TYPE]: 'Use another codec, such as lz4: this broker does not support this one.',
   [ErrorCode.UNSUPPORTED_VERSION]: 'Use brokers of Apache Kafka 2.8 or newer, or of the same version as this client.',
   [ErrorCode.TOPIC_AUTHORIZATION_FAILED]: 'Ask the operator of the cluster for access to this topic.',
   [ErrorCode.CLUSTER_AUTHORIZATION_FAILED]: 'Ask the operator of the cluster for this permission.',
   [ErrorCode.SASL_AUTHENTICATION_FAILED]:
-    'Check the user name and the password, or the token, and that the user has a password for this mechanism: millrace user list.',
+    'Check the user name and the password, or the token, and that the user has credentials for this mechanism: millrace user list.',
   [ErrorCode.UNSUPPORTED_SASL_MECHANISM]:
     'Choose a mechanism of the listener in sasl.mechanism, or enable this one in sasl.enabled.mechanisms of the brokers.',
   [ErrorCode.ILLEGAL_SASL_STATE]: 'Connect to a listener with SASL, or remove the option sasl.',
   [ErrorCode.SECURITY_DISABLED]: 'Use a cluster with an authorizer (authorizer.class.name in Apache Kafka).',
-  [ErrorCode.UNKNOWN_SERVER_ERROR]: 'See the log of the broker.',
+  [ErrorCode.UNKNOWN_SERVER_ERROR]: 'See the broker log.',
 }

@@ -122,5 +122,5 @@ export type {
   RecordHeader,
   SentRecord,
 } from './records/record.ts'
-// For `createClientIn`: nodes and simulators bring their own clock and connections.
+// For `createClientIn`: nodes and simulators supply their own clock and connections.
 export type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './world.ts'

@@ -2,7 +2,7 @@ import { argument } from '@millrace/base'
 
 const { objectOf } = argument
 
-/** Checks an argument of a public function. Throws `MillraceError` CONFIG_INVALID; prints a warning once for each unknown property. */
+/** Validates an argument of a public function. Throws `MillraceError` CONFIG_INVALID; prints a warning once for each unknown property. */
 export const check = argument.checker(process)
 
 /** For functions such as `close` that must never fail: ignores invalid options with a warning. */
@@ -30,10 +30,10 @@ export const abortSignal: argument.Kind = {
 export const callback: argument.Kind = { expected: 'a function', fits: (value) => typeof value === 'function' }
 
 export const nonEmpty: argument.Kind = {
-  expected: 'a text that is not empty',
+  expected: 'a non-empty string',
   fits: (value) => typeof value === 'string' && value !== '',
 }
 
-export const topicName: argument.Kind = { ...nonEmpty, expected: 'the name of a topic' }
+export const topicName: argument.Kind = { ...nonEmpty, expected: 'a topic name' }
 
 export const HANDLER = objectOf<{ readonly handler: unknown }>('a function', { handler: callback })

@@ -9,10 +9,10 @@ import { connect as connectTls } from 'node:tls'
 import type { TlsConnector } from './security/tls.ts'
 import type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './world.ts'
 
-/** Detects a broker that disappeared, also if no request waits for an answer. */
+/** Detects a dead broker, even if no request is in flight. */
 const KEEP_ALIVE_MS = 30_000
 
-/** The world of a client in production: the process that it runs in. No other file of the client may use clocks, timers or sockets. */
+/** The production `ClientWorld`: the process that the client runs in. No other file of the client may use clocks, timers or sockets. */
 export const PROCESS: ClientWorld = {
   now: () => performance.now(),
   wallMs: () => Date.now(),

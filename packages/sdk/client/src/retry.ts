@@ -14,19 +14,19 @@ export interface RetryRules extends BackoffRules {
   readonly timeoutMs: number
   /** The option with the timeout, for the message of `TimeoutError`. Default `retryTimeoutMs`. */
   readonly setting?: string
-  /** Ends the retries with `ClosedError`. */
+  /** Aborts the retries with `ClosedError`. */
   readonly signal: AbortSignal
 }
 
-/** The delay after `tries` failed retries, with a random deviation of up to 20 % so that clients do not retry at the same time. */
+/** The backoff after `tries` failed retries, with up to 20 % jitter so that clients do not retry at the same time. */
 export function backoff(rules: BackoffRules, tries: number): number {
   const { backoffMs: first, backoffMaxMs: longest, world } = rules
   return growingPause({ first, longest }, tries, () => world.random())
 }
 
 /**
- * Repeats `attempt` with growing delays while it fails with retriable errors. After the timeout it rejects with the last
- * `KafkaError`, or with `TimeoutError` if no broker answered. Rejects at once with errors that cannot be retried.
+ * Retries `attempt` with exponential backoff while it fails with retriable errors. After the timeout it rejects with the last
+ * `KafkaError`, or with `TimeoutError` if no broker answered. Rejects immediately on a non-retriable error.
  */
 export async function retrying<T>(what: string, rules: RetryRules, attempt: (tries: number) => Promise<T>): Promise<T> {
   const { world } = rules
@@ -45,7 +45,7 @@ export async function retrying<T>(what: string, rules: RetryRules, attempt: (tri
   }
 }
 
-/** How long a promise is waited for. */
+/** The limits for awaiting a promise. */
 export interface TimeLimit {
   readonly world: ClientWorld
   /** In milliseconds of the client's clock. */
@@ -55,7 +55,7 @@ export interface TimeLimit {
   readonly problem: string
 }
 
-/** Follows the promise, but rejects at `deadline` and when the signal is aborted. */
+/** Awaits the promise, but rejects at `deadline` and when the signal is aborted. */
 export async function before<T>(promise: Promise<T>, { world, deadline, signal, problem }: TimeLimit): Promise<T> {
   const late = Promise.withResolvers<never>()
   const timer = world.after(Math.max(0, deadline - world.now()), () => late.reject(new TimeoutError(problem)))
@@ -66,7 +66,7 @@ export async function before<T>(promise: Promise<T>, { world, deadline, signal, 
   }
 }
 
-/** Follows the promise, but rejects at once when the signal is aborted. */
+/** Awaits the promise, but rejects at once when the signal is aborted. */
 function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const aborted = (): void => reject(new ClosedError('the client was closed'))
@@ -78,7 +78,7 @@ function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
 
 function timeoutError(what: string, { timeoutMs, setting = 'retryTimeoutMs' }: RetryRules, last: Error): Error {
   if (last instanceof KafkaError) return last
-  const error = new TimeoutError(`${what}: no success within ${timeoutMs} ms (${setting}); last error: ${last.message}`)
+  const error = new TimeoutError(`${what}: did not succeed within ${timeoutMs} ms (${setting}); last error: ${last.message}`)
   const { fix = error.fix } = last as { readonly fix?: string }
   return Object.assign(error, { cause: last, fix })
 }

@@ -2,11 +2,11 @@ import type { Address, Codec } from '@millrace/base'
 import type { TlsConnector } from './security/tls.ts'
 
 /**
- * What a client needs of its process: clocks, timers, random numbers and sockets. Each client has its own, and touches nothing else, so that a simulator can
+ * The environment of a client: clocks, timers, random numbers and sockets. Each client has its own, and touches nothing else, so that a simulator can
  * run it on virtual time.
  */
 export interface ClientWorld {
-  /** Milliseconds of a clock that never goes back. */
+  /** Milliseconds of a monotonic clock. */
   now(): number
   /** Milliseconds since 1970. */
   wallMs(): number
@@ -15,21 +15,21 @@ export interface ClientWorld {
   uuid(): string
   /** Runs once after this time; `Infinity` is as long as a timer can wait. Keeps the process running unless `unref` is called. */
   after(ms: number, run: () => void): ClientTimer
-  /** Runs again and again. */
+  /** Runs repeatedly. */
   every(ms: number, run: () => void): ClientTimer
-  /** Runs when everything that has arrived by now was read. */
+  /** Runs after pending I/O has been processed. */
   afterReading(run: () => void): ClientTimer
-  /** Compresses without holding up the event loop. `level` undefined is that of the codec. */
+  /** Compresses without blocking the event loop. An undefined `level` means the codec's default. */
   compress(codec: Codec, bytes: Uint8Array, level: number | undefined): Promise<Uint8Array>
-  /** Tells the operator about something that the client cannot mend. */
+  /** Warns the operator about something that the client cannot fix. */
   warn(code: string, message: string): void
-  /** Begins to connect to a broker; in plain text if `tls` is null. */
+  /** Starts connecting to a broker; in plaintext if `tls` is null. */
   connect(to: Address, tls: TlsConnector | null, handler: SocketHandler): ClientSocket
 }
 
 export interface ClientTimer {
   cancel(): void
-  /** The process may end before this timer. */
+  /** The process may exit before this timer fires. */
   unref(): this
 }
 
@@ -44,7 +44,7 @@ export interface SocketHandler {
   room(): Buffer
   /** Bytes have arrived in this memory. */
   take(chunk: Buffer): void
-  /** Connected, and encrypted if wanted. */
+  /** Connected, and the TLS handshake, if any, is complete. */
   opened(): void
   failed(error: Error): void
   closed(): void
@@ -65,7 +65,7 @@ export function sleep(world: ClientWorld, ms: number, signal?: AbortSignal): Pro
 }
 
 /**
- * Calls `judge` after this time, once what has arrived until then was read: after a standstill of this process its timers run before it reads.
+ * Calls `judge` after this time, once pending input has been read: after a process pause, timers fire before I/O is processed.
  */
 export function judgeAfter(
   world: Pick<ClientWorld, 'after' | 'afterReading'>,

@@ -11,17 +11,17 @@ export interface Arrival {
   readonly at: number
 }
 
-/** Riders are told when the time changes by more than this. */
+/** Riders are notified when the time changes by more than this. */
 const TOLERANCE_MS = 5_000
 
-/** Tells riders when their driver comes, and then when they arrive. */
+/** Notifies riders of the estimated pickup time, and then of the arrival time. */
 export async function arrival({ bootstrap, signal, onRead }: ProgramOptions): Promise<void> {
   await using client = createClient({ bootstrap, clientId: 'arrival', signal })
   const arrivals = client.producer({ key: text, value: json<Arrival>() })
   const told = new Map<string, Arrival>()
 
   const positions = client.consumer({ group: 'arrival', topics: [POSITIONS], value: json<Position>() })
-  // The positions of a driver are handled in order, but nobody waits for the messages to other riders. After a crash some riders get a message twice.
+  // The positions of a driver are handled in order, but the messages to other riders are not awaited. After a crash some riders get a message twice.
   await positions.run({ concurrency: 1_000, orderBy: 'key' }, async ({ value: position, timestamp }) => {
     if (position === null) return
     const next = arrivalOf(position, timestamp)

@@ -3,7 +3,7 @@ import { addressOf, BLOCK, DISTRICTS, districtOf, distance, drive, LAST_STREET, 
 /** What a driver's phone sends every second. */
 export interface Position {
   readonly driver: string
-  /** Rises by one with each position of a driver, so that a lost one would be noticed. */
+  /** Increases by one with each position of a driver, so that a lost one would be noticed. */
   readonly number: number
   readonly at: Place
   readonly district: string
@@ -11,7 +11,7 @@ export interface Position {
   readonly trip: Trip | null
 }
 
-/** Where a driver goes for a ride: to the rider first, and then with him to his destination. */
+/** Where a driver goes for a ride: to the rider first, and then to the rider's destination. */
 export interface Trip {
   readonly ride: string
   readonly hasRider: boolean
@@ -38,14 +38,14 @@ interface Driver {
   goal: Place
   ride: Ride | null
   hasRider: boolean
-  /** Of the last position. Each driver begins with another one. */
+  /** The number of the last position. Each driver starts at a different one. */
   number: number
 }
 
 interface Ride {
   readonly request: RideRequest
   readonly since: number
-  /** Whether an answer is to come. */
+  /** Whether a response is pending. */
   isAsked: boolean
   driver: Driver | null
 }
@@ -55,24 +55,24 @@ export interface CityOptions {
   readonly seed: number
 }
 
-/** Metres in a second. */
+/** Metres per second. */
 export const SPEED = 10
-/** Calls of `tick` for a second of the city. */
+/** Calls of `tick` per simulated second. */
 export const TICKS = 10
-/** So many drivers have one new rider a second. A ride takes about a minute, so a third of the drivers is busy. */
+/** There is one new rider per second for this many drivers. A ride takes about a minute, so a third of the drivers are busy. */
 const DRIVERS_PER_RIDER = 200
 const ASK_AGAIN_TICKS = 2 * TICKS
 const RUSH_TICKS = 30 * TICKS
 const FARTHEST_BLOCKS = 5
 const MAX_WAITS = 200
 
-/** A city with drivers and riders. It has no clock and no input or output: the same seed and the same answers give the same city. */
+/** A city with drivers and riders. It has no clock and no I/O: the same seed and the same answers give the same city. */
 export class City {
   /** How long the last riders waited until a driver was there, in seconds. */
   readonly waits: number[] = []
-  /** Answers that nobody had asked for, because the request had one already. */
+  /** Duplicate responses to a request. */
   repeatedAnswers = 0
-  /** The last rider who has got a driver. */
+  /** The last rider who was assigned a driver. */
   latest: RideRequest | null = null
   asked = 0
   done = 0
@@ -94,7 +94,7 @@ export class City {
     for (const driver of this.inTurns) this.drivers.set(driver.name, driver)
   }
 
-  /** Lets a tenth of a second pass, and returns what the phones send in it: a tenth of the drivers have moved on for a second. */
+  /** Advances by a tenth of a second, and returns what the phones send: a tenth of the drivers have moved for a second. */
   tick(): { readonly positions: readonly Position[]; readonly requests: readonly RideRequest[] } {
     const positions: Position[] = []
     for (let at = this.now % TICKS; at < this.inTurns.length; at += TICKS)
@@ -103,7 +103,7 @@ export class City {
     return { positions, requests: [...this.repeatedRequests(), ...this.newRequests()] }
   }
 
-  /** Tells the phones of the rider and the driver. Returns false if there is no ride now, and the rider asks again. */
+  /** Notifies the phones of the rider and the driver. Returns false if there is no ride now, and the rider asks again. */
   answer({ ride: name, driver: driverName }: Answer): boolean {
     const ride = this.rides.get(name)
     if (ride?.isAsked !== true) {
@@ -123,7 +123,7 @@ export class City {
     return true
   }
 
-  /** The rides that have not ended, by what their riders do. */
+  /** The active rides, by the state of their riders. */
   get present(): { readonly unanswered: number; readonly waiting: number; readonly driving: number } {
     const rides = [...this.rides.values()]
     const driving = rides.filter(({ driver }) => driver?.hasRider === true).length
@@ -213,7 +213,7 @@ function randomFrom(seed: number): () => number {
   }
 }
 
-/** The way of a rider in words. */
+/** Describes a rider's route. */
 export function wayOf({ from, to }: RideRequest): string {
   return `${addressOf(from)} → ${addressOf(to)}`
 }

@@ -9,23 +9,23 @@ import { type Price, surge } from './surge.ts'
 import { Deliveries, Tally } from './tally.ts'
 import { POSITIONS, type ProgramOptions, SURGE } from './topics.ts'
 
-/** The groups that read the positions, each with its own progress. */
+/** The groups that read the positions, each with its own offsets. */
 export const READERS = ['dispatch', 'arrival', 'surge'] as const
 export type Reader = (typeof READERS)[number]
 
 export interface CompanyOptions extends CityOptions {
   readonly bootstrap: readonly string[]
-  /** A folder for what the stream counts. */
+  /** The state directory of the stream. */
   readonly stateDir: string
 }
 
-/** How the ride company is doing. */
+/** The current status of the ride company. */
 export interface Summary {
   readonly positions: {
     readonly acknowledged: number
     /** Since the last summary. */
     readonly perSecond: number
-    /** The longest time in milliseconds until a position was acknowledged since the last summary. */
+    /** The maximum acknowledgement latency of a position since the last summary, in milliseconds. */
     readonly slowestMs: number
   }
   readonly rides: {
@@ -34,18 +34,18 @@ export interface Summary {
     readonly waiting: number
     readonly driving: number
     readonly done: number
-    /** The median of how long the last riders have waited for their driver; null before the first one was there. */
+    /** The median wait of the last riders for their driver; null before the first pickup. */
     readonly waitSeconds: number | null
-    /** The way of the last rider who has got a driver; null before the first one. */
+    /** The route of the last rider who was assigned a driver; null before the first one. */
     readonly latest: string | null
   }
   /** The price factors of the districts. */
   readonly surge: Readonly<Record<string, number>>
-  /** How many positions each group has not handled yet; null if the cluster does not tell. */
+  /** The lag of each group, in positions; null if it is unavailable. */
   readonly lag: Readonly<Record<Reader, number | null>>
 }
 
-/** What was counted from the start to the end. */
+/** The totals of the whole run. */
 export interface Totals {
   readonly positions: { readonly acknowledged: number; readonly failed: number }
   readonly read: Readonly<Record<Reader, { readonly read: number; readonly repeated: number; readonly lost: number }>>
@@ -55,7 +55,7 @@ export interface Totals {
     readonly unanswered: number
     readonly repeatedAnswers: number
   }
-  /** Whether each group has read all positions, and each rider has got one answer. */
+  /** Whether each group has read all positions, and each rider has received one answer. */
   readonly isComplete: boolean
 }
 
@@ -65,17 +65,17 @@ interface Running {
 }
 
 const CLIENT_ID = 'millrace-demo'
-/** A summary does not wait longer for the cluster. */
+/** How long a summary waits for the cluster. */
 const LAG_TIMEOUT_MS = 900
 /** How long the groups may take at the end to read what is left. */
 const READING_MS = 20_000
 const POLL_INTERVAL_MS = 20
-/** The other programs do not wait longer for the first ride. */
+/** How long the other services wait for the first ride. */
 const MAX_DELAY_MS = 10_000
 
-/** Runs the programs of a ride company, and compares what they have read with what was sent. */
+/** Runs the services of a ride company, and compares what they have read with what was sent. */
 export class RideCompany {
-  /** Rejects when a program has failed. */
+  /** Rejects when a service has failed. */
   readonly failed: Promise<never>
   private readonly options: CompanyOptions
   private readonly client: Client
@@ -89,7 +89,7 @@ export class RideCompany {
   private last = { at: performance.now(), acknowledged: 0 }
   private fail: (error: unknown) => void = () => undefined
 
-  /** Creates the topics and starts the programs. Rejects if the cluster has such topics already. */
+  /** Creates the topics and starts the services. Rejects if the cluster has such topics already. */
   static async start(options: CompanyOptions): Promise<RideCompany> {
     const client = createClient({ bootstrap: options.bootstrap, clientId: CLIENT_ID })
     try {
@@ -106,7 +106,7 @@ export class RideCompany {
     this.client = client
     this.city = new City(options)
     this.failed = new Promise((_, reject) => (this.fail = reject))
-    // Whoever waits for it gets the error all the same.
+    // Callers that await it still get the error.
     this.failed.catch(() => undefined)
     const { city, deliveries } = this
     this.startReader('dispatch')
@@ -115,7 +115,7 @@ export class RideCompany {
     void this.startOthers()
   }
 
-  /** Starts a program that was stopped. It goes on where it was. */
+  /** Restarts a stopped service. It resumes where it stopped. */
   startReader(reader: Reader): void {
     const { stateDir } = this.options
     const onRead = this.tallies[reader].add
@@ -125,7 +125,7 @@ export class RideCompany {
     })
   }
 
-  /** Ends a program, as for a new version of it. The others go on. */
+  /** Stops a service, as for an upgrade. The others continue. */
   async stopReader(reader: Reader): Promise<void> {
     await this.end(reader)
     this.programs.delete(reader)
@@ -150,7 +150,7 @@ export class RideCompany {
     }
   }
 
-  /** How many positions a group has not handled yet; null if the cluster does not tell, or if the group does not exist yet. */
+  /** The lag of a group, in positions; null if it is unavailable, or if the group does not exist yet. */
   async lagOf(reader: Reader): Promise<number | null> {
     const found = await this.client.admin.groups.lag(reader, { timeoutMs: LAG_TIMEOUT_MS }).catch(() => null)
     const partitions = found?.partitions.filter(({ topic }) => topic === POSITIONS)
@@ -163,7 +163,7 @@ export class RideCompany {
     return (await this.client.admin.describeTopic(POSITIONS)).partitions
   }
 
-  /** Sends the drivers home, waits until the groups have read what is left, and ends the programs. */
+  /** Sends the drivers home, waits until the groups have read what is left, and stops the services. */
   async finish(): Promise<Totals> {
     const { tallies, deliveries, city } = this
     const signal = AbortSignal.timeout(READING_MS)
@@ -189,7 +189,7 @@ export class RideCompany {
     }
   }
 
-  /** Ends the programs, and deletes the topics if the cluster goes on. */
+  /** Stops the services, and deletes the topics if the cluster keeps running. */
   async close({ deletesTopics }: { readonly deletesTopics: boolean }): Promise<void> {
     this.isClosing = true
     await Promise.all(Array.from(this.programs.keys(), (name) => this.end(name)))

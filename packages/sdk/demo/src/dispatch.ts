@@ -16,7 +16,7 @@ export async function dispatch({ bootstrap, signal, onRead }: ProgramOptions): P
     onRead?.(position)
   })
 
-  // A request that is answered twice sends two drivers, so the answer and the progress are written in one transaction.
+  // A request that is handled twice sends two drivers, so the response and the offsets are written in one transaction.
   const requests = client.consumer({ group: 'dispatch-requests', topics: [REQUESTS], value: json<RideRequest>() })
   const answers = client.producer({ transactionalId: 'dispatch-1', key: text, value: json<Answer>() })
   const answering = requests.runInTransactions(answers, (records, transaction) => {
@@ -28,9 +28,9 @@ export async function dispatch({ bootstrap, signal, onRead }: ProgramOptions): P
   await Promise.all([following, answering])
 }
 
-/** A driver who was not heard of for so long may have gone home. */
+/** A driver who has sent no position for this long may have gone home. */
 const OLD_MS = 10_000
-/** So long after an offer, positions may still say that the driver is free. */
+/** For this long after an offer, positions may still report the driver as free. */
 const OFFER_MS = 5_000
 
 class FreeDrivers {
@@ -43,7 +43,7 @@ class FreeDrivers {
     else this.free.delete(driver)
   }
 
-  /** The nearest driver, who is not free any more. */
+  /** Returns the nearest driver, and marks that driver as busy. */
   take(rider: Place): string | null {
     const now = Date.now()
     let nearest: string | null = null

@@ -12,7 +12,7 @@ export interface DriversOptions extends Omit<ProgramOptions, 'onRead'> {
 const TICK_MS = 1_000 / TICKS
 const MAX_DUE = 2 * TICKS
 
-/** The phones of the city. At the end they still wait for the answers to what they have asked. */
+/** The phones of the city. At shutdown they still wait for pending responses. */
 export async function drivers({ bootstrap, signal, city, onDelivery }: DriversOptions): Promise<void> {
   await using client = createClient({ bootstrap, clientId: 'drivers' })
   const positions = client.producer({ key: text, value: json<Position>(), onDelivery })
@@ -34,7 +34,7 @@ export async function drivers({ bootstrap, signal, city, onDelivery }: DriversOp
     for await (const _ of setInterval(TICK_MS)) {
       if (signal.aborted && city.present.unanswered === 0) break
       if (signal.aborted) continue
-      // On a busy machine several ticks can be due. After a standstill the city does not catch up.
+      // On a busy machine several ticks can be due. After a process pause the city does not catch up.
       const due = Math.floor((performance.now() - last) / TICK_MS)
       last = due > MAX_DUE ? performance.now() : last + due * TICK_MS
       for (let left = Math.min(due, MAX_DUE); left > 0; left--) {
@@ -42,7 +42,7 @@ export async function drivers({ bootstrap, signal, city, onDelivery }: DriversOp
         for (const value of sent.positions) positions.write({ topic: POSITIONS, key: value.driver, value })
         for (const request of sent.requests) void ask(request)
       }
-      // While no broker answers, the buffer of the producer fills up. Then the city stands still.
+      // While no broker responds, the producer's buffer fills up. Then the city pauses.
       if (!positions.writable) await positions.drained()
     }
     answers.close()

@@ -14,20 +14,20 @@ export interface FaultOptions {
   readonly nodes: MortalNodes
   /** The time before each step. */
   readonly pauseMs: number
-  /** Tells the user what happens, and which page of the console shows it. */
+  /** Reports what happens, and which page of the console shows it. */
   readonly say: (text: string, page?: string) => void
   readonly signal: AbortSignal
 }
 
 const POLL_INTERVAL_MS = 50
 
-/** Kills a broker and starts it again, and then does the same with the program `arrival`. Rejects with an `AbortError` when the signal is aborted. */
+/** Kills a broker and starts it again, and then does the same with the service `arrival`. Rejects with an `AbortError` when the signal is aborted. */
 export async function causeFaults(options: FaultOptions): Promise<void> {
   const node = await killBroker(options)
   await startBroker(options, node)
   await stopArrival(options)
   await startArrival(options)
-  options.say('These were all faults. The ride company goes on until you end it.')
+  options.say('All faults have been injected. The ride company keeps running until you stop it.')
 }
 
 async function killBroker({ company, nodes, pauseMs, say, signal }: FaultOptions): Promise<number> {
@@ -36,7 +36,7 @@ async function killBroker({ company, nodes, pauseMs, say, signal }: FaultOptions
   const node = partitions.find(({ leader }) => leader >= 0)?.leader ?? 1
   const led = partitions.filter(({ leader }) => leader === node).length
   say(
-    `Node ${node} is killed. It leads ${led} of the ${partitions.length} partitions with positions. Their writers wait.`,
+    `Node ${node} is killed. It leads ${led} of the ${partitions.length} partitions with positions. Their producers wait.`,
     `/topics/${POSITIONS}`,
   )
   company.deliveries.slowestMs.fault.take()
@@ -54,28 +54,28 @@ async function killBroker({ company, nodes, pauseMs, say, signal }: FaultOptions
 async function startBroker({ company, nodes, pauseMs, say, signal }: FaultOptions, node: number): Promise<void> {
   await sleep(pauseMs, undefined, { signal })
   const slowest = (company.deliveries.slowestMs.fault.take() / 1_000).toFixed(1)
-  say(`Since the kill, no position took longer than ${slowest} s to be acknowledged. Node ${node} starts again.`)
+  say(`Since the kill, no position took longer than ${slowest} s to be acknowledged. Node ${node} restarts.`)
   const since = performance.now()
   nodes.startNode(node)
   await untilAll(company, ({ isr }) => isr.includes(node), signal)
-  say(`After ${secondsSince(since)} node ${node} has copied what it had missed, and is in sync in all partitions.`)
+  say(`After ${secondsSince(since)} node ${node} has caught up, and is in sync in all partitions.`)
 }
 
 async function stopArrival({ company, pauseMs, say, signal }: FaultOptions): Promise<void> {
   await sleep(pauseMs, undefined, { signal })
   await company.stopReader('arrival')
-  say('The program arrival was stopped. Its lag grows; dispatch and surge do not notice.', '/groups/arrival')
+  say('The service arrival was stopped. Its lag grows; dispatch and surge do not notice.', '/groups/arrival')
 }
 
 async function startArrival({ company, pauseMs, say, signal }: FaultOptions): Promise<void> {
   await sleep(pauseMs, undefined, { signal })
   const missed = company.deliveries.acknowledged - company.tallies.arrival.read
-  say(`The program arrival starts again, ${missed.toLocaleString('en')} positions behind.`)
+  say(`The service arrival restarts, ${missed.toLocaleString('en')} positions behind.`)
   const since = performance.now()
   const end = company.deliveries.acknowledged
   company.startReader('arrival')
   while (company.tallies.arrival.read < end) await sleep(POLL_INTERVAL_MS, undefined, { signal })
-  say(`After ${secondsSince(since)} it has read all that it had missed.`)
+  say(`After ${secondsSince(since)} it has caught up.`)
 }
 
 async function untilAll(

@@ -1,14 +1,14 @@
 import type { Summary, Totals } from './company.ts'
 import { summaryLines, totalLines } from './summary-text.ts'
 
-/** Tells the user what happens. */
+/** Reports events to the user. */
 export interface Reporter {
   summary(summary: Summary): void
   event(text: string): void
   totals(totals: Totals): void
 }
 
-/** Writes one value a line. */
+/** Writes one value per line. */
 export function jsonReporter(output: NodeJS.WriteStream): Reporter {
   const write = (value: object): void => void output.write(`${JSON.stringify(value)}\n`)
   return {
@@ -18,10 +18,10 @@ export function jsonReporter(output: NodeJS.WriteStream): Reporter {
   }
 }
 
-/** Without a terminal the summary is written so often. */
+/** The interval of the summary if the output is not a terminal. */
 const QUIET_MS = 10_000
 
-/** Writes for people. In a terminal the summary changes in place, below the lines of what has happened. */
+/** Human-readable output. In a terminal the summary is updated in place, below the event lines. */
 export class TextReporter implements Reporter {
   private readonly output: NodeJS.WriteStream
   /** The lines at the end that change. */

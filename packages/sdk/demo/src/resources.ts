@@ -4,7 +4,7 @@ import { ARRIVALS, POSITIONS, REQUESTS, RIDES, SURGE } from './topics.ts'
 
 const TOPICS = [POSITIONS, REQUESTS, RIDES, ARRIVALS, SURGE]
 const GROUPS = ['dispatch', 'dispatch-requests', 'arrival', 'surge']
-/** Topics that the stream creates for itself. */
+/** The internal topics of the stream. */
 const INTERNAL = [
   ...surgeApp()
     .describe('json')
@@ -25,7 +25,7 @@ export async function createTopics(admin: Admin): Promise<void> {
       'REQUEST_REFUSED',
       `The cluster already has what the demo would create: ${found.join(', ')}.`,
       {
-        fix: 'If another demo runs there, end it. If one was killed, delete what it has left: see millrace topic delete --help and millrace group delete --help.',
+        fix: 'If another demo is running there, stop it. If one was killed, delete its topics and groups: see millrace topic delete --help and millrace group delete --help.',
       },
     )
   const { brokers } = await admin.describeCluster()
@@ -35,7 +35,7 @@ export async function createTopics(admin: Admin): Promise<void> {
   )
 }
 
-/** Deletes what the demo has created, for a cluster that goes on without it. */
+/** Deletes what the demo has created, for a cluster that keeps running without it. */
 export async function deleteTopics(admin: Admin): Promise<void> {
   const { topics, groups } = await existing(admin)
   await admin.groups.deleteAll(groups)

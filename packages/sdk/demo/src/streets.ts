@@ -25,12 +25,12 @@ export function districtOf({ x, y }: Place): string {
   return DISTRICTS[3 * third(y) + third(x)] as string
 }
 
-/** The way that a car drives, in metres. */
+/** The driving distance, in metres. */
 export function distance(from: Place, to: Place): number {
   return Math.abs(to.x - from.x) + Math.abs(to.y - from.y)
 }
 
-/** The place after so many metres on the way to a corner: along the street, and then along the avenue. A car turns only at corners. */
+/** The position after the given distance on the way to a corner: along the street, and then along the avenue. A car turns only at corners. */
 export function drive(from: Place, to: Place, metres: number): Place {
   let { x, y } = from
   for (let left = metres; left > 0 && (x !== to.x || y !== to.y);) {

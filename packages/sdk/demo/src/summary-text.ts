@@ -1,6 +1,6 @@
 import { READERS, type Summary, type Totals } from './company.ts'
 
-/** The lines that show in a terminal how the ride company is doing. */
+/** The status lines of the ride company, for a terminal. */
 export function summaryLines({ positions, rides, surge, lag }: Summary): readonly string[] {
   const wait = rides.waitSeconds === null ? '' : `, median wait ${rides.waitSeconds.toFixed(0)} s`
   return [
@@ -24,20 +24,20 @@ function surgeText(surge: Summary['surge']): string {
 export function totalLines({ positions, read, rides, isComplete }: Totals): readonly string[] {
   const { acknowledged, failed } = positions
   const problems = [
-    ...(rides.unanswered === 0 ? [] : [`${count(rides.unanswered)} without an answer`]),
-    ...(rides.repeatedAnswers === 0 ? [] : [`${count(rides.repeatedAnswers)} answers too many`]),
+    ...(rides.unanswered === 0 ? [] : [`${count(rides.unanswered)} without a response`]),
+    ...(rides.repeatedAnswers === 0 ? [] : [`${count(rides.repeatedAnswers)} duplicate responses`]),
   ]
   return [
-    `positions  ${count(acknowledged)} acknowledged${failed === 0 ? '' : `, ${count(failed)} not within two minutes`}`,
+    `positions  ${count(acknowledged)} acknowledged${failed === 0 ? '' : `, ${count(failed)} not acknowledged within two minutes`}`,
     ...READERS.map((reader) => {
       const { read: positions, repeated, lost } = read[reader]
-      const again = repeated === 0 ? '' : `, ${count(repeated)} of them again`
+      const again = repeated === 0 ? '' : `, ${count(repeated)} of them redelivered`
       return `${reader.padEnd(9)}  ${count(positions)} read${again}, ${lost === 0 ? 'none' : count(lost)} lost`
     }),
     `rides      ${[`${count(rides.asked)} asked for`, `${count(rides.done)} done`, ...problems].join(', ')}`,
     isComplete
-      ? 'Each group has read every position, and each request was answered once.'
-      : 'Records were lost or came twice: see the lines above.',
+      ? 'Each group has read every position, and each request got exactly one response.'
+      : 'Records were lost or duplicated: see the lines above.',
   ]
 }
 

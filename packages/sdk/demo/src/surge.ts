@@ -4,27 +4,27 @@ import { type App, streams, sum } from '@millrace/streams'
 import type { Position, RideRequest } from './city.ts'
 import { POSITIONS, type ProgramOptions, REQUESTS, SURGE } from './topics.ts'
 
-/** The price factor of a district in ten seconds. */
+/** The price factor of a district in a ten-second window. */
 export interface Price {
   readonly district: string
   readonly factor: number
-  /** How many riders have asked. */
+  /** The number of ride requests. */
   readonly asked: number
   /** How many drivers were free. */
   readonly free: number
-  /** The start of the ten seconds, in milliseconds since 1970. */
+  /** The start of the window, in milliseconds since 1970. */
   readonly start: number
 }
 
 const WINDOW_SECONDS = 10
-/** A ride keeps its driver for about as many windows. */
+/** A ride keeps its driver for about this many windows. */
 const RIDE_WINDOWS = 6
 const HIGHEST_FACTOR = 3
 
 /** Where riders ask for more drivers than are free, rides cost more. */
 export function surgeApp(onRead: (position: Position) => void = () => undefined): App {
   const app = streams('surge', { idle: '2s' })
-  // A driver sends ten positions in a window, and one of them counts him.
+  // A driver sends ten positions in a window, and one of them is counted.
   const free = app
     .stream(POSITIONS, { value: json<Position>() })
     .peek(onRead)
@@ -49,11 +49,11 @@ function priceOf(demand: Omit<Price, 'factor'>): Price {
 }
 
 export interface SurgeOptions extends ProgramOptions {
-  /** The folder for the counts of open windows. */
+  /** The state directory for open windows. */
   readonly stateDir: string
 }
 
-/** Runs the stream. Prices may be a little wrong after a crash, so it does without transactions. */
+/** Runs the stream. Prices may be slightly off after a crash, so it does not use transactions. */
 export async function surge({ bootstrap, signal, onRead, stateDir }: SurgeOptions): Promise<void> {
   const worker = await surgeApp(onRead).run({ brokers: bootstrap, stateDir, guarantee: 'atLeastOnce' })
   if (!signal.aborted) await Promise.race([once(signal, 'abort'), worker.finished])

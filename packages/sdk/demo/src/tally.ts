@@ -1,11 +1,11 @@
 import type { DeliveryReport } from '@millrace/client'
 import type { Position } from './city.ts'
 
-/** Counts the positions that a group has read. Their numbers tell which are new: those of a driver arrive in the order in which he has sent them. */
+/** Counts the positions that a group has read. Their sequence numbers identify duplicates: a driver's positions arrive in order. */
 export class Tally {
   /** Positions that were read at least once. */
   read = 0
-  /** How often a position was read again. */
+  /** The number of redelivered positions. */
   repeated = 0
   private readonly last = new Map<string, number>()
 
@@ -19,7 +19,7 @@ export class Tally {
   }
 }
 
-/** The highest value since it was taken last. */
+/** The maximum since the last reset. */
 export class Peak {
   private highest = 0
 
@@ -39,7 +39,7 @@ export class Deliveries {
   acknowledged = 0
   /** Positions that were not acknowledged within two minutes, which may be in the topic or not. */
   failed = 0
-  /** The longest time in milliseconds until a position was acknowledged, for the summary and for the story of a fault. */
+  /** The maximum acknowledgement latency of a position in milliseconds, for the summary and for fault reports. */
   readonly slowestMs = { summary: new Peak(), fault: new Peak() }
 
   readonly add = ({ sent }: DeliveryReport<string, Position>): void => {

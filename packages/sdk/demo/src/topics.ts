@@ -11,11 +11,11 @@ export const ARRIVALS = 'city.arrivals'
 /** The price factors, by district. */
 export const SURGE = 'city.surge'
 
-/** What each of the programs gets. */
+/** The options of each service. */
 export interface ProgramOptions {
   readonly bootstrap: readonly string[]
-  /** Ends the program when it is aborted. */
+  /** Stops the service when it is aborted. */
   readonly signal: AbortSignal
-  /** Called with each position that the program has read, to check that none is lost. */
+  /** Called with each position that the service has read, to check that none is lost. */
   readonly onRead?: (position: Position) => void
 }

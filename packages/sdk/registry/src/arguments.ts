@@ -7,7 +7,7 @@ import type { SchemaReference } from './schemas.ts'
 
 const { flag, listOf, numberFrom, objectOf, oneOf, optional, text, valuesOf, wholeFrom } = argument
 
-/** Checks an argument of a public function, as the client does. */
+/** Validates an argument of a public function, as the client does. */
 export const check = argument.checker(process)
 
 const subjectNameStrategy = optional({
@@ -19,7 +19,7 @@ export const REGISTRY_OPTIONS = objectOf<SchemaRegistryOptions>(
   "options, as in schemaRegistry({ url: 'http://127.0.0.1:8081' })",
   {
     url: {
-      expected: 'an address, or a list of addresses',
+      expected: 'a URL, or a list of URLs',
       fits: (url) => (typeof url === 'string' && url !== '') || (Array.isArray(url) && url.length > 0),
     },
     auth: optional({
@@ -49,7 +49,7 @@ export const REGISTRY_OPTIONS = objectOf<SchemaRegistryOptions>(
 )
 
 const schema: argument.Kind = {
-  expected: 'a schema as text or as an object',
+  expected: 'a schema as a string or as an object',
   fits: (value) => typeof value === 'string' || (typeof value === 'object' && value !== null),
 }
 
@@ -74,23 +74,23 @@ const FORMAT = {
 const instead = { autoRegister: 'use register', 'auto.register.schemas': 'use register', messageName: 'use message' }
 
 export const AVRO_OPTIONS = objectOf<SchemaFormatOptions & AvroOptions>(
-  'an object with options, such as { schema }',
+  'an options object, such as { schema }',
   { ...FORMAT, dates: optional(flag), bytesWithLength: optional(flag) },
   { instead },
 )
 
 export const PROTOBUF_OPTIONS = objectOf<SchemaFormatOptions & ProtobufOptions>(
-  'an object with options, such as { schema }',
+  'an options object, such as { schema }',
   { ...FORMAT, schema: optional(text), message: optional(text), dates: optional(flag) },
   { instead },
 )
 
-export const JSON_OPTIONS = objectOf<SchemaFormatOptions>('an object with options, such as { schema }', FORMAT, {
+export const JSON_OPTIONS = objectOf<SchemaFormatOptions>('an options object, such as { schema }', FORMAT, {
   instead,
 })
 
 export const JSON_TEXT_OPTIONS = objectOf<JsonTextOptions>(
-  'an object with options',
+  'an options object',
   { ...FORMAT, type: optional(oneOf('AVRO', 'PROTOBUF', 'JSON')), message: optional(text) },
   { instead },
 )

@@ -2,7 +2,7 @@ import type { Type } from 'avsc'
 import type { Decoder, Encoder } from './schema-format.ts'
 import { PREFIX_BYTES } from './wire-format.ts'
 
-/** From here on the length has two bytes and more, of which the first is above 0x7f. Text never begins so, and other values do by one chance in 65,000. */
+/** From this size on, the length takes at least two bytes, the first above 0x7f. Text never starts that way, and other values only with a chance of 1 in 65,000. */
 const SURELY_LENGTH = 64
 
 /** Whether the schema itself is `bytes`, also as a decimal. */
@@ -11,7 +11,7 @@ export function isBytes(type: Type): boolean {
   return underlyingType.typeName === 'bytes'
 }
 
-/** Confluent's serializers write such a value without the length that Avro has before it, because the record has one. */
+/** Confluent's serializers omit Avro's length prefix for such a value, because the record has a length. */
 export function withoutLength<T>(encode: Encoder<T>): Encoder<T> {
   return (value) => {
     const bytes = encode(value) as Buffer
@@ -21,8 +21,8 @@ export function withoutLength<T>(encode: Encoder<T>): Encoder<T> {
 }
 
 /**
- * Reads a value without its length. Earlier releases have written it, and it is left out where nothing else can be meant: in longer values, and where the
- * schema has no decimal with so many digits.
+ * Reads a value without a length prefix. Earlier releases wrote one, and it is stripped where that is unambiguous: in longer values, and where the
+ * schema's decimal cannot have that many digits.
  */
 export function withOptionalLength<T>(decode: Decoder<T>, type: Type): Decoder<T> {
   const { precision = Infinity } = type as Type & { readonly precision?: number }
@@ -41,7 +41,7 @@ function digitsOf(bytes: Buffer): number {
   return String(number < 0n ? -number : number).length
 }
 
-/** A length as Avro writes it: twice the number, seven bits a byte, the lowest first. It is -1 if there is none. */
+/** Decodes an Avro length (a zigzag varint); -1 if there is none. */
 function lengthAt(bytes: Buffer, start: number): { readonly length: number; readonly end: number } {
   let value = 0
   for (let at = start; at < Math.min(bytes.length, start + 5); at++) {
@@ -52,7 +52,7 @@ function lengthAt(bytes: Buffer, start: number): { readonly length: number; read
   return { length: -1, end: start }
 }
 
-/** A number or a length as Avro writes it. */
+/** Encodes a number or a length as Avro does. */
 export function writeLong(value: number | bigint): Buffer {
   const bytes: number[] = []
   const long = BigInt(value)
@@ -62,7 +62,7 @@ export function writeLong(value: number | bigint): Buffer {
   return Buffer.from(bytes)
 }
 
-/** A `Uint8Array` as a `Buffer`, which alone avsc takes for bytes. Anything else as it is. */
+/** Converts a `Uint8Array` to a `Buffer`, the only type that avsc accepts for bytes. Other values are unchanged. */
 export function withBuffer(value: unknown): unknown {
   if (!(value instanceof Uint8Array) || Buffer.isBuffer(value)) return value
   return Buffer.from(value.buffer, value.byteOffset, value.byteLength)

@@ -23,7 +23,7 @@ export interface AvroParts {
   readonly map: PropertyDescriptorMap
 }
 
-/** Makes types of avsc from parsed schemas. avsc's own parser is not used: it has stricter rules than registries. */
+/** Builds avsc types from parsed schemas. avsc's own parser is not used: it is stricter than registries. */
 export class AvroCompiler {
   private readonly avsc: Library
   private readonly parts: AvroParts
@@ -75,7 +75,7 @@ export class AvroCompiler {
 
   private record(type: RecordType): Type {
     const record = named(this.avsc.types.RecordType.prototype, type, { _isError: type.type === 'error' })
-    // Records may contain themselves.
+    // Records may be recursive.
     this.compiled.set(type, record)
     const fields = type.fields.map(
       (field) => new RecordField(field, this.type(field.type), () => this.typeOfDefault(field.type)),
@@ -136,7 +136,7 @@ function readingLongs(type: Type): Type {
   return Object.create(type, { _update: { value: update } }) as Type
 }
 
-/** Some programs write the digits of a decimal as text. */
+/** Some programs write the digits of a decimal as a string. */
 function wholeOf(json: unknown): number | undefined {
   const value = integerOf(json)
   return ['number', 'string'].includes(typeof value) && /^-?\d+$/.test(String(value)) ? Number(value) : undefined
@@ -144,7 +144,7 @@ function wholeOf(json: unknown): number | undefined {
 
 function named(prototype: object, type: RecordType | EnumType | FixedType, content: object): Type {
   const name = fullName(type)
-  /** The value in a union whose values have the names of their branches. */
+  /** The value in a wrapped union. */
   class Branch {
     [name: string]: unknown
     constructor(value: unknown) {

@@ -6,15 +6,15 @@ const MAX_STEPS = 100_000
 const END = Buffer.of(0)
 
 /**
- * The default of a field in Avro's binary form. Null if it has none that fits its type: registries do not check defaults. That of a union belongs to the
- * first branch that it fits, as in Avro 1.12. `floatsAs` is the type in which floats are written.
+ * The default of a field in Avro's binary encoding. Null if it has no valid one: registries do not validate defaults. A union's default belongs to the
+ * first branch that it matches, as in Avro 1.12. `floatsAs` is the type in which floats are written.
  */
 export function defaultBytes(field: AvroField, floatsAs: 'float' | 'double'): Buffer | null {
   return new DefaultWriter(floatsAs).defaultOf(field)
 }
 
 class DefaultWriter {
-  /** The fields whose defaults are being written. One that needs itself has no end. */
+  /** The fields whose defaults are being written. One that depends on itself would recurse forever. */
   private readonly open = new Set<AvroField>()
   private readonly floatsAs: 'float' | 'double'
   private steps = 0
@@ -73,7 +73,7 @@ function whole(json: unknown, bits: number): Buffer | null {
   return BigInt.asIntN(bits, BigInt(number)) === BigInt(number) ? writeLong(number) : null
 }
 
-/** JSON has no number for these three, so Avro for Java writes them as text. */
+/** JSON has no number for these three, so Avro for Java writes them as strings. */
 function floating(json: unknown, type: 'float' | 'double'): Buffer | null {
   const number = json === 'NaN' || json === 'Infinity' || json === '-Infinity' ? json : numberOf(json)
   if (number === null) return null

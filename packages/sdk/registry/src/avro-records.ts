@@ -1,4 +1,4 @@
-// The methods of avsc's records. Its own put names into code unquoted and check every default first, so they refuse schemas that registries accept.
+// Replacements for avsc's record methods, which put unquoted names into code and validate every default first, and so reject schemas that registries accept.
 import type { AvroField } from '@millrace/schema-model'
 import type { Type } from 'avsc'
 import { defaultBytes } from './avro-defaults.ts'
@@ -14,7 +14,7 @@ export interface InnerType extends Type {
   _write(tap: object, value: unknown): void
 }
 
-/** A field as avsc's records have it. Its default is looked at only when it is needed, which it is not to read a record with its own schema. */
+/** A field of an avsc record. Its default is evaluated lazily, and is not needed to read a record with its own schema. */
 export class RecordField {
   readonly name: string
   readonly type: InnerType
@@ -44,7 +44,7 @@ export class RecordField {
     return this.known
   }
 
-  /** Undefined without a default that fits the type. Floats have the digits with which they are declared. */
+  /** Undefined without a valid default. Floats have the digits with which they are declared. */
   defaultValue(): unknown {
     if (this.declared === undefined) this.declared = defaultBytes(this.field, 'double')
     return this.declared === null ? undefined : this.typeOfDefault().fromBuffer(this.declared)
@@ -55,7 +55,7 @@ export class RecordField {
     tap.writeFixed(this.bytes, this.bytes.length)
   }
 
-  /** What every object inherits under a name such as `constructor` is no field. A getter of its class is one. */
+  /** A property that every object inherits, such as `constructor`, is not a field. A getter of the object's class is. */
   valueIn(record: Fields): unknown {
     const { name } = this
     const value = record[name]
@@ -69,7 +69,7 @@ export class RecordField {
   }
 }
 
-/** What makes an object with the prototype of avsc's records one with these fields. Its values are plain objects. */
+/** The properties that turn an object with avsc's record prototype into a record type with these fields. Its values are plain objects. */
 export function recordMethods(record: Type, fields: readonly RecordField[]): object {
   const parts = { t: fields.map(({ type }) => type), f: fields }
   const each = (line: (at: number, name: string) => string): string =>
@@ -87,7 +87,7 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
       parts,
       each((at) => `t${at}._skip(tap);`),
     ),
-    _write: compiled(parts, `if (typeof value !== 'object') throw new Error('a record is no object');${each(written)}`),
+    _write: compiled(parts, `if (typeof value !== 'object') throw new Error('a record must be an object');${each(written)}`),
     _check: checker(record, fields),
     _update: (resolver: { _read: unknown }, writer: Type, options: ResolverOptions): void => {
       try {
@@ -113,7 +113,7 @@ function checker(record: Type, fields: readonly RecordField[]): InnerType['_chec
       path?.pop()
       return isValid
     }
-    // The hook is told about every field that does not fit.
+    // The hook is called for every invalid field.
     return hook === undefined ? fields.every(fits) : fields.map(fits).every(Boolean)
   }
 }

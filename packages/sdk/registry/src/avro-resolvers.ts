@@ -28,7 +28,7 @@ export function resolverOf(reader: Type, writer: Type, options: ResolverOptions)
     try {
       return resolverOf(reader, branch, options)
     } catch (error) {
-      // A union of the reader does not tell why its branches have failed.
+      // A union of the reader does not report why its branches have failed.
       const problem = options.problems.get(branch.name) ?? error
       problems.push(problem)
       return { _read: () => refuse(`cannot read the branch ${branch.branchName} of a union: ${reason(problem)}`) }
@@ -48,7 +48,7 @@ export function resolverOf(reader: Type, writer: Type, options: ResolverOptions)
   return resolver
 }
 
-/** avsc keeps the resolver of two records before it is complete, so that later places would take one that has failed for a good one. */
+/** avsc caches the resolver of two records before it is complete, so later uses would mistake a failed one for a valid one. */
 export function rememberFailure(reader: Type, writer: Type, options: ResolverOptions, error: unknown): void {
   const key = `${reader.name}:${writer.name}`
   // Records that contain this one may have its resolver already.
@@ -80,6 +80,6 @@ export function updateEnum(this: Types.EnumType, resolver: Resolver, writer: Typ
 function refuse(problem: string): never {
   throw new SchemaError(
     `the record cannot be read: the given schema ${problem}`,
-    'Add what the given schema lacks, or leave `schema` out to read the record as it was written.',
+    'Add what the given schema lacks, or omit `schema` to read the record as it was written.',
   )
 }

@@ -13,7 +13,7 @@ type Type = Avsc.Type
 type Registry = Record<string, Type>
 export type Library = Omit<typeof Avsc, 'default'>
 
-/** How Avro's types become those of JavaScript. */
+/** The mapping of Avro types to JavaScript types. */
 export interface AvroTypes {
   newRegistry(): Registry
   /** Named types are added to `known`. */
@@ -55,7 +55,7 @@ export function avroTypes(
       return type
     },
     compile: (schema) => {
-      // The name of a primitive type may stand without quotes.
+      // The name of a primitive type may be unquoted.
       const text = /^\w+$/.test(schema.text) ? `"${schema.text}"` : schema.text
       return compiler.type(readAvro(text, resolvedReferences(schema)).type)
     },
@@ -66,7 +66,7 @@ export function avroTypes(
 export interface Tap {
   readonly buf: Buffer
   pos: number
-  /** How many elements of lists have needed no bytes. */
+  /** The number of zero-length array elements read so far. */
   withoutBytes?: number
   readLong(): number
   skipLong(): void
@@ -81,10 +81,10 @@ interface Element {
   _skip(tap: Tap): void
 }
 
-/** Elements of a type such as null need no bytes, so that a few bytes could be any number of them. */
+/** Elements of a type such as null take no bytes, so a few bytes could encode any number of them. */
 const MAX_WITHOUT_BYTES = 10_000
 
-/** avsc believes the number of elements that a record claims to have, and a damaged one would keep the process busy for hours. */
+/** avsc trusts the element count in a record, and a corrupt one would keep the process busy for hours. */
 function eachElement(tap: Tap, next: () => void): void {
   for (let count = tap.readLong(); count !== 0; count = tap.readLong()) {
     if (count < 0) {
@@ -93,12 +93,12 @@ function eachElement(tap: Tap, next: () => void): void {
     }
     for (; count > 0; count--) {
       const { pos } = tap
-      if (pos >= tap.buf.length) throw new Error('a list or map has fewer elements than it claims')
+      if (pos >= tap.buf.length) throw new Error('an array or map has fewer elements than its declared count')
       next()
       if (tap.pos > pos) continue
       tap.withoutBytes = (tap.withoutBytes ?? 0) + 1
       if (tap.withoutBytes > MAX_WITHOUT_BYTES)
-        throw new Error(`its lists have more than ${MAX_WITHOUT_BYTES} elements without any bytes`)
+        throw new Error(`its arrays have more than ${MAX_WITHOUT_BYTES} zero-length elements`)
     }
   }
 }
@@ -170,7 +170,7 @@ interface LongType extends Type {
   _write(tap: Tap, value: unknown): void
 }
 
-/** So far avsc's own numbers are exact. */
+/** Up to this value avsc's own numbers are exact. */
 const EXACT = 2 ** 51
 
 /** Longs are numbers where these are exact, else bigints. */
@@ -201,7 +201,7 @@ function exactLong(avsc: Library): Type {
   return Object.create(exact, { _read: { value: read }, _write: { value: write } }) as Type
 }
 
-/** Zigzag and seven bits a byte. */
+/** A zigzag varint. */
 function readLong(bytes: Buffer): number | bigint {
   let value = 0n
   for (let at = bytes.length - 1; at >= 0; at--) value = (value << 7n) | BigInt(bytes[at]! & 0x7f)
@@ -236,7 +236,7 @@ function dateTypes(avsc: Library): Record<string, LogicalClass> {
   return { date: dateType(DAY_MS), 'timestamp-millis': dateType(1), 'timestamp-micros': dateType(1 / 1000) }
 }
 
-/** Decimals are text, such as "12.50", because a number would not be exact. Numbers and bigints can be written, too. */
+/** Decimals are strings, such as "12.50", because a number would not be exact. Numbers and bigints can be written, too. */
 export function decimalType(avsc: Library): LogicalClass {
   return class extends avsc.types.LogicalType {
     readonly scale: number

@@ -21,7 +21,7 @@ const KINDS: Readonly<Record<string, string>> = {
 /** A union of avsc with these branches. Where two of them have values of one kind, each value has the name of its branch, as in `{ long: 5 }`. */
 export function unionOf(avsc: Library, { branches }: UnionType, types: readonly Type[]): Type {
   const indexed = types.map((type, index) => ({ type: type as InnerType, index }))
-  // Only these types themselves can tell whether a value is theirs.
+  // Only these types themselves can decide whether a value belongs to them.
   const dynamic = indexed.filter(({ type }) => /^(?:abstract|logical):/.test(type.typeName))
   const kinds = indexed
     .filter((branch) => !dynamic.includes(branch))
@@ -55,7 +55,7 @@ export function unionOf(avsc: Library, { branches }: UnionType, types: readonly 
           found = index
       return found
     },
-    /** avsc takes the first branch that can read the writer's type, which would turn bytes into text. So the same type comes first. */
+    /** avsc takes the first branch that can read the writer's type, which would turn bytes into a string. So the same type comes first. */
     _update(resolver: object, writer: Type, options: object): void {
       const isSame = (type: Type): number => Number(type.branchName === writer.branchName)
       _update.call({ types: types.toSorted((a, b) => isSame(b) - isSame(a)) }, resolver, writer, options)
@@ -63,7 +63,7 @@ export function unionOf(avsc: Library, { branches }: UnionType, types: readonly 
   })
 }
 
-/** A `Date` fits both a date and a timestamp. A branch that gives the value back unchanged is the better one. */
+/** A `Date` matches both a date and a timestamp. A branch that round-trips the value is preferred. */
 function isBetter(type: InnerType, other: InnerType, value: unknown): boolean {
   const keeps = (one: InnerType): boolean => isDeepStrictEqual(one._copy(value), value)
   // A `Date` also passes for an empty map, or a record of defaults.

@@ -12,7 +12,7 @@ export interface AvroOptions {
   /** Whether dates and timestamps are `Date`. With `false` they remain the numbers of the schema, which may be finer than milliseconds. Default true. */
   readonly dates?: boolean
   /**
-   * For a schema that is `bytes` itself: whether the value begins with its length, as earlier releases write and read it. Confluent's serializers have
+   * For a schema that is `bytes` itself: whether the value has a length prefix, as earlier releases write and read it. Confluent's serializers have
    * none. Default false.
    */
   readonly bytesWithLength?: boolean
@@ -78,7 +78,7 @@ function invalid(type: Type, value: unknown, error: unknown): SchemaError {
   }
   type.isValid(value, { errorHook })
   return new SchemaError(
-    `the value does not fit the Avro schema: ${problems.length === 0 ? reason(error) : problems.join('; ')}`,
+    `the value does not match the Avro schema: ${problems.length === 0 ? reason(error) : problems.join('; ')}`,
     'Correct the value, or change the schema.',
     error,
   )
@@ -100,12 +100,12 @@ function decoder<T>(writer: Type, reader: Type | null): Decoder<T> {
     try {
       const { value, offset } = type.decode(bytes, PREFIX_BYTES, resolver)
       if (offset === bytes.length) return value as T
-      problem = offset < 0 ? 'they end too early' : `${bytes.length - offset} are left over`
+      problem = offset < 0 ? 'they are truncated' : `${bytes.length - offset} are left over`
     } catch (error) {
       if (error instanceof SchemaError) throw error
       problem = reason(error)
     }
-    throw new SchemaError(`the bytes do not fit their Avro schema: ${problem}`, 'Check the producer of this record.')
+    throw new SchemaError(`the bytes do not match their Avro schema: ${problem}`, 'Check the producer of this record.')
   }
 }
 
@@ -114,8 +114,8 @@ function resolve(writer: Type, reader: Type): ReturnType<Type['createResolver']>
     return resolverOf(reader, writer, { ignoreNamespaces: true, registry: {}, problems: new Map() })
   } catch (error) {
     throw new SchemaError(
-      `the schema of the record cannot be read as the given one: ${reason(error)}`,
-      'Give a default to fields that the record does not have, or leave `schema` out to read it as it was written.',
+      `the writer schema cannot be resolved to the given schema: ${reason(error)}`,
+      'Add defaults for fields that the record does not have, or omit `schema` to read it as it was written.',
       error,
     )
   }

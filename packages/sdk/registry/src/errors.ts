@@ -1,25 +1,25 @@
-/** An answer of the schema registry that is not a success. */
+/** An error response from the schema registry. */
 export class RegistryError extends Error {
   override readonly name = 'RegistryError'
   /** The status of the HTTP response. */
   readonly status: number
-  /** The registry's own code, such as 40401 for an unknown subject; equal to `status` where it gave none. */
+  /** The registry's own code, such as 40401 for an unknown subject; equal to `status` if it returned none. */
   readonly code: number
-  /** Whether the same request may succeed later, because the registry was busy or lets the user in by then. */
+  /** Whether the same request may succeed later, because the registry was busy or may authorize the user by then. */
   readonly retriable: boolean
   readonly fix: string | null
 
   constructor(what: string, status: number, code: number, detail: string) {
-    super(`${what}: the schema registry refused: ${detail}`)
+    super(`${what}: the schema registry rejected the request: ${detail}`)
     this.status = status
     this.code = code
-    // A consumer must not take records for broken because its password has expired.
+    // A consumer must not treat records as undecodable because its password has expired.
     this.retriable = isTemporary(status) || isForbidden(status)
     this.fix = fixFor(status, code)
   }
 }
 
-/** Statuses that say nothing about the request itself: the registry, or a proxy before it, is busy or starting. */
+/** Statuses that say nothing about the request itself: the registry, or a proxy in front of it, is busy or starting. */
 export function isTemporary(status: number): boolean {
   return status === 408 || status === 429 || status >= 500
 }
@@ -28,12 +28,12 @@ export function isForbidden(status: number): boolean {
   return status === 401 || status === 403
 }
 
-const DELETED = 'It is deleted already. To remove it for good, delete it with `permanent: true`.'
+const DELETED = 'It is already soft-deleted. To remove it permanently, delete it with `permanent: true`.'
 const NOT_DELETED = 'Delete it without `permanent` first.'
 
-/** What to do about codes of the registry whose status says too little. */
+/** Advice for registry error codes whose HTTP status is not specific enough. */
 const FIXES: Readonly<Partial<Record<number, string>>> = {
-  40403: 'Check that `url` names the registry with which the record was written.',
+  40403: 'Check that `url` points to the registry with which the record was written.',
   40404: DELETED,
   40405: NOT_DELETED,
   40406: DELETED,
@@ -43,18 +43,18 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
 }
 
 function fixFor(status: number, code: number): string | null {
-  if (isForbidden(status)) return 'Check `auth` of schemaRegistry, and what this user may do.'
+  if (isForbidden(status)) return 'Check `auth` of schemaRegistry, and the permissions of this user.'
   if (status === 409)
     return 'Change the schema so that it is compatible, for example by giving new fields a default, or lower the level with admin.setCompatibility().'
   const fix = FIXES[code]
   if (fix !== undefined) return fix
   if (status === 404)
-    return 'Register the schema first: give it as `schema`, without `register: false`. Check that `url` is complete: some registries serve this API below a path.'
+    return 'Register the schema first: pass it as `schema`, without `register: false`. Check that `url` is complete: some registries serve this API under a path.'
   if (status === 422) return 'Correct the schema as described in the message.'
-  return isTemporary(status) ? 'Try again later, and look into the log of the registry.' : null
+  return isTemporary(status) ? 'Retry later, and check the registry's log.' : null
 }
 
-/** A value does not fit its schema, bytes are not what the schema says, or a schema cannot be used. */
+/** A value or its bytes do not match the schema, or a schema cannot be used. */
 export class SchemaError extends Error {
   override readonly name = 'SchemaError'
   readonly retriable = false

@@ -1,7 +1,7 @@
 import { reason } from './errors.ts'
 import { withoutMap } from './maps.ts'
 
-/** So many digits may be an integer that a number does not hold exactly. */
+/** An integer with this many digits may not be exact as a number. */
 const LONG_NUMBER = /\d{16}/
 
 /** Parses JSON. Integers that a number does not hold exactly become bigints. `value` is what `JSON.parse` returns, if the caller has it already. */
@@ -24,7 +24,7 @@ export function stringifyExactly(value: unknown): string {
   }
 }
 
-/** As `stringifyExactly`, which is faster, but writes each `Map` as `{}`. */
+/** Like `stringifyExactly`, which is faster, but writes each `Map` as `{}`. */
 export function stringifyWithMaps(value: unknown): string {
   return JSON.stringify(value, (_key, part: unknown) => (typeof part === 'bigint' ? rawJson(part) : withoutMap(part)))
 }

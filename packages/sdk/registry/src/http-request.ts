@@ -13,7 +13,7 @@ export interface HttpAnswer {
   readonly text: string
 }
 
-/** Sends a request. `fetch` cannot be told whom to trust, so that requests with `tls` take another way. */
+/** Sends a request. `fetch` does not accept custom CAs, so requests with `tls` use `node:https`. */
 export async function httpRequest(url: string, options: HttpRequest, tls: TlsOptions | undefined): Promise<HttpAnswer> {
   if (tls !== undefined && url.startsWith('https:')) return secureRequest(url, options, tls)
   const response = await fetch(url, options)
@@ -27,7 +27,7 @@ function secureRequest(
 ): Promise<HttpAnswer> {
   const names = checkName ? {} : { checkServerIdentity: () => undefined }
   return new Promise((resolve, reject) => {
-    // The error of an aborted request does not say that it took too long.
+    // The error of an aborted request does not indicate a timeout.
     const fail = (error: Error): void => reject(signal.aborted ? (signal.reason as Error) : error)
     const sent = request(url, { ...options, ...tls, ...names, signal }, (response) => {
       const chunks: Buffer[] = []

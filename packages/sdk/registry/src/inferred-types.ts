@@ -1,4 +1,4 @@
-/** An Avro schema as a literal, from which the type of its values follows. */
+/** An Avro schema as a literal, from which the type of its values is inferred. */
 export type AvroSchema =
   | string
   | readonly AvroSchema[]
@@ -23,8 +23,8 @@ interface AvroLogicalTypes {
 }
 
 /**
- * The type of the values of an Avro schema. It is `unknown` for other unions than those with null, for names of
- * types, and for schemas that are no literal.
+ * The type of the values of an Avro schema. It is `unknown` for unions other than those with null, for names of
+ * types, and for schemas that are not literals.
  */
 export type AvroValue<S> = unknown extends S ? unknown : KnownAvroValue<S>
 
@@ -65,7 +65,7 @@ interface JsonPrimitives {
 }
 
 /**
- * The type of the values of a JSON schema that is a literal, as far as `type`, `enum`, `const`, `properties` and `items` tell. Integers are
+ * The type of the values of a JSON schema that is a literal, inferred from `type`, `enum`, `const`, `properties` and `items`. Integers are
  * `number` here, although one that a number does not hold exactly arrives as bigint.
  */
 export type JsonValue<S> = unknown extends S ? unknown : KnownJsonValue<S>

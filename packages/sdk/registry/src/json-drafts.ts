@@ -12,10 +12,10 @@ const NAMED_SCHEMAS = ['properties', 'patternProperties', 'definitions', 'depend
 /** Only in draft 4 these are true or false. */
 const FLAG = /"exclusive(?:Min|Max)imum"\s*:\s*(?:true|false)/
 
-/** Recognises the draft of a schema, also where it does not name it. Drafts 6 and 7 are read in the same way. */
+/** Detects the draft of a schema, even if it does not declare one. Drafts 6 and 7 are read in the same way. */
 export function knownDraft(schema: unknown): KnownDraft {
   if (typeof schema !== 'object' || schema === null) return { schema: schema as AnySchemaObject, draft: '7' }
-  // With `$async`, ajv's check would return a promise, which counts as true.
+  // With `$async`, ajv's check would return a promise, which is truthy.
   const { $schema, $async: _, ...content } = schema as AnySchemaObject
   const name = typeof $schema === 'string' ? $schema : ''
   if (name.includes('2020-12')) return { schema: content, draft: '2020' }

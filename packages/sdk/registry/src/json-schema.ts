@@ -28,11 +28,11 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
       validateSchema: false,
       code: { regExp },
     })
-    // Since draft 6 it is a word without a meaning, which ajv would refuse.
+    // Since draft 6 this keyword has no meaning, and ajv would reject it.
     ajv.removeKeyword('id')
     useExactMultiples(ajv)
     if (draft === '4') {
-      // .NET uses further names with draft 4 for values of its own form, such as "duration" for 01:30:00, and writes dates without a time zone.
+      // .NET uses further format names with draft 4 for its own notations, such as "duration" for 01:30:00, and writes dates without a time zone.
       formats.default(ajv, FORMATS_OF_DRAFT_4)
       ajv.addFormat('date-time', formats.default.get('iso-date-time'))
     } else formats.default(ajv)
@@ -40,12 +40,12 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
       addReferences(ajv, schema, main.$id)
       return ajv.compile(main)
     } catch (error) {
-      // Only the schema of schemas tells the place. Much that it refuses does no harm, so it is not asked before.
+      // Only meta-schema validation gives the location. Much of what it rejects is harmless, so it runs only after a failure.
       const [first] = ajv.validateSchema(main) === false ? (ajv.errors ?? []) : []
       const place = first === undefined ? '' : ` (${first.instancePath} ${first.message})`
       throw new SchemaError(
         `the JSON schema cannot be used: ${reason(error)}${place}`,
-        'Correct the schema, and give the schema of each `$ref` in `references`. Drafts before 4 are not supported.',
+        'Correct the schema, and pass the schema of each `$ref` in `references`. Drafts before 4 are not supported.',
         error,
       )
     }
@@ -59,7 +59,7 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
         return decoder(compile(reader ?? writer))
       } catch (error) {
         if (reader !== null) throw error
-        // Registries accept schemas against which nothing can be checked. Their records are JSON nevertheless.
+        // Registries accept schemas that cannot be compiled. Their records are JSON nevertheless.
         return decoder(null)
       }
     },
@@ -77,7 +77,7 @@ function regExp(pattern: string, flags: string): RegExp {
 regExp.code = 'regExp'
 
 /**
- * The name of a reference is what stands in `$ref`, which is relative to the `$id` of the schema around it. It can also be named by its own `$id`, unless that
+ * The name of a reference is the value of `$ref`, which is relative to the `$id` of the enclosing schema. It can also be named by its own `$id`, unless that
  * means another schema: files that were copied or generated often have the same one.
  */
 function addReferences(ajv: Ajv, main: Schema, mainId: string | undefined): void {
@@ -118,9 +118,9 @@ function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
   return (value) => {
     const plain = stringifyExactly(value)
     const text = plain.includes('{}') ? stringifyWithMaps(value) : plain
-    // A value such as a Date or a Map fits only as the text that it becomes.
+    // A value such as a Date or a Map is valid only in its serialized form.
     if ((text !== plain || !validate(value)) && !validate(JSON.parse(text)))
-      throw misfit('the value does not fit its', validate)
+      throw misfit('the value does not match its', validate)
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
     writePrefix(bytes, id)
     bytes.write(text, PREFIX_BYTES)
@@ -132,7 +132,7 @@ function decoder<T>(validate: ValidateFunction | null): Decoder<T> {
   return (bytes) => {
     const text = bytes.toString('utf8', PREFIX_BYTES)
     const value: unknown = JSON.parse(text)
-    if (validate !== null && !validate(value)) throw misfit('the record does not fit the', validate)
+    if (validate !== null && !validate(value)) throw misfit('the record does not match the', validate)
     return parseExactly(text, value) as T
   }
 }
@@ -147,7 +147,7 @@ function misfit(what: string, { errors }: ValidateFunction): SchemaError {
 }
 
 /**
- * Makes `multipleOf` count in decimal digits. Ajv divides doubles, for which 19.99 is no multiple of 0.01. What that division allows
+ * Makes `multipleOf` use decimal arithmetic. Ajv divides doubles, for which 19.99 is not a multiple of 0.01. What that division allows
  * remains valid, such as 35 * 0.01 = 0.35000000000000003, because producers that check in this way have written it.
  */
 function useExactMultiples(ajv: Ajv): void {

@@ -1,4 +1,4 @@
-/** Values that are loaded once. Callers that come while one is loading wait for the same promise, and a failure is not kept. */
+/** A cache of values that are loaded once. Concurrent callers share one promise, and failures are not cached. */
 export class Loaded<K, V> {
   private readonly values = new Map<K, V>()
   private readonly loading = new Map<K, Promise<V>>()
@@ -19,7 +19,7 @@ export class Loaded<K, V> {
         return loaded
       })
       .finally(() => this.loading.delete(key))
-    // An error that no caller waits for any more would end the process.
+    // An unhandled rejection would terminate the process.
     started.catch(() => {})
     this.loading.set(key, started)
     return started

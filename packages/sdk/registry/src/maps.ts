@@ -1,4 +1,4 @@
-/** A `Map` as an object with its entries, which it does not have as properties. Anything else as it is. */
+/** Converts a `Map` to an object with its entries. Other values are unchanged. */
 export function withoutMap<T>(value: T): T {
   return value instanceof Map ? (Object.fromEntries(value) as T) : value
 }

@@ -6,7 +6,7 @@ export class Misfit extends Error {
   /** From the outermost field to the innermost. */
   readonly path: (string | number)[] = []
 
-  /** The part, as messages name it. */
+  /** The path of the part, for error messages. */
   get place(): string {
     return this.path.join('.') || 'the value'
   }
@@ -22,7 +22,7 @@ function shortened(digits: string): string {
   return digits.length > 80 ? `${digits.slice(0, 80)}…` : digits
 }
 
-/** Converts the part of a value that is at a field or index. A `Misfit` in it gets this place. */
+/** Converts the part of a value that is at a field or index. A `Misfit` in it gets this path. */
 export function writeAt(write: (value: unknown) => unknown, value: unknown, at: string | number): unknown {
   try {
     return write(value)

@@ -24,14 +24,14 @@ type Compiled = Protobuf.Type | Protobuf.Enum
 const ANY = 'google.protobuf.Any'
 
 /**
- * Makes types of protobufjs from a parsed file: its own types, and the imported ones that they use. Services and custom options say nothing about the bytes of
+ * Builds protobufjs types from a parsed file: its own types, and the imported ones that they use. Services and custom options do not affect the bytes of
  * a record, so what only they use need not be known.
  */
 export class ProtobufCompiler {
   private readonly protobuf: Library
   private readonly schema: ProtoSchema
   private readonly keepCase: boolean
-  /** Features that count before those of the schema. */
+  /** Features that take precedence over those of the schema. */
   private readonly forced: Options
   private readonly root: Protobuf.Root
   /** In the order in which they were first used. */
@@ -112,7 +112,7 @@ export class ProtobufCompiler {
   /** The names of fields in values. Where two would be the same, such as those of `a_b` and `aB`, they remain as declared. */
   private names(message: Message, { file, fullName }: Declared): (field: Field) => string {
     const { camelCase } = this.protobuf.util
-    // These two are as in the types that protobufjs brings along.
+    // These two are as in the types that protobufjs bundles.
     if (fullName === 'google.protobuf.Value') return ({ name }) => camelCase(name)
     if (file === standardFile('google/protobuf/any.proto')) return ({ name }) => name
     const wanted = ({ name, group, compiledName }: Field): string => {
@@ -162,7 +162,7 @@ export class ProtobufCompiler {
     )
   }
 
-  /** Registries also accept a type without its package, so that is enough where only one type has the name. */
+  /** Registries also accept a type without its package, which is enough if only one type has the name. */
   private typeName(name: string, scope: string, place: string): string {
     const exact = this.schema.resolve(name, scope)
     const [found, other] =
@@ -178,9 +178,9 @@ function isOptions({ file }: Declared): boolean {
   return file.package === 'google.protobuf' && file.syntax !== 'proto3'
 }
 
-/** protobufjs leaves out what has this name. */
+/** protobufjs drops anything with this name. */
 function checked(name: string): string {
-  if (name === '__proto__') throw new Error('nothing may be named __proto__')
+  if (name === '__proto__') throw new Error('the name __proto__ is not allowed')
   return name
 }
 

@@ -7,7 +7,7 @@ import type { Schema } from './schemas.ts'
 
 export type Library = Omit<typeof Protobuf, 'default'>
 
-/** A message as it stands in its file. A record names it by its index, which some producers count from `least` to `most` instead. */
+/** A message and its position in its file. A record identifies it by its index, for which some producers use another value within the given range. */
 interface Declaration {
   readonly name: string
   readonly index: number
@@ -25,7 +25,7 @@ export interface ProtobufFile {
 }
 
 export interface ParseOptions {
-  /** Fields are called as in the schema, not `createdAt` for `created_at`. */
+  /** Fields keep their schema names, not `createdAt` for `created_at`. */
   readonly keepCase?: boolean
   /** Reads every file as proto3 does: text that is not UTF-8 is an error, and enums keep unknown numbers. proto2 replaces the one and drops the other. */
   readonly exact?: boolean
@@ -44,7 +44,7 @@ export function parseFile(protobuf: Library, schema: Schema, options: ParseOptio
   } catch (error) {
     throw new SchemaError(
       `the Protobuf schema cannot be used: ${reason(error)}`,
-      'Correct the schema, and give the files that it imports as `references`.',
+      'Correct the schema, and pass the files that it imports as `references`.',
       error,
     )
   }
@@ -85,12 +85,12 @@ export function indexesOf({ messages }: ProtobufFile, path: string): readonly nu
   return indexes
 }
 
-/** Gets the message indexes of a record and the bytes after them, and returns the name of its message without the package. Throws `SchemaError`. */
+/** Takes the message indexes of a record and the bytes after them, and returns the name of its message without the package. Throws `SchemaError`. */
 export type MessageFinder = (indexes: readonly number[], bytes: Uint8Array) => string
 
 /**
  * Producers count nested messages in two ways: with the hidden messages of maps and groups, as compiled files have them, or without. So the indexes mean the
- * message of `messageAt` unless the bytes contradict it, and then the only other one that they can mean and that the bytes fit.
+ * message of `messageAt` unless the bytes contradict it, and then the only other one that they can mean and that matches the bytes.
  */
 export function messageFinder(protobuf: Library, file: ProtobufFile): MessageFinder {
   const known = new Map<string, { readonly usual: string | null; readonly others: readonly string[] }>()
@@ -127,7 +127,7 @@ function possibleAt(level: readonly Declaration[], [index = 0, ...inside]: reado
     )
 }
 
-/** A field of another wire type counts as unknown. */
+/** A field of another wire type is treated as unknown. */
 function hasOnlyKnownFields(protobuf: Library, type: Protobuf.Type, bytes: Uint8Array): boolean {
   try {
     const reader = Object.assign(protobuf.Reader.create(bytes), { discardUnknown: false })

@@ -17,14 +17,14 @@ interface Long {
 
 const same = (value: unknown): unknown => value
 
-/** The value of a field that is no message and no enum. */
+/** The value of a scalar field. */
 export function scalar(type: string): Mapping {
   const unsigned = isUnsigned(type)
   if (type.endsWith('64')) return long(unsigned)
   if (type.endsWith('32')) return unsigned ? whole(0, 2 ** 32 - 1) : whole(-(2 ** 31), 2 ** 31 - 1)
   if (type === 'bytes') return bytes
   const expected = { string: 'string', bool: 'boolean' }[type] ?? 'number'
-  const shown = { string: 'text', boolean: 'true or false' }[expected] ?? 'a number'
+  const shown = { string: 'a string', boolean: 'true or false' }[expected] ?? 'a number'
   return {
     read: same,
     write: (value) => {
@@ -43,12 +43,12 @@ function whole(least: number, most: number): Mapping {
     read: same,
     write: (value) => {
       if (Number.isInteger(value) && (value as number) >= least && (value as number) <= most) return value
-      throw misfit(`a whole number from ${least} to ${most}`, value)
+      throw misfit(`an integer from ${least} to ${most}`, value)
     },
   }
 }
 
-/** 64 bits are a number where it is exact, else a bigint. */
+/** A 64-bit integer is a number if that is exact, otherwise a bigint. */
 function long(unsigned: boolean): Mapping {
   const fits = (value: bigint): boolean => (unsigned ? BigInt.asUintN(64, value) : BigInt.asIntN(64, value)) === value
   return {
@@ -63,7 +63,7 @@ function long(unsigned: boolean): Mapping {
     write: (value) => {
       if (Number.isSafeInteger(value) && (!unsigned || (value as number) >= 0)) return value
       if (typeof value !== 'bigint' || !fits(value))
-        throw misfit(`a whole number${unsigned ? ' of at least 0' : ''}, as bigint where a number is not exact`, value)
+        throw misfit(`an integer${unsigned ? ' of at least 0' : ''}, as a bigint outside the safe integer range`, value)
       return { low: Number(BigInt.asIntN(32, value)), high: Number(BigInt.asIntN(32, value >> 32n)) }
     },
   }
@@ -105,7 +105,7 @@ interface Keys {
   readonly write: (key: string) => string
 }
 
-/** protobufjs reads a key of 64 bits as eight characters, and one that its entry leaves out as `0`. It writes digits as the number that they spell. */
+/** protobufjs reads a key of 64 bits as eight characters, and one that its entry omits as `0`. It writes digits as the number that they spell. */
 export function keysOf({ util }: Library, type: string): Keys {
   if (!type.endsWith('64')) return { read: (key) => key, write: type === 'string' ? (key) => key : checkedKey(type) }
   const unsigned = isUnsigned(type)
@@ -120,7 +120,7 @@ export function keysOf({ util }: Library, type: string): Keys {
   }
 }
 
-/** protobufjs would write any other text as 0 or false. */
+/** protobufjs would write any other string as 0 or false. */
 function checkedKey(type: string): Keys['write'] {
   const { write } = scalar(type)
   return (key) => {

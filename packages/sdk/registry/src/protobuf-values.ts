@@ -7,7 +7,7 @@ import { entriesOf, enumOf, keysOf, listOf, type Mapping, mapOf, scalar } from '
 import { JSON_MESSAGES, timestamp } from './protobuf-well-known.ts'
 import { hasFields } from './values/record-value.ts'
 
-/** What the parts of messages are in a program. */
+/** How the parts of messages are represented in JavaScript. */
 export interface ProtobufForm {
   /** As the option of `parseFile`. */
   readonly exact?: boolean
@@ -58,7 +58,7 @@ interface FieldMapping extends Mapping {
   /** In values. */
   readonly names: readonly [string, ...string[]]
   readonly required: boolean
-  /** Whether the field is left out where it was not set. The others have their default then. */
+  /** Whether the field is omitted if it is unset. Other fields then have their default. */
   readonly optional: boolean
 }
 
@@ -81,7 +81,7 @@ export class MessageMappings {
     if (WRAPPER.test(type.fullName)) return wrapper(this.form.scalar((type.fields['value'] as Field).type))
     const plain = new MessageMapping(type.fullName.slice(1))
     const mapping = this.form.message(type, plain, this)
-    // Messages may contain themselves, so the mapping is known before it is complete.
+    // Messages may be recursive, so the mapping is known before it is complete.
     this.known.set(type.fullName, mapping)
     for (const field of type.fieldsArray) field.resolve()
     for (const field of type.fieldsArray) plain.add(this.field(field))
@@ -96,7 +96,7 @@ export class MessageMappings {
       return { name, names, required, optional: false, ...mapOf(one, keysOf(this.protobuf, field.keyType)) }
     const isMessage = resolvedType instanceof this.protobuf.Type
     if (!field.repeated) return { name, names, required, optional: isMessage || field.hasPresence, ...one }
-    // Schemas that were made from compiled ones have maps as lists of entries.
+    // Schemas that were generated from compiled ones have maps as lists of entries.
     const isMap = isMessage && resolvedType.getOption('map_entry') === true
     return { name, names, required, optional: false, ...(isMap ? entriesOf(one) : listOf(one)) }
   }
@@ -109,7 +109,7 @@ export class MessageMappings {
   }
 }
 
-/** `google.protobuf.StringValue` and the like are their value. */
+/** `google.protobuf.StringValue` and the like are unwrapped. */
 function wrapper({ read, write }: Mapping): Mapping {
   return {
     read: (message) => read((message as { readonly value: unknown }).value),
@@ -163,12 +163,12 @@ class MessageMapping implements Mapping {
     return message
   }
 
-  /** All fields of a message may be missing, so a misspelled one would be lost without notice. */
+  /** All fields of a message are optional, so a misspelled one would be silently lost. */
   private unknown(name: string): never {
     const near = nearestName(
       name,
       this.fields.map(({ names }) => names[0]),
     )
-    throw new Misfit(`is no field of ${this.name}${near === null ? '' : `; did you mean ${near}?`}`)
+    throw new Misfit(`is not a field of ${this.name}${near === null ? '' : `; did you mean ${near}?`}`)
   }
 }

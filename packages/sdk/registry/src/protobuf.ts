@@ -65,7 +65,7 @@ function encoder<T>(protobuf: Library, file: ProtobufFile, path: string, id: num
     } catch (error) {
       const part = error instanceof Misfit ? `${error.place} ` : ''
       throw new SchemaError(
-        `the value does not fit the message ${file.prefix}${path}: ${part}${reason(error)}`,
+        `the value does not match the message ${file.prefix}${path}: ${part}${reason(error)}`,
         'Correct the value, or change the schema.',
         error,
       )
@@ -99,7 +99,7 @@ function decoder<T>(
       return target.mapping.read(target.type.decode(content)) as T
     } catch (error) {
       throw new SchemaError(
-        `the bytes are no ${target.type.fullName.slice(1)}: ${reason(error)}`,
+        `the bytes are not a valid ${target.type.fullName.slice(1)}: ${reason(error)}`,
         'Check the producer of this record.',
         error,
       )
@@ -107,11 +107,11 @@ function decoder<T>(
   }
 }
 
-/** The bytes of a message can be read as any other one, with senseless results. So the record's message must be the expected one. */
+/** The bytes of a message can be decoded as any other one, with meaningless results. So the record's message must be the expected one. */
 function checkedPath(path: string, written: ProtobufFile, read: ProtobufFile, expected: string | null): string {
   if (path === (expected ?? path) && indexesOf(read, path) !== null) return path
   throw new SchemaError(
     `the record is a ${written.prefix}${path}, not a ${read.prefix}${expected ?? chosenMessage(read, undefined)}`,
-    'Choose another `message`, or leave it and `schema` out to read all messages of the topic.',
+    'Choose another `message`, or omit it and `schema` to read all messages of the topic.',
   )
 }

@@ -35,7 +35,7 @@ export interface CompatibilityOptions {
   readonly version?: number | 'latest'
 }
 
-/** What a compatible change can break all the same, such as another scale of a decimal. */
+/** A risk of a change that is nevertheless compatible, such as a different decimal scale. */
 export interface SchemaWarning {
   /** Such as `DECIMAL_SCALE_CHANGED`. */
   readonly type: string
@@ -44,14 +44,14 @@ export interface SchemaWarning {
 }
 
 export interface DeleteOptions {
-  /** Also removes the schema itself, so that its records cannot be read any more. It must be deleted without this option before. */
+  /** Also removes the schema itself, so that its records cannot be read any more. It must first be soft-deleted, without this option. */
   readonly permanent?: boolean
 }
 
 const NO_SUBJECT = 40401
 const NO_VERSION = 40402
 
-/** Administers subjects and their versions. All functions throw `RegistryError` if the registry refuses. */
+/** Administers subjects and their versions. All functions throw `RegistryError` if the registry returns an error. */
 export class RegistryAdmin {
   private readonly http: RegistryHttp
   private readonly schemas: Schemas
@@ -90,7 +90,7 @@ export class RegistryAdmin {
     return [...latest.values()].toSorted(bySubject)
   }
 
-  /** Null if the registry has no such list, as Redpanda's. */
+  /** Null if the registry lacks this endpoint, as Redpanda's does. */
   private latestFrom(offset: number): Promise<readonly Stored[] | null> {
     const path = `/schemas?latestOnly=true&offset=${offset}`
     return this.http.request<readonly Stored[]>('cannot list the schemas', 'GET', path).catch((error: unknown) => {
@@ -105,13 +105,13 @@ export class RegistryAdmin {
     return found.toSorted(bySubject)
   }
 
-  /** The schema that a record names by its id or GUID, with the schemas that it uses. It is read once. The id is one of the context of `subject`. */
+  /** The schema with this id or GUID, with its references. The result is cached. The id is resolved in the context of `subject`. */
   schemaWithId(id: number | string, subject?: string): Promise<Schema> {
     return this.schemas.withId(id, subject)
   }
 
   /**
-   * Throws `SchemaError` with the reason if the formats cannot use a schema. Registries accept some that no program can, such as a .proto file with an unknown
+   * Throws `SchemaError` with the reason if the formats cannot use a schema. Registries accept some that no client can use, such as a .proto file with an unknown
    * type. Nothing is registered.
    */
   async checkUsable(given: SchemaToRegister): Promise<void> {
@@ -126,7 +126,7 @@ export class RegistryAdmin {
     return this.http.request(`cannot list the versions with schema ${id}`, 'GET', `/schemas/ids/${id}/versions`)
   }
 
-  /** Returns the id of the schema, also if it was registered already. */
+  /** Returns the id of the schema, even if it was already registered. */
   register(subject: string, schema: SchemaToRegister): Promise<number> {
     return this.schemas.idOf(subject, typed(schema), true)
   }
@@ -142,7 +142,7 @@ export class RegistryAdmin {
 
   /**
    * Whether the schema is compatible with the latest one of the subject, or with another version; the first one of a subject always is.
-   * `problems` says why not, in the words of the registry. Millrace's registry adds `warnings` if a compatible change can still do harm.
+   * `problems` has the registry's reasons if it is not. Millrace's registry adds `warnings` if a compatible change can still do harm.
    */
   async checkCompatibility(
     subject: string,
@@ -162,7 +162,7 @@ export class RegistryAdmin {
         body,
       )
       .catch((error: unknown) => {
-        // Confluent's registry takes the first schema of a subject for compatible, Karapace finds nothing to compare it with.
+        // Confluent's registry treats the first schema of a subject as compatible; Karapace finds nothing to compare it with.
         const code = error instanceof RegistryError ? error.code : null
         if (code === NO_SUBJECT || (code === NO_VERSION && version === 'latest'))
           return { is_compatible: true, messages: [] }
@@ -172,7 +172,7 @@ export class RegistryAdmin {
     return { compatible: answer.is_compatible, problems: answer.messages ?? [], ...warnings }
   }
 
-  /** The level of a subject, or the one of all subjects that have none. */
+  /** The compatibility level of a subject, or the global default. */
   async compatibility(subject?: string): Promise<CompatibilityLevel> {
     const end = subject === undefined ? '' : `/${encodeURIComponent(subject)}?defaultToGlobal=true`
     const what = 'cannot read the compatibility level'

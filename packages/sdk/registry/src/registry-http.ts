@@ -4,22 +4,22 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isForbidden, isTemporary, reason, RegistryError } from './errors.ts'
 import { type HttpAnswer, httpRequest } from './http-request.ts'
 
-/** A user with a password, or a token, which a function may fetch anew for each request. */
+/** A user name and password, or a token, which a function can supply for each request. */
 export type RegistryAuth =
   | { readonly username: string; readonly password: string }
   | { readonly token: string | (() => string | Promise<string>) }
 
 export interface ConnectionOptions {
-  /** The address of the registry, or several of one cluster, which are tried in turn. They may have a path, a user and a password. */
+  /** The URL of the registry, or several URLs of one cluster, which are tried in turn. They may include a path, a user and a password. */
   readonly url: string | readonly string[]
   readonly auth?: RegistryAuth
-  /** Whom to trust and how to identify the program on https, as for `createClient`. Default: the authorities that Node knows. */
+  /** The trusted CAs and the client certificate for HTTPS, as for `createClient`. Default: Node's default CAs. */
   readonly tls?: TlsOptions
   /** Additional headers of each request. */
   readonly headers?: Readonly<Record<string, string>>
-  /** How long one request may take, and so may the function that fetches its token. Default 10 s. */
+  /** The timeout of a request, and of the function that fetches its token. Default 10 s. */
   readonly requestTimeoutMs?: number
-  /** How often all addresses are tried again after a temporary failure. Default 3. */
+  /** How many times all URLs are retried after a retriable failure. Default 3. */
   readonly retries?: number
 }
 
@@ -31,11 +31,11 @@ interface Server {
 const PAUSE_MS = { first: 100, longest: Infinity, spread: 1 }
 const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
 
-/** The registry's HTTP API. A temporary failure leads to the next address; after the last one there is a pause. */
+/** The registry's HTTP API. After a retriable failure the next URL is tried, with a backoff after the last one. */
 export class RegistryHttp {
   private readonly servers: readonly Server[]
   private readonly options: ConnectionOptions
-  /** The server that answered last. */
+  /** The server that responded last. */
   private preferred = 0
 
   constructor(options: ConnectionOptions) {
@@ -45,7 +45,7 @@ export class RegistryHttp {
   }
 
   /**
-   * `what` begins the message of an error, such as `cannot read schema 7`. With `member`, only the registry's own word counts, not that of a proxy before it:
+   * `what` is the prefix of an error message, such as `cannot read schema 7`. With `member`, only a response from the registry itself is trusted, not one from a proxy:
    * an answer with this member, or a 404 with an error code.
    */
   async request<T>(what: string, method: string, path: string, body?: unknown, member?: 'id' | 'schema'): Promise<T> {
@@ -106,7 +106,7 @@ export class RegistryHttp {
   }
 }
 
-/** All who need a schema wait for the same request, so a token that never comes would stop them for good. */
+/** All callers that need a schema share one request, so a token that never arrives would block them forever. */
 async function tokenInTime(token: () => string | Promise<string>, what: string, timeoutMs: number): Promise<string> {
   const late = Promise.withResolvers<never>()
   const timer = setTimeout(() => {
@@ -124,7 +124,7 @@ async function tokenInTime(token: () => string | Promise<string>, what: string, 
 function parseServer(text: string): Server {
   const url = URL.parse(text)
   if (url === null || !/^https?:$/.test(url.protocol))
-    throw new MillraceError('CONFIG_INVALID', `schemaRegistry: url ${JSON.stringify(text)} is not an http address`, {
+    throw new MillraceError('CONFIG_INVALID', `schemaRegistry: url ${JSON.stringify(text)} is not an HTTP URL`, {
       fix: 'Write it as http://127.0.0.1:8081.',
     })
   const login = loginInUrl(url)
@@ -140,7 +140,7 @@ function basic(login: string): string {
 
 function unreachable(server: Server, what: string, timeoutMs: number, error: unknown): MillraceError {
   if ((error as Error).name === 'TimeoutError')
-    return new MillraceError('TIMED_OUT', `${what}: ${server.base} did not answer within ${timeoutMs} ms`, {
+    return new MillraceError('TIMED_OUT', `${what}: ${server.base} did not respond within ${timeoutMs} ms`, {
       retriable: true,
       fix: 'Check the registry, or raise requestTimeoutMs.',
       cause: error,
@@ -150,7 +150,7 @@ function unreachable(server: Server, what: string, timeoutMs: number, error: unk
   const why = cause === undefined ? reason(error) : ((cause as { code?: string }).code ?? reason(cause))
   return new MillraceError('UNREACHABLE', `${what}: cannot reach the schema registry at ${server.base}: ${why}`, {
     retriable: true,
-    fix: 'Check that the registry is running and that `url` is its address.',
+    fix: 'Check that the registry is running and that `url` is correct.',
     cause: error,
   })
 }
@@ -169,7 +169,7 @@ function parsed(what: string, server: Server, { status, text }: HttpAnswer, memb
   if (isOk || isOfProxy || (message === undefined && !isTemporary(status) && !isForbidden(status)))
     throw new MillraceError('PROTOCOL_VIOLATION', `${what}: ${server.base} is not a schema registry`, {
       retriable: true,
-      fix: 'Check `url`: some registries serve this API below a path, such as /apis/ccompat/v6. If it redirects, as from http to https, give the new address.',
+      fix: 'Check `url`: some registries serve this API under a path, such as /apis/ccompat/v6. If it redirects, as from http to https, use the new URL.',
     })
   throw new RegistryError(what, status, code ?? status, message ?? `status ${status}`)
 }

@@ -16,8 +16,8 @@ export type SubjectNameStrategy =
 
 export interface SchemaFormatOptions {
   /**
-   * What is written, and what the program wants to read. Default: a producer uses the schema that is the latest one of the subject when it sends
-   * its first record, a consumer the one of each record.
+   * The writer schema of a producer, and the reader schema of a consumer. Default: a producer uses the subject's latest schema at the time it sends
+   * its first record; a consumer uses the schema of each record.
    */
   readonly schema?: string | object
   /** Schemas that `schema` uses. */
@@ -26,21 +26,21 @@ export interface SchemaFormatOptions {
   readonly register?: boolean
   /** Write with the registered schema that has this id. */
   readonly id?: number
-  /** Default: the one of the registry. */
+  /** Default: the strategy passed to `schemaRegistry`. */
   readonly subjectNameStrategy?: SubjectNameStrategy
 }
 
 /** Returns the whole record part: the schema's id and the value. */
 export type Encoder<T> = (value: T) => Uint8Array
-/** Gets the whole record part. */
+/** Takes the whole record part. */
 export type Decoder<T> = (bytes: Buffer) => T
 
-/** One of the languages in which schemas are written, with its library. */
+/** A schema language, with its library. */
 export interface SchemaLanguage<T> {
   /** The full name of what the schema describes, for the name of its subject. */
   recordName(schema: Schema): string | null
   encoder(schema: Schema, id: number): Encoder<T>
-  /** `reader` is the schema that the program expects, if it gave one. */
+  /** `reader` is the schema that the program expects, if it specified one. */
   decoder(writer: Schema, reader: Schema | null): Decoder<T>
 }
 
@@ -155,7 +155,7 @@ export class SchemaFormat<T> implements Format<T> {
     return this.ownSubject(context, needsName ? await this.recordName(given, context) : null)
   }
 
-  /** What a function names, as only that can add a context. Empty without one, and if it throws: it may need a name that only producers know. */
+  /** The subject that a strategy function returns, as only a function can add a context. Empty without one, or if it throws: it may need a name that only producers know. */
   private ownSubject(context: FormatContext, recordName: string | null): string {
     const strategy = this.options.subjectNameStrategy
     try {
@@ -177,7 +177,7 @@ export class SchemaFormat<T> implements Format<T> {
     if (recordName !== null) return strategy === 'record' ? recordName : `${context.topic}-${recordName}`
     throw new SchemaError(
       `the subject name strategy "${strategy}" needs the name of the record, and the ${context.part}s of ${context.topic} have none`,
-      'Give `schema`, with a name (`title` in a JSON schema), or use the strategy "topic".',
+      'Pass `schema` with a name (`title` in a JSON schema), or use the strategy "topic".',
     )
   }
 
@@ -191,7 +191,7 @@ export class SchemaFormat<T> implements Format<T> {
   }
 }
 
-/** For a caller that may never look at the promise. */
+/** For a caller that may never await the promise. */
 function settled(loading: Promise<unknown>): Promise<void> {
   const done = loading.then(() => {})
   done.catch(() => {})
@@ -201,6 +201,6 @@ function settled(loading: Promise<unknown>): Promise<void> {
 function notLoaded(what: string, method: string): SchemaError {
   return new SchemaError(
     `${what} is not loaded`,
-    `Wait for ${method}() first; the client's producers and consumers do.`,
+    `Await ${method}() first; the client's producers and consumers do.`,
   )
 }

@@ -65,7 +65,7 @@ export class SchemaRegistry {
     return new SchemaFormat<T>(this.schemas, 'PROTOBUF', this.withStrategy(options), () => loadProtobuf<T>(options))
   }
 
-  /** JSON that is checked against a JSON schema. Without a type parameter the type follows from a schema that is a literal. */
+  /** JSON that is validated against a JSON schema. Without a type parameter the type follows from a schema that is a literal. */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- as for Avro
   json<const S extends { readonly type: string }, _Inferred extends true>(
     options: SchemaFormatOptions & { readonly schema: S },
@@ -78,14 +78,14 @@ export class SchemaRegistry {
 
   /**
    * The values of all languages as JSON text, for tools that show and write any record. Each record is decoded by its own schema; without `type` and
-   * `schema`, records are written with the latest schema of their subject. Bytes are `{"base64": "…"}`, dates and times text with all their digits.
+   * `schema`, records are written with the latest schema of their subject. Bytes are `{"base64": "…"}`, dates and times are strings with full precision.
    */
   jsonText(options: JsonTextOptions = {}): Format<string> {
     check('registry.jsonText', JSON_TEXT_OPTIONS, options)
     return this.exactFormat(options, async () => (await import('./json-text/json-text.ts')).loadJsonText)
   }
 
-  /** The values of which `jsonText()` has the text, for tools that compare them: with `Decimal`, `Instant`, bigints and bytes. */
+  /** The same values as `jsonText()`, but typed, for tools that compare them: with `Decimal`, `Instant`, bigints and bytes. */
   values(options: JsonTextOptions = {}): Format<RecordValue> {
     check('registry.values', JSON_TEXT_OPTIONS, options)
     return this.exactFormat(options, async () => (await import('./json-text/json-text.ts')).loadValues)

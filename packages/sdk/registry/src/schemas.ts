@@ -8,7 +8,7 @@ export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON'
 /** A schema that another one uses, under the name that it has there: the full name of an Avro type, the path of an imported .proto file, or the URI of a `$ref`. */
 export interface SchemaReference {
   readonly name: string
-  /** Where the registry keeps it. Default: `name`. */
+  /** Its subject. Default: `name`. */
   readonly subject?: string
   /** Default: the latest. */
   readonly version?: number
@@ -30,14 +30,14 @@ export interface NewSchema {
   readonly references?: readonly SchemaReference[] | undefined
 }
 
-/** The place of a schema in the registry. */
+/** The subject and version of a schema. */
 export interface Pin {
   readonly name: string
   readonly subject: string
   readonly version: number
 }
 
-/** A schema as the registry returns it. Avro's type is left out. */
+/** A schema as the registry returns it. The type is omitted for Avro. */
 export interface Stored {
   readonly id: number
   readonly subject: string
@@ -47,7 +47,7 @@ export interface Stored {
   readonly references?: readonly Pin[] | null
 }
 
-/** Reads and registers schemas. What an id means is kept, because it never changes. Versions are not: a subject that was deleted begins at 1 again. */
+/** Reads and registers schemas. Ids are cached, because they never change. Versions are not: a deleted subject restarts at 1. */
 export class Schemas {
   private readonly http: RegistryHttp
   private readonly byId = new Loaded<string, Schema>()
@@ -56,7 +56,7 @@ export class Schemas {
     this.http = http
   }
 
-  /** Each context has ids of its own: `subject` says which is meant. A GUID may be of any. */
+  /** Each context has its own ids: `subject` selects the context. A GUID can belong to any context. */
   withId(id: SchemaKey, subject = ''): Promise<Schema> {
     const context = typeof id === 'number' ? contextOf(subject) : ''
     return this.byId.load(`${context}${id}`, async () => {
@@ -91,7 +91,7 @@ export class Schemas {
     return this.http.request<Stored>(what, 'POST', `/subjects/${encodeURIComponent(subject)}`, body, 'id')
   }
 
-  /** The schema of the subject `owner` with a version for each reference that means the latest one, which may be another at the next request. */
+  /** The schema of the subject `owner`, with each reference to the latest version pinned, because that may change before the next request. */
   async pinned(schema: NewSchema, owner: string): Promise<NewSchema> {
     const pin = (references: readonly SchemaReference[] | undefined, owner: string): Promise<SchemaReference[]> =>
       Promise.all(
@@ -116,7 +116,7 @@ export class Schemas {
     return { type, text: textOf(schema), references: await Promise.all(resolved) }
   }
 
-  /** The body of a request that registers a schema or asks about it. */
+  /** The body of a request that registers a schema or looks it up. */
   async request(owner: string, { type, schema, references = [] }: NewSchema, register: boolean): Promise<object> {
     const pins: Pin[] = []
     for (const reference of references) pins.push(await this.pin(owner, type, reference, register))
@@ -164,12 +164,12 @@ export class Schemas {
   }
 }
 
-/** `:.eu:` of the subject `:.eu:orders`; empty for one in the context of the registry's address. */
+/** `:.eu:` of the subject `:.eu:orders`; empty for one in the context of the registry URL. */
 function contextOf(subject: string): string {
   return /^:\.[^:]*:/.exec(subject)?.[0] ?? ''
 }
 
-/** A reference without a context means that of the subject that has it. */
+/** A reference without a context inherits the context of the referencing subject. */
 function beside(owner: string, subject: string): string {
   return contextOf(subject) === '' ? contextOf(owner) + subject : subject
 }
@@ -191,7 +191,7 @@ function linked(root: Stored, owner: string, versions: ReadonlyMap<string, Store
       if (schema !== null) return { name, schema }
       throw new SchemaError(
         `${key} refers to itself through its references`,
-        'Check whether one of their subjects was deleted permanently and created again.',
+        'Check whether one of their subjects was deleted permanently and recreated.',
       )
     })
     return { type: stored.schemaType ?? 'AVRO', text: stored.schema, references }

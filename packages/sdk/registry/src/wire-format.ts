@@ -1,24 +1,24 @@
 import type { FormatContext } from '@millrace/client'
 import { SchemaError } from './errors.ts'
 
-// Confluent's wire format: a zero, the id of the schema in four bytes, then the value. Protobuf has the position of the message in between.
+// Confluent's wire format: the magic byte 0, the 4-byte schema id, then the value. Protobuf has the message indexes in between.
 const MAGIC = 0
-/** The length of the zero and the id. */
+/** The length of the magic byte and the id. */
 export const PREFIX_BYTES = 5
 
-/** A header may have all that instead, usually with a one and the GUID of the schema in place of the zero and the id. The record then has only the value. */
+/** A header may carry this instead, usually with the magic byte 1 and the schema's GUID. The record then has only the value. */
 export const SCHEMA_HEADERS = { key: '__key_schema_id', value: '__value_schema_id' } as const
 const MAGIC_OF_GUID = 1
 const GUID_PREFIX_BYTES = 17
 
 const MAX_INDEXES = 1_000
 
-/** How a record names its schema: by the id, or by the GUID. */
+/** How a record identifies its schema: by the id, or by the GUID. */
 export type SchemaKey = number | string
 
 type Place = Pick<FormatContext, 'part' | 'headers'>
 
-/** Writes the zero and the id of the schema to the beginning of a record. */
+/** Writes the magic byte and the schema id at the start of a record. */
 export function writePrefix(bytes: Buffer, id: number): void {
   bytes[0] = MAGIC
   bytes.writeUInt32BE(id, 1)
@@ -37,7 +37,7 @@ function withoutId(bytes: Buffer): SchemaError {
   )
 }
 
-/** The schema that a key or value names, in a header or else in its first bytes; null if it names none. Numbers as keys also begin with zeros, and no schema has the id 0. */
+/** The schema id of a key or value, from a header or else its first bytes; null if it has none. Numeric keys also begin with zeros, and no schema has the id 0. */
 export function schemaKeyOf(bytes: Uint8Array, place: Place): SchemaKey | null {
   const header = headerOf(place)
   if (header !== null) return header.key
@@ -46,7 +46,7 @@ export function schemaKeyOf(bytes: Uint8Array, place: Place): SchemaKey | null {
   return id === 0 ? null : id
 }
 
-/** The schema that a key or value names, and its bytes as they are where no header is used: after five bytes of prefix. Throws if it names none. */
+/** The schema id of a key or value, and its bytes in the header-less layout, with a five-byte prefix. Throws if it has no schema id. */
 export function framed(bytes: Uint8Array, place: Place): { readonly key: SchemaKey; readonly bytes: Buffer } {
   const buffer = asBuffer(bytes)
   const header = headerOf(place)
@@ -57,7 +57,7 @@ export function framed(bytes: Uint8Array, place: Place): { readonly key: SchemaK
   return { key, bytes: buffer }
 }
 
-/** The last header of its name counts, as in Confluent's deserializers. */
+/** The last header with that name wins, as in Confluent's deserializers. */
 function headerOf({ part, headers }: Place): { readonly key: SchemaKey; readonly indexes: Buffer } | null {
   const value = headers?.findLast(({ key }) => key === SCHEMA_HEADERS[part])?.value ?? null
   if (value === null) return null
@@ -104,7 +104,7 @@ export function readMessageIndexes(bytes: Buffer): { readonly indexes: readonly 
   if (count < 0 || count > MAX_INDEXES || indexes.some((index) => index < 0))
     throw new SchemaError(
       'the bytes have no valid message indexes after the schema id',
-      'Check the producer: some clients leave the message indexes of Protobuf out.',
+      'Check the producer: some clients omit the Protobuf message indexes.',
     )
   return { indexes, end: at }
 }

@@ -3,7 +3,7 @@ import { checkLength, checkNesting, InvalidSchema } from './limits.ts'
 /** `JSON.rawJSON` and the source of a number, which TypeScript does not know yet. */
 const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => object }
 
-/** Text in quotes, or one character of the structure. Only for JSON that was parsed before: where a quote is missing, the search would take very long. */
+/** A string or a structural character. Only for JSON that is known to be valid: with a missing quote, matching would take very long. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]/g
 
 /** Parses JSON. `numbers` may keep what a number would lose. */
@@ -22,7 +22,7 @@ export function parseJson(text: string, numbers?: (source: string, value: number
   }
 }
 
-/** Text in quotes or a comment. Each may lack its end, so that the search stays linear. */
+/** A string or a comment. Each may be unterminated, so that matching stays linear. */
 const TEXT_OR_COMMENT = /"[^"\\]*(?:\\[^][^"\\]*)*"?|\/\*(?:[^]*?\*\/|[^]*)|\/\/[^\n]*/g
 
 /** Avro for Java allows comments in its schemas, and many files begin with one about the licence. */
@@ -39,7 +39,7 @@ function nestingOf(json: string): number {
   return most
 }
 
-/** JSON that was parsed before, without white space. Members keep their order, and numbers their digits, which objects of JavaScript would change. */
+/** Strips the white space from valid JSON. Members keep their order, and numbers their digits, which objects of JavaScript would change. */
 export function compactJson(text: string): string {
   return text.replaceAll(/"[^"\\]*(?:\\.[^"\\]*)*"|\s+/g, (token) =>
     token.startsWith('"') ? (token.includes('\\') ? JSON.stringify(JSON.parse(token)) : token) : '',
@@ -58,7 +58,7 @@ export function normalizedJson(text: string): string {
   return sortedJson(parseJson(text, exact))
 }
 
-/** Without sign, point and exponent, and without the zeros at both ends. */
+/** Without sign, point and exponent, and without leading and trailing zeros. */
 function digitsOf(number: string): string {
   return /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*/i, '').replace('.', ''))?.[0] ?? ''
 }
@@ -80,7 +80,7 @@ export function parseExactJson(text: string): unknown {
   return /\d{16}/.test(text) ? parseJson(text, exactInteger) : parseJson(text)
 }
 
-/** The value of a number that kept its digits, a bigint for an integer; other values as they are. */
+/** The value of a number that kept its digits, a bigint for an integer; other values are unchanged. */
 export function integerOf(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || !isExact(value)) return value
   const { rawJSON: digits } = value as { readonly rawJSON: string }

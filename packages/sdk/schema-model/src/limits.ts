@@ -12,9 +12,9 @@ export class InvalidSchema extends Error {
 
 // Any client may send a schema, so these limits keep one request from blocking the node. They are far above what programs use.
 
-/** The size of the largest record that brokers take by default, so that larger schemas could not be stored. */
+/** The brokers' default maximum record size: larger schemas could not be stored. */
 const MAX_CHARACTERS = 1_048_576
-/** Brackets within brackets. Parsers and comparisons call themselves for each. */
+/** The maximum nesting depth. Parsers and comparisons recurse for each level. */
 const MAX_NESTING = 500
 const MAX_REFERENCES = 1000
 const MAX_IN_REFERENCES = 4 * MAX_CHARACTERS
@@ -49,7 +49,7 @@ export function allReferences(references: readonly ResolvedReference[]): readonl
     characters += reference.schema.length
     if (characters > MAX_IN_REFERENCES)
       throw new InvalidSchema(`the references of the schema have more than ${MAX_IN_REFERENCES} characters together`)
-    // Added before its own references, so that the search also ends if files refer to each other in a circle.
+    // Added before its own references, so that the search terminates even if references form a cycle.
     found.set(reference.name, null)
     for (const needed of reference.references) add(needed, depth + 1)
     found.delete(reference.name)

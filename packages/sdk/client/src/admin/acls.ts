@@ -8,7 +8,7 @@ import { all, changed, outcomeOf } from './outcomes.ts'
 
 const { listOf, objectOf, oneOf, optional, text } = argument
 
-// The position of a name is its code in the protocol. 0 is an unknown value.
+// The index of a name is its code in the protocol. 0 is an unknown value.
 const RESOURCES = [
   'unknown',
   'any',
@@ -40,17 +40,17 @@ const OPERATIONS = [
 ] as const
 const PERMISSIONS = ['unknown', 'any', 'deny', 'allow'] as const
 
-/** `unknown` stands for a value of a newer broker. */
+/** `unknown` is a value from a newer broker. */
 type NamedIn<Names extends readonly string[]> = Exclude<Names[number], 'any' | 'match'>
 
-/** A rule that allows or denies an operation. */
+/** An ACL, which allows or denies an operation. */
 export interface Acl {
   readonly resourceType: NamedIn<typeof RESOURCES>
   /** `*` for all resources of the type; `kafka-cluster` for the cluster. */
   readonly resourceName: string
-  /** Whether `resourceName` is the whole name of a resource or how it begins. */
+  /** Whether `resourceName` is the full name of a resource or a prefix. */
   readonly patternType: NamedIn<typeof PATTERNS>
-  /** For example `User:ann`; `User:*` for everybody. */
+  /** For example `User:ann`; `User:*` for all users. */
   readonly principal: string
   /** The address of the client; `*` for all. */
   readonly host: string
@@ -58,7 +58,7 @@ export interface Acl {
   readonly permission: NamedIn<typeof PERMISSIONS>
 }
 
-/** A rule to be created. */
+/** An ACL to create. */
 export interface NewAcl extends Omit<Acl, 'patternType' | 'host' | 'permission'> {
   /** Default `literal`. */
   readonly patternType?: Acl['patternType']
@@ -68,14 +68,14 @@ export interface NewAcl extends Omit<Acl, 'patternType' | 'host' | 'permission'>
   readonly permission?: Acl['permission']
 }
 
-/** Selects the rules that have all of these values. */
+/** Selects the ACLs that match all of these values. */
 export interface AclFilter extends Partial<Omit<Acl, 'resourceType' | 'patternType'>> {
   readonly resourceType?: Acl['resourceType'] | 'any'
-  /** `match`: all rules that affect the resource `resourceName`, whatever their pattern. */
+  /** `match`: all ACLs that apply to the resource `resourceName`, whatever their pattern type. */
   readonly patternType?: Acl['patternType'] | 'any' | 'match'
 }
 
-/** Lists, creates and deletes the rules that say who may do what. Clusters without an authorizer refuse with SECURITY_DISABLED. */
+/** Lists, creates and deletes ACLs. On a cluster without an authorizer, calls fail with SECURITY_DISABLED. */
 export class AclAdmin {
   private readonly calls: AdminCalls
 
@@ -83,7 +83,7 @@ export class AclAdmin {
     this.calls = calls
   }
 
-  /** The rules that match a filter, or all. */
+  /** The ACLs that match a filter, or all ACLs. */
   async list(filter: AclFilter = {}, options: CallOptions = {}): Promise<readonly Acl[]> {
     check('admin.acls.list', ACLS.list, { filter, options })
     return this.calls.run(options, (call) =>
@@ -95,7 +95,7 @@ export class AclAdmin {
     )
   }
 
-  /** Creates rules; one that exists already is no error. Rejects with `BatchError` if a rule is refused. */
+  /** Creates ACLs; an existing one is not an error. Rejects with `BatchError` if any ACL fails. */
   async create(acls: readonly NewAcl[], options: CallOptions = {}): Promise<void> {
     check('admin.acls.create', ACLS.create, { acls, options })
     const outcomes = await this.calls.run(options, (call) =>
@@ -107,7 +107,7 @@ export class AclAdmin {
     all('ACLs', outcomes)
   }
 
-  /** Deletes the rules that match any of the filters, and returns them for each filter. Rejects with `BatchError` if a filter is refused. */
+  /** Deletes the ACLs that match any of the filters, and returns them per filter. Rejects with `BatchError` if any filter fails. */
   async delete(filters: readonly AclFilter[], options: CallOptions = {}): Promise<readonly (readonly Acl[])[]> {
     check('admin.acls.delete', ACLS.delete, { filters, options })
     const outcomes = await this.calls.run(options, (call) =>
@@ -206,12 +206,12 @@ const filterFields = {
 }
 const filter = objectOf<AclFilter>('a filter', filterFields)
 const strictFilter = objectOf<AclFilter>('a filter', filterFields, notIgnored(/./, Object.keys(fields).join(', ')))
-/** A filter without values would delete all ACLs, which is seldom what a program means. */
+/** An empty filter would delete all ACLs, which is rarely intended. */
 const narrowFilter: argument.Kind = {
   ...filter,
   expected: "a filter with at least one value; { resourceType: 'any' } selects all ACLs",
   fits: (value) => filter.fits(value) && Object.values(value as object).some((one) => one !== undefined),
-  // An unknown name may stand for a missing value.
+  // An unknown property may be a misspelling of a missing one.
   parts: (value, at) => (Object.keys(fields).every((name) => name in value) ? filter : strictFilter).parts?.(value, at),
 }
 

@@ -52,24 +52,24 @@ import { TransactionAdmin } from './transactions.ts'
 
 /**
  * Describes and changes a cluster. Calls are retried within the client's `retryTimeoutMs`, for example when the controller changes; the last argument of
- * each can have `signal` and `timeoutMs`. They reject with `KafkaError` if a broker refuses the request, and with `TimeoutError` if no broker answers. If
- * the answer to a change was lost and the repeated request finds it done, the call succeeds. A call with several items rejects with `BatchError` if some
- * are refused; it has the results of the others.
+ * each accepts `signal` and `timeoutMs`. They reject with `KafkaError` if a broker returns an error, and with `TimeoutError` if no broker responds. If
+ * the response to a change was lost and the retry finds the change applied, the call succeeds. A call with several items rejects with `BatchError` if some
+ * of them fail; the error holds the results of the others.
  */
 export class Admin {
   /** Lists, describes, changes and deletes consumer groups. */
   readonly groups: GroupAdmin
-  /** Settings of topics, brokers, groups and others. */
+  /** Configuration of topics, brokers, groups and other resources. */
   readonly configs: ConfigAdmin
-  /** Who may do what. */
+  /** Access control lists (ACLs). */
   readonly acls: AclAdmin
-  /** How much clients may send and read. */
+  /** Client quotas. */
   readonly quotas: QuotaAdmin
-  /** Passwords of users who log in with SCRAM. */
+  /** SCRAM credentials of users. */
   readonly scram: ScramAdmin
   /** Versions of the cluster's features. */
   readonly features: FeatureAdmin
-  /** The controllers that store the metadata. */
+  /** The controller quorum, which stores the metadata. */
   readonly quorum: QuorumAdmin
   /** The directories in which brokers store their logs. */
   readonly logDirs: LogDirAdmin
@@ -91,7 +91,7 @@ export class Admin {
     this.transactions = new TransactionAdmin(this.calls)
   }
 
-  /** Resolves when all brokers know the topic and its leaders, at the latest five seconds after its creation. */
+  /** Resolves when all brokers know the topic and its leaders, at most five seconds after its creation. */
   async createTopic(topic: NewTopic, options: ChangeOptions = {}): Promise<void> {
     check('admin.createTopic', ADMIN.createTopic, { topic, options })
     only(await this.calls.run(options, (call) => createTopics(call, [topic], options.validateOnly)))
@@ -115,7 +115,7 @@ export class Admin {
     all('topics', await this.calls.run(options, (call) => deleteTopics(call, topics)))
   }
 
-  /** Raises the number of partitions to `total`. Afterwards a key may belong to another partition than before. */
+  /** Increases the number of partitions to `total`. Afterwards a key may map to a different partition. */
   async createPartitions(name: string, total: number, options: NewPartitionsOptions = {}): Promise<void> {
     check('admin.createPartitions', ADMIN.createPartitions, { name, total, options })
     only(await this.calls.run(options, (call) => createPartitions(call, name, { ...options, total })))
@@ -129,8 +129,8 @@ export class Admin {
   }
 
   /**
-   * All topics as `listTopics`, in pages of about 2,000 partitions, so that a large cluster does not hold up the event loop. Brokers before Kafka 3.8
-   * answer with a single page. The options limit the call for each page.
+   * Like `listTopics`, but in pages of about 2,000 partitions, so that a large cluster does not block the event loop. Brokers before Kafka 3.8
+   * return a single page. The options apply to each page.
    */
   async *topicPages(options: CallOptions = {}): AsyncGenerator<readonly TopicMetadata[], void, undefined> {
     check('admin.topicPages', ADMIN.topicPages, { options })
@@ -149,15 +149,15 @@ export class Admin {
     return only(await this.calls.run(options, (call) => describeTopics(call, [topic])))
   }
 
-  /** `describeTopic` for several topics, in their order. */
+  /** `describeTopic` for several topics, in input order. */
   async describeTopics(topics: readonly TopicRef[], options: CallOptions = {}): Promise<readonly TopicMetadata[]> {
     check('admin.describeTopics', ADMIN.describeTopics, { topics, options })
     return all('topics', await this.calls.run(options, (call) => describeTopics(call, topics)))
   }
 
   /**
-   * Moves partitions to other brokers, or cancels such moves (KIP-455). Resolves when the controller has accepted the moves, not when the data is
-   * copied: use `reassignments` to see that. Rejects with the error of the first refused partition; the moves of other partitions may have begun.
+   * Reassigns partitions to other brokers, or cancels reassignments (KIP-455). Resolves when the controller has accepted them, not when the data is
+   * copied: use `reassignments` to track that. Rejects with the error of the first failed partition; other partitions' reassignments may have started.
    */
   async reassign(topic: string, moves: readonly PartitionMove[], options: CallOptions = {}): Promise<void> {
     check('admin.reassign', ADMIN.reassign, { topic, moves, options })
@@ -166,7 +166,7 @@ export class Admin {
     only(outcomes.filter((outcome) => outcome instanceof Error))
   }
 
-  /** The partition moves in progress, of one topic or of all, sorted by topic and partition. */
+  /** The reassignments in progress, of one topic or of all, sorted by topic and partition. */
   async reassignments(topic?: string, options: CallOptions = {}): Promise<readonly Reassignment[]> {
     check('admin.reassignments', ADMIN.reassignments, { topic, options })
     return this.calls.run(options, (call) => reassignments(call, topic))
@@ -201,7 +201,7 @@ export class Admin {
     return only(await this.calls.run(options, (call) => describeConfigs(call, [{ type: 'broker', name: String(id) }])))
   }
 
-  /** Changes settings of a topic; null restores the default. Either all changes are made or none. */
+  /** Changes settings of a topic; null restores the default. Either all changes are applied or none. */
   async alterTopicConfigs(
     name: string,
     changes: Readonly<Record<string, string | null>>,
@@ -212,7 +212,7 @@ export class Admin {
     only(await this.calls.run(options, (call) => alterConfigs(call, resources, options.validateOnly)))
   }
 
-  /** The brokers that serve clients now; with `includeFenced` also those that are registered but do not run. */
+  /** The active brokers; with `includeFenced` also those that are registered but fenced. */
   async describeCluster(options: DescribeClusterOptions = {}): Promise<ClusterDescription> {
     check('admin.describeCluster', ADMIN.describeCluster, { options })
     return this.calls.run(options, (call) =>
@@ -220,7 +220,7 @@ export class Admin {
     )
   }
 
-  /** Removes a broker that was shut down for good from the cluster. Move its partitions first. */
+  /** Unregisters a broker that was shut down permanently. Reassign its partitions first. */
   async unregisterBroker(id: number, options: CallOptions = {}): Promise<void> {
     check('admin.unregisterBroker', ADMIN.unregisterBroker, { id, options })
     only(await this.calls.run(options, (call) => unregisterBroker(call, id)))
@@ -237,7 +237,7 @@ export class Admin {
     )
   }
 
-  /** The first offset and the one after the last committed record. */
+  /** The log start offset and the offset after the last committed record. */
   async offsets(
     topic: string,
     partition: number,
@@ -247,7 +247,7 @@ export class Admin {
     return this.calls.run(options, (call) => offsets(call, { topic, partition }))
   }
 
-  /** Offsets of several partitions, in their order. Null if a partition does not exist, has no leader, or has no such record. */
+  /** Offsets of several partitions, in input order. Null if a partition does not exist, has no leader, or has no such record. */
   async partitionOffsets(
     partitions: readonly TopicPartition[],
     at: OffsetPlace,
@@ -258,8 +258,8 @@ export class Admin {
   }
 
   /**
-   * Where a consumer of committed records gets its first one if it begins at these offsets, in their order. Offsets also count markers of transactions, and records that
-   * were aborted, compacted or deleted. The call reads a few megabytes at most, and needs the right to read the topics.
+   * For each offset, in input order, where a `read_committed` consumer that starts there gets its first record. Offsets also count transaction markers and records that
+   * were aborted, compacted or deleted. The call reads a few megabytes at most, and requires read permission on the topics.
    */
   async firstRecords(
     places: readonly (TopicPartition & { readonly offset: number })[],
@@ -269,7 +269,7 @@ export class Admin {
     return this.calls.run(options, (call) => firstRecords(call, places))
   }
 
-  /** The first record at or after a time (milliseconds since 1970) in each partition of a topic; null if there is none. */
+  /** The first record at or after a timestamp (milliseconds since 1970) in each partition of a topic; null if there is none. */
   async offsetsAt(
     topic: string,
     timestamp: number,
@@ -279,21 +279,21 @@ export class Admin {
     return this.calls.run(options, (call) => offsetsAt(call, topic, timestamp))
   }
 
-  /** Deletes the records before an offset; -1 means all committed records. Resolves with the new first offset. */
+  /** Deletes the records before an offset; -1 means all committed records. Resolves with the new log start offset. */
   async deleteRecords(topic: string, partition: number, before: number, options: CallOptions = {}): Promise<number> {
     check('admin.deleteRecords', ADMIN.deleteRecords, { topic, partition, before, options })
     return only(await this.calls.run(options, (call) => deleteRecords(call, [{ topic, partition, before }])))
   }
 
-  /** `deleteRecords` for several partitions, in their order. */
+  /** `deleteRecords` for several partitions, in input order. */
   async deleteRecordsOf(deletions: readonly RecordDeletion[], options: CallOptions = {}): Promise<readonly number[]> {
     check('admin.deleteRecordsOf', ADMIN.deleteRecordsOf, { deletions, options })
     return all('partitions', await this.calls.run(options, (call) => deleteRecords(call, deletions)))
   }
 
   /**
-   * Writes an encoded batch as it is, for programs that copy topics, and resolves with its first offset when all in-sync replicas have it. A request whose answer is
-   * lost is repeated, so only a batch with a producer id and a sequence number is written exactly once.
+   * Writes an encoded batch unchanged, for tools that mirror topics, and resolves with its base offset when all in-sync replicas have it. A request whose response is
+   * lost is retried, so only a batch with a producer id and a sequence number is written exactly once.
    */
   async writeBatch(place: TopicPartition, batch: Uint8Array, options: CallOptions = {}): Promise<number> {
     check('admin.writeBatch', ADMIN.writeBatch, { place, batch, options })

@@ -1,4 +1,4 @@
-// What the functions of `client.admin` and `client.admin.groups` accept. The other parts of the admin have theirs beside their types.
+// Argument validation for `client.admin` and `client.admin.groups`. The other admin APIs define theirs next to their types.
 import { argument } from '@millrace/base'
 import type { NewOffset, OffsetCopy } from '../cluster/committed-offsets.ts'
 import { abortSignal } from '../options.ts'
@@ -13,12 +13,12 @@ import type { ChangeOptions, NewPartitionsOptions, NewTopic } from './topics.ts'
 
 const { flag, listOf, numberFrom, objectOf, oneOf, optional, orNull, text, valuesOf, whole, wholeFrom } = argument
 
-export const OPTIONS = 'an object with options'
+export const OPTIONS = 'an options object'
 export const limits = {
   signal: optional(abortSignal),
   timeoutMs: optional(numberFrom(0)),
 }
-/** The options of calls that have no others. */
+/** The options that all calls accept. */
 export const options = optional(objectOf<CallOptions>(OPTIONS, limits))
 export const changeFields = { ...limits, validateOnly: optional(flag) }
 export const changeOptions = optional(objectOf<ChangeOptions>(OPTIONS, changeFields))
@@ -37,13 +37,13 @@ export function either(expected: string, one: argument.Kind, other: argument.Kin
   }
 }
 
-/** Refuses unknown properties with such names, because without them a change would concern more than the program means. */
+/** Rejects unknown properties with matching names, because ignoring them would make a change broader than intended. */
 export function notIgnored(names: RegExp, known: string): argument.UnknownNames {
-  const refused = { why: 'without it the call would change something else than was meant.', fix: `Use ${known}.` }
+  const refused = { why: 'ignoring it would make an unintended change.', fix: `Use ${known}.` }
   return { refusal: (name) => (names.test(name) ? refused : null) }
 }
 
-export const texts = listOf(text, 'a list of texts')
+export const texts = listOf(text, 'a list of strings')
 const brokerIds = listOf(whole, 'a list of broker ids')
 const assignments = optional(listOf(brokerIds, 'a list with the broker ids of each partition'))
 

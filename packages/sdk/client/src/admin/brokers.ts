@@ -4,27 +4,27 @@ import { checkAnswer } from '../cluster/check-answer.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { changed, type Outcome } from './outcomes.ts'
 
-/** A broker with the address that it advertises. */
+/** A broker with its advertised address. */
 export interface BrokerDescription {
   readonly id: number
   readonly host: string
   readonly port: number
   readonly rack: string | null
-  /** Whether the broker is registered but does not serve clients now. */
+  /** Whether the broker is registered but not currently serving clients. */
   readonly fenced: boolean
 }
 
 /** A cluster with its brokers, sorted by id. */
 export interface ClusterDescription {
   readonly clusterId: string
-  /** The broker to which changes are sent; with KRaft this is any broker. -1: none now. */
+  /** The broker to which changes are sent; with KRaft this is any broker. -1 if there is none. */
   readonly controllerId: number
   readonly brokers: readonly BrokerDescription[]
 }
 
 /** Options of `describeCluster`. */
 export interface DescribeClusterOptions extends CallOptions {
-  /** Also lists brokers that are registered but do not run. Brokers before Kafka 4.0 ignore it. */
+  /** Also lists brokers that are registered but fenced. Brokers before Kafka 4.0 ignore it. */
   readonly includeFenced?: boolean
 }
 

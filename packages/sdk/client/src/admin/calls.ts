@@ -9,15 +9,15 @@ import { AbortError, ClosedError, ConnectionError, KafkaError, TimeoutError } fr
 import { retrying, type RetryRules } from '../retry.ts'
 import type { Outcome } from './outcomes.ts'
 
-/** Limits of one call, which every function of the admin takes as its last argument. */
+/** Per-call options, which every admin method takes as its last argument. */
 export interface CallOptions {
-  /** Ends the call, which then rejects with `AbortError`. A change that was requested already may still be made. */
+  /** Aborts the call, which then rejects with `AbortError`. A change that was already requested may still be applied. */
   readonly signal?: AbortSignal
-  /** How long the call is retried after temporary errors, and how long it takes at most. Default: retries within the client's `retryTimeoutMs`. */
+  /** The overall timeout of the call, including retries after retriable errors. Default: retries within the client's `retryTimeoutMs`. */
   readonly timeoutMs?: number
 }
 
-/** Runs the calls of the admin within their limits. */
+/** Runs admin calls with their timeout and abort signal. */
 export class AdminCalls {
   readonly cluster: Cluster
   readonly pool: ConnectionPool
@@ -33,10 +33,10 @@ export class AdminCalls {
     if (signal === undefined && timeoutMs === undefined) return work(new AdminCall(this, this.cluster.retryRules()))
     const ending = new AbortController()
     if (signal?.aborted === true) throw new AbortError('the call was not started', signal)
-    const abort = (): void => ending.abort(new AbortError('the call was ended', signal as AbortSignal))
+    const abort = (): void => ending.abort(new AbortError('the call was cancelled', signal as AbortSignal))
     signal?.addEventListener('abort', abort, { once: true })
     const late = (): void =>
-      ending.abort(new TimeoutError(`the call was not finished within ${timeoutMs} ms (timeoutMs)`))
+      ending.abort(new TimeoutError(`the call did not complete within ${timeoutMs} ms (timeoutMs)`))
     const timer = timeoutMs === undefined ? undefined : this.cluster.world.after(timeoutMs, late)
     const rules = this.cluster.retryRules(closingSignal(ending, this.cluster.signal))
     try {
@@ -51,10 +51,10 @@ export class AdminCalls {
   }
 }
 
-/** The answer may come later than the controller's own timeout by this time. */
+/** How much later than the controller's own timeout the response may arrive. */
 const ANSWER_SLACK_MS = 5_000
 
-/** One call: sends its requests, and retries them until it succeeds or its limits are reached. */
+/** One call: sends its requests, and retries them until it succeeds, times out or is aborted. */
 export class AdminCall {
   readonly cluster: Cluster
   readonly pool: ConnectionPool
@@ -68,7 +68,7 @@ export class AdminCall {
     this.rules = rules
   }
 
-  /** How long a broker may work on a change. */
+  /** The broker-side timeout of a change. */
   get requestTimeoutMs(): number {
     return this.cluster.options.requestTimeoutMs
   }
@@ -82,8 +82,8 @@ export class AdminCall {
   }
 
   /**
-   * Asks for several items. `attempt` returns an outcome for each of the items that it is given; those with temporary errors are asked for again.
-   * An item that is refused does not affect the others. Rejects only if the call or the client was ended.
+   * Processes several items. `attempt` returns an outcome for each item that it is given; those with retriable errors are retried.
+   * A failed item does not affect the others. Rejects only if the call was aborted or the client closed.
    */
   async each<I, R>(
     what: string,
@@ -110,8 +110,8 @@ export class AdminCall {
   }
 
   /**
-   * `each` for changes. If the answer to an attempt was lost, it may have made the change. `isDone` then tells whether the error of a later attempt
-   * means that it did, which counts as success.
+   * `each` for changes. An attempt whose response was lost may have applied the change. `isDone` then decides whether the error of a later attempt
+   * means that it did, which is treated as success.
    */
   async change<I>(
     what: string,
@@ -139,16 +139,16 @@ export class AdminCall {
     })
   }
 
-  /** The error of one item, which does not affect the others, unless the call itself was ended. */
+  /** The error of one item, which does not affect the others, unless the call itself was aborted. */
   outcomeOf(error: Error): Error {
     if (this.rules.signal.aborted) throw error
     return error
   }
 
-  /** A connection to a broker. Rejects if the call has ended meanwhile: the caller was told that it has failed, so it must not change anything any more. */
+  /** A connection to a broker. Rejects if the call was aborted meanwhile: the caller has seen it fail, so it must not change anything. */
   async connection(broker: number): Promise<Connection> {
     const connection = await this.cluster.broker(this.pool, broker).catch((error: Error) => this.notSent(error))
-    if (this.rules.signal.aborted) throw new ClosedError('the call has ended')
+    if (this.rules.signal.aborted) throw new ClosedError('the call was aborted')
     return connection
   }
 
@@ -173,7 +173,7 @@ export class AdminCall {
     return connection.sendPromptly(api, request, timeoutMs)
   }
 
-  /** After `timeoutMs` the next broker is asked. */
+  /** After `timeoutMs` the next broker is tried. */
   toAny<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs = this.requestTimeoutMs): Promise<R> {
     return this.cluster.sendToAny(api, request, { pool: this.pool, timeoutMs })
   }

@@ -11,28 +11,28 @@ const { flag, listOf, objectOf, oneOf, optional, orNull, text, valuesOf } = argu
 
 const TYPES = { topic: 2, broker: 4, 'broker-logger': 8, 'client-metrics': 16, group: 32 } as const
 
-/** The kind of a resource with settings. */
+/** The type of a configurable resource. */
 export type ConfigResourceType = keyof typeof TYPES
 
-/** Something with settings. A broker and its loggers have its id as name; a broker without a name means the defaults of all brokers. */
+/** A configurable resource. The name of a broker and of its loggers is the broker id; a broker without a name means the cluster-wide defaults. */
 export interface ConfigResource {
   readonly type: ConfigResourceType
   readonly name?: string
 }
 
-/** One setting with its present value. */
+/** One setting with its current value. */
 export interface ConfigEntry {
   readonly name: string
-  /** Null if there is no value or it is secret. */
+  /** Null if there is no value or it is sensitive. */
   readonly value: string | null
   readonly source: ConfigSource
   readonly readOnly: boolean
   readonly documentation: string | null
-  /** With the option `synonyms`: the settings that could give the value, such as that of the brokers; the first one does. */
+  /** With the option `synonyms`: the settings that can supply the value, such as the broker's, in order of precedence. */
   readonly synonyms?: readonly ConfigSynonym[]
 }
 
-/** A setting from which another one can take its value. It may have another name and another unit, such as `log.retention.hours`. */
+/** A setting from which another one can inherit its value. Its name and unit may differ, as with `log.retention.hours`. */
 export interface ConfigSynonym {
   readonly name: string
   readonly value: string | null
@@ -57,20 +57,20 @@ export type ConfigSource = (typeof SOURCES)[number]
 /** The new value of a setting; null restores the default. `append` and `subtract` change a setting that is a list. */
 export type ConfigChange = string | null | { readonly append: string } | { readonly subtract: string }
 
-/** New values for settings of a resource. Either all changes of a resource are made or none. */
+/** New values for settings of a resource. Either all changes of a resource are applied or none. */
 export interface ConfigChanges extends ConfigResource {
   readonly changes: Readonly<Record<string, ConfigChange>>
 }
 
 /** Options of `configs.describe`. */
 export interface DescribeConfigsOptions extends CallOptions {
-  /** With false the entries have no documentation, which is most of an answer about many topics. Default true. */
+  /** If false, the entries omit their documentation, which is most of a response about many topics. Default true. */
   readonly documentation?: boolean
-  /** Also tells which other settings could give the value of each. Default false. */
+  /** Also returns the other settings that can supply each value. Default false. */
   readonly synonyms?: boolean
 }
 
-/** Reads and changes the settings of topics, brokers, groups and others. */
+/** Reads and changes the settings of topics, brokers, groups and other resources. */
 export class ConfigAdmin {
   private readonly calls: AdminCalls
 
@@ -78,7 +78,7 @@ export class ConfigAdmin {
     this.calls = calls
   }
 
-  /** All settings of each resource, in the order of `resources`. Rejects with `BatchError` if a resource is refused. */
+  /** All settings of each resource, in the order of `resources`. Rejects with `BatchError` if any resource fails. */
   async describe(
     resources: readonly ConfigResource[],
     options: DescribeConfigsOptions = {},
@@ -87,7 +87,7 @@ export class ConfigAdmin {
     return all('resources', await this.calls.run(options, (call) => describeConfigs(call, resources, options)))
   }
 
-  /** Changes settings of several resources; the others keep their values. Rejects with `BatchError` if a resource is refused. */
+  /** Changes settings of several resources; the others keep their values. Rejects with `BatchError` if any resource fails. */
   async alter(resources: readonly ConfigChanges[], options: ChangeOptions = {}): Promise<void> {
     check('admin.configs.alter', CONFIGS.alter, { resources, options })
     const { validateOnly } = options
@@ -118,7 +118,7 @@ const TYPE_NAMES: ReadonlyMap<number, ConfigResourceType> = new Map(
   Object.entries(TYPES).map(([name, type]) => [type, name as ConfigResourceType]),
 )
 
-/** Asks each named broker for its own settings, because only it knows what its file says, and any broker for the others. */
+/** Queries each named broker for its own settings, because only it knows its configuration file, and any broker for the other resources. */
 export function describeConfigs(
   call: AdminCall,
   resources: readonly ConfigResource[],
@@ -162,7 +162,7 @@ const DELETE = 1
 const APPEND = 2
 const SUBTRACT = 3
 
-/** Every change can be repeated: a value that is in a list already is not appended again. */
+/** Every change is idempotent: a value that is already in a list is not appended again. */
 export function alterConfigs(
   call: AdminCall,
   resources: readonly ConfigChanges[],

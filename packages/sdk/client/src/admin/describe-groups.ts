@@ -8,7 +8,7 @@ import type { AdminCall } from './calls.ts'
 import { fromClassicGroup, fromConsumerGroup, type GroupDescription } from './group-descriptions.ts'
 import { type Outcome, outcomeOf } from './outcomes.ts'
 
-/** An outcome for each group, in their order. One that does not exist is described as `Dead`. */
+/** An outcome for each group, in input order. One that does not exist is described as `Dead`. */
 export function describeGroups(
   call: AdminCall,
   coordinators: Coordinators,
@@ -23,14 +23,14 @@ interface AskedGroups<T> {
   readonly question: Question<Outcome<T>>
 }
 
-/** An outcome for each group, in their order. A group that is refused does not affect the others. */
+/** An outcome for each group, in input order. A failed group does not affect the others. */
 export async function askEach<T>(
   { rules }: AdminCall,
   coordinators: Coordinators,
   { what, groupIds, question }: AskedGroups<T>,
 ): Promise<readonly Outcome<T>[]> {
   const answers = new Map<string, Outcome<T>>()
-  // What a coordinator has answered stays when it must be asked again for the others, because its answers have a limit.
+  // Partial results are kept when a coordinator must be queried again for the remaining groups, because its responses are size-limited.
   const ask: Question<Outcome<T>> = async (connection, ids, coordinator) => {
     const found = await question(connection, ids, coordinator)
     const temporary = [...found.values()].find(isRetriable)
@@ -45,7 +45,7 @@ export async function askEach<T>(
     )
   const failure = await failureOf(groupIds, rules.timeoutMs)
   const open = new Set(groupIds.filter((groupId) => !answers.has(groupId)))
-  // No coordinator is asked while that of one group is refused or missing, so each group is asked for alone.
+  // No coordinator is queried while the lookup for any group fails, so each group is requested separately.
   if (failure instanceof KafkaError && open.size > 1)
     await Promise.all(
       [...open].map(async (groupId) => {

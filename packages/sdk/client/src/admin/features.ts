@@ -9,7 +9,7 @@ import type { ChangeOptions } from './topics.ts'
 
 const { objectOf, oneOf, optional, valuesOf, wholeFrom } = argument
 
-/** A feature, such as `metadata.version`, with the level that the cluster uses and those that the answering broker supports. */
+/** A feature, such as `metadata.version`, with its finalized level and the levels that the responding broker supports. */
 export interface Feature {
   readonly name: string
   /** 0 if the feature is not in use. */
@@ -23,7 +23,7 @@ const DOWNGRADES = { safe: 2, unsafe: 3 } as const
 
 /** Options of `features.update`. */
 export interface FeatureOptions extends ChangeOptions {
-  /** Allows lower levels: `safe` only if no metadata is lost, `unsafe` also otherwise. */
+  /** Allows downgrades: `safe` only if no metadata is lost, `unsafe` in any case. */
   readonly downgrade?: keyof typeof DOWNGRADES
 }
 
@@ -55,7 +55,7 @@ export class FeatureAdmin {
     )
   }
 
-  /** Sets the levels of features. Level 0 stops the use of a feature. Either all changes are made or none. */
+  /** Sets feature levels. Level 0 disables a feature. Either all changes are applied or none. */
   async update(levels: Readonly<Record<string, number>>, options: FeatureOptions = {}): Promise<void> {
     check('admin.features.update', FEATURES.update, { levels, options })
     const { downgrade, validateOnly = false } = options

@@ -7,20 +7,20 @@ import { BatchReader, extentOf } from '../records/batch-reader.ts'
 import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
 import { type AdminCall, offsetRules } from './calls.ts'
 
-/** The requests to each leader in one call. */
+/** The maximum number of requests to each leader in one call. */
 const MAX_ROUNDS = 8
 /** Enough for a few markers. A broker returns one larger batch in each answer. */
 const FIRST_BYTES = 1024
-/** Of an answer. */
+/** The size limit of a response. */
 const MAX_BYTES = 1024 * 1024
 
-/** Where a consumer of committed records that begins at some offset gets its first one. */
+/** Where a `read_committed` consumer that starts at a given offset gets its first record. */
 export interface FirstRecord {
-  /** It gets none before this offset. */
+  /** It gets no record before this offset. */
   readonly offset: number
   /**
-   * `found`: it gets one there. `open`: a later call may come further, because the log ends here, a transaction is open, or there was too much to read. `denied`: this
-   * client may not read the topic.
+   * `found`: there is a record at `offset`. `open`: a later call may get further, because the log ends here, a transaction is open, or there was too much to read. `denied`: this
+   * client is not authorized to read the topic.
    */
   readonly state: 'found' | 'open' | 'denied'
 }
@@ -28,11 +28,11 @@ export interface FirstRecord {
 interface Search extends TopicPartition {
   next: number
   state: FirstRecord['state']
-  /** Nothing more can be found out in this call. */
+  /** This call can make no further progress. */
   isOver: boolean
 }
 
-/** Reads behind these offsets, past deleted records, markers of transactions, aborted records and what compaction has removed. */
+/** Reads from these offsets, skipping deleted records, transaction markers, aborted records and compaction gaps. */
 export async function firstRecords(
   call: AdminCall,
   places: readonly (TopicPartition & { readonly offset: number })[],
@@ -58,7 +58,7 @@ export async function firstRecords(
 async function searchAt(call: AdminCall, leader: number, searches: readonly Search[]): Promise<void> {
   const { cluster, rules } = call
   for (let round = 0; round < MAX_ROUNDS && !rules.signal.aborted; round++) {
-    // An answer does not say for which offset it is, so a request names each partition once.
+    // A response does not include the requested offset, so a request lists each partition once.
     const open = Array.from(
       Map.groupBy(
         searches.filter(({ isOver }) => !isOver),
@@ -76,7 +76,7 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
       maxPartitionBytes,
       committedOnly: true,
     }).catch((error: Error) => call.outcomeOf(error))
-    // What is known so far is still true.
+    // The results so far are still valid.
     if (answer instanceof Error) return
     const answers = new Map(
       answer.responses.flatMap(({ topic, partitions }) =>
@@ -106,7 +106,7 @@ function advance(search: Search, data: Fetched | undefined): void {
       if (first !== undefined) search.state = 'found'
     }
   } catch (error) {
-    // A consumer stops at a damaged batch, too.
+    // A consumer stops at a corrupt batch, too.
     if (!(error instanceof ProtocolError)) throw error
     search.state = 'found'
   }

@@ -9,10 +9,10 @@ export interface GroupMember {
   /** The `group.instance.id` of a static member; null for others. */
   readonly instanceId: string | null
   readonly clientId: string
-  /** The address from which the member connected, with a slash before it as in Kafka. */
+  /** The address from which the member connected, with a leading slash as in Kafka. */
   readonly host: string
   readonly rack: string | null
-  /** The assigned partitions, sorted. Empty while a classic group rebalances, and for other groups than consumer groups. */
+  /** The assigned partitions, sorted. Empty while a classic group rebalances, and for groups that are not consumer groups. */
   readonly assignment: readonly TopicPartition[]
   /** The partitions of the target assignment, sorted; null in a classic group. */
   readonly target: readonly TopicPartition[] | null
@@ -27,7 +27,7 @@ export interface GroupDescription {
   readonly groupId: string
   /** `classic`: a member assigns the partitions; `consumer`: the coordinator does (KIP-848). */
   readonly type: 'classic' | 'consumer'
-  /** `consumer` for consumer groups, empty for a group that only has offsets. Other programs, such as Kafka Connect, have their own types. */
+  /** `consumer` for consumer groups, empty for a group that only has offsets. Other clients, such as Kafka Connect, have their own types. */
   readonly protocolType: string
   /** `Stable`, `Empty`, `PreparingRebalance`, `CompletingRebalance`, `Assigning`, `Reconciling`; `Dead` if the group does not exist. */
   readonly state: string

@@ -11,9 +11,9 @@ export interface PartitionLag extends TopicPartition {
   readonly offset: number | null
   /** The offset after the last record; null if the partition was deleted or has no leader. */
   readonly end: number | null
-  /** The offsets from the first unread record up to `end`: 0 if only markers of transactions or aborted records follow. Null if `offset` or `end` is. */
+  /** The offsets from the first unread record up to `end`: 0 if only transaction markers or aborted records follow. Null if `offset` or `end` is. */
   readonly lag: number | null
-  /** The member that reads the partition now; null if there is none. */
+  /** The member that currently owns the partition; null if there is none. */
   readonly member: GroupMember | null
 }
 
@@ -25,9 +25,9 @@ export interface GroupLag {
   readonly partitions: readonly PartitionLag[]
 }
 
-/** Where a group continues, and in which topics. */
+/** The target of an offset reset, and the topics that it applies to. */
 export interface OffsetReset {
-  /** The time is in milliseconds since 1970. */
+  /** The timestamp is in milliseconds since 1970. */
   readonly to: 'earliest' | 'latest' | { readonly timestamp: number }
   /** Default: the partitions for which the group has committed an offset. */
   readonly topics?: readonly string[]

@@ -35,7 +35,7 @@ import { all, changed, only, type Outcome } from './outcomes.ts'
 /** A group in the list of all groups. */
 export interface GroupListing {
   readonly groupId: string
-  /** `consumer` for consumer groups, empty for a group that only has offsets. Other programs, such as Kafka Connect, have their own types. */
+  /** `consumer` for consumer groups, empty for a group that only has offsets. Other clients, such as Kafka Connect, have their own types. */
   readonly protocolType: string
   /** Empty if the broker does not report it (before Kafka 2.6). */
   readonly state: string
@@ -49,7 +49,7 @@ export interface GroupListOptions extends CallOptions {
   readonly types?: readonly string[]
 }
 
-/** A member as `describe` returns it. A static member can be named by its `instanceId` alone. */
+/** A member as `describe` returns it. A static member can be identified by its `instanceId` alone. */
 export interface MemberRef {
   readonly memberId?: string
   readonly instanceId?: string | null
@@ -57,7 +57,7 @@ export interface MemberRef {
 
 /**
  * Lists, describes, changes and deletes consumer groups. Calls find the coordinators of the groups, and are retried while a coordinator changes or
- * loads. They reject with `KafkaError` if a broker refuses the request.
+ * loads. They reject with `KafkaError` if a broker returns an error.
  */
 export class GroupAdmin {
   private readonly calls: AdminCalls
@@ -77,7 +77,7 @@ export class GroupAdmin {
         return Promise.all(call.cluster.brokerIds.map((id) => this.listOf(call, id)))
       }),
     )
-    // Two brokers can list a group whose coordinator changes at this moment.
+    // Two brokers can list the same group while its coordinator is moving.
     const groups = new Map(found.flat().map((group) => [group.groupId, group]))
     return [...groups.values()]
       .filter(({ state, type }) => isIn(options.states, state) && isIn(options.types, type === '' ? 'classic' : type))
@@ -85,8 +85,8 @@ export class GroupAdmin {
   }
 
   /**
-   * Describes groups with their members, in the order of `groupIds`. A group that does not exist has the state `Dead`. If one of several groups is
-   * refused, rejects with `BatchError`.
+   * Describes groups with their members, in the order of `groupIds`. A group that does not exist has the state `Dead`. If one of several groups
+   * fails, rejects with `BatchError`.
    */
   async describe(groupIds: readonly string[], options: CallOptions = {}): Promise<readonly GroupDescription[]> {
     check('admin.groups.describe', GROUPS.describe, { groupIds, options })
@@ -95,7 +95,7 @@ export class GroupAdmin {
   }
 
   /**
-   * What each member of a classic group tells the others, by its member id, as its program encodes it: a worker of Kafka Connect, for example, the address of
+   * The metadata of each member of a classic group, by member id, in the member's own encoding: a Kafka Connect worker, for example, includes the URL of
    * its API. Empty for other groups, and while the group rebalances.
    */
   async memberMetadata(groupId: string, options: CallOptions = {}): Promise<ReadonlyMap<string, Uint8Array>> {
@@ -120,7 +120,7 @@ export class GroupAdmin {
     return this.calls.run(options, (call) => this.committed(call, groupId))
   }
 
-  /** `offsets` for several groups, in their order. Rejects with `BatchError` if a group is refused. */
+  /** `offsets` for several groups, in input order. Rejects with `BatchError` if any group fails. */
   async offsetsOfAll(
     groupIds: readonly string[],
     options: CallOptions = {},
@@ -153,7 +153,7 @@ export class GroupAdmin {
     await this.calls.run(options, (call) => this.commit(call, groupId, offsets))
   }
 
-  /** `offsetsOfAll` for programs that copy offsets between clusters. It also tells which are copies, and which a transaction may still change. */
+  /** `offsetsOfAll` for tools that mirror offsets between clusters. It also reports which offsets are copies, and which a transaction may still change. */
   async markedOffsets(
     groupIds: readonly string[],
     options: CallOptions = {},
@@ -165,8 +165,8 @@ export class GroupAdmin {
   }
 
   /**
-   * Like `alterOffsets`, for offsets that a group has in another cluster. Each only replaces the copy before it: where anybody else has committed meanwhile, it is left out without an error.
-   * Rejects with GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the topic. Only for nodes of Millrace.
+   * Like `alterOffsets`, for offsets mirrored from another cluster. Each only replaces the previous copy: if another client has committed meanwhile, it is skipped without an error.
+   * Rejects with GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the topic. Only Millrace brokers support it.
    */
   async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.copyOffsets', GROUPS.copyOffsets, { groupId, offsets, options })
@@ -175,8 +175,8 @@ export class GroupAdmin {
   }
 
   /**
-   * Lets a group without members continue at the first records, at the end, or at a time; returns the new offsets. Without `topics` it changes the
-   * partitions that have a committed offset. A partition without a record at or after the time continues at its end.
+   * Resets the offsets of an empty group to the earliest offset, the latest offset or a timestamp; returns the new offsets. Without `topics` it resets the
+   * partitions that have a committed offset. A partition without a record at or after the timestamp is reset to its end.
    */
   async resetOffsets(groupId: string, reset: OffsetReset, options: CallOptions = {}): Promise<readonly NewOffset[]> {
     check('admin.groups.resetOffsets', GROUPS.resetOffsets, { groupId, reset, options })
@@ -208,7 +208,7 @@ export class GroupAdmin {
   }
 
   /**
-   * Removes members of a classic group, or all of them. A member that still runs joins again. Rejects with `BatchError` if a member is refused.
+   * Removes some or all members of a classic group. A member that is still running rejoins. Rejects with `BatchError` if any removal fails.
    */
   async removeMembers(
     groupId: string,
@@ -292,7 +292,7 @@ export class GroupAdmin {
     })
   }
 
-  /** `uncertain`: the answer to an earlier attempt was lost, so that the change may have been made. */
+  /** `uncertain`: the response to an earlier attempt was lost, so the change may have been applied. */
   private change<T>(
     { rules }: AdminCall,
     groupId: string,
@@ -321,7 +321,7 @@ export class GroupAdmin {
   }
 }
 
-/** A static member is named by its instance id alone, so that its successor is meant too if it has just started again. */
+/** A static member is identified by its instance id alone, so that the request also applies if it has just restarted. */
 function leaving(reason = 'removed by an administrator'): (member: MemberRef) => LeaveGroupRequest['members'][number] {
   return ({ memberId = '', instanceId = null }) => ({
     memberId: instanceId === null ? memberId : '',
@@ -339,7 +339,7 @@ interface AnsweredTopic {
   readonly partitions: readonly { readonly partitionIndex: number; readonly errorCode: number }[]
 }
 
-/** Throws the error of the first partition that was refused or is missing in the answer. */
+/** Throws the error of the first partition that failed or is missing from the response. */
 function checkEach(topics: readonly AnsweredTopic[], asked: readonly TopicPartition[], what: string): void {
   const answers = new Map(
     topics.flatMap(({ name, partitions }) =>

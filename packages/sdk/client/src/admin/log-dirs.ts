@@ -23,12 +23,12 @@ export interface LogDirReplica extends TopicPartition {
 export interface LogDir {
   readonly broker: number
   readonly path: string
-  /** Why the directory can't be used; null if it can. */
+  /** Why the directory is offline; null if it is online. */
   readonly error: KafkaError | null
   /** The size of the volume; null if the broker does not report it (before Kafka 3.3). */
   readonly totalBytes: number | null
   readonly usableBytes: number | null
-  /** Whether the broker puts no new replicas there (since Kafka 4.3). */
+  /** Whether the directory is cordoned, so that it gets no new replicas (since Kafka 4.3). */
   readonly cordoned: boolean
   /** Sorted by topic and partition. */
   readonly replicas: readonly LogDirReplica[]
@@ -36,7 +36,7 @@ export interface LogDir {
 
 /** Options of `logDirs.describe`. */
 export interface LogDirOptions extends CallOptions {
-  /** Only the replicas of these partitions are listed; with an empty list none, but the directories all the same. Default: all. */
+  /** Only the replicas of these partitions are listed; an empty list returns the directories without replicas. Default: all. */
   readonly partitions?: readonly TopicPartition[]
 }
 
@@ -70,7 +70,7 @@ export class LogDirAdmin {
     return all('brokers', outcomes).flat()
   }
 
-  /** Moves replicas. Resolves when the moves have begun: `describe` shows their progress. Rejects with `BatchError` if a move is refused. */
+  /** Moves replicas. Resolves when the moves have begun: `describe` shows their progress. Rejects with `BatchError` if any move fails. */
   async move(moves: readonly LogDirMove[], options: CallOptions = {}): Promise<void> {
     check('admin.logDirs.move', LOG_DIRS.move, { moves, options })
     const outcomes = await this.calls.run(options, (call) =>

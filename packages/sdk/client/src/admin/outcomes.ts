@@ -1,7 +1,7 @@
 import { type Answered, checkAnswer } from '../cluster/check-answer.ts'
 import { BatchError } from '../errors.ts'
 
-/** The result for one item of a call with several: a value, or the error with which it was refused. */
+/** The result for one item of a multi-item call: a value or an error. */
 export type Outcome<R> = R | Error
 
 /** The value that `read` returns, or the error that it throws. */
@@ -13,7 +13,7 @@ export function outcomeOf<R>(read: () => R): Outcome<R> {
   }
 }
 
-/** The outcome of a change that is answered with nothing but an error code. */
+/** The outcome of a change whose response has only an error code. */
 export function changed(answer: Answered | undefined, what: string, check = checkAnswer): Outcome<void> {
   return outcomeOf(() => check(answer, what))
 }
@@ -24,7 +24,7 @@ export function only<R>([outcome]: readonly Outcome<R>[]): R {
   return outcome as R
 }
 
-/** The values of all items. Throws `BatchError`, which has all outcomes, if any item was refused. */
+/** The values of all items. Throws `BatchError`, which has all outcomes, if any item failed. */
 export function all<R>(what: string, outcomes: readonly Outcome<R>[]): readonly R[] {
   if (outcomes.some((outcome) => outcome instanceof Error)) throw new BatchError(what, outcomes)
   return outcomes as readonly R[]

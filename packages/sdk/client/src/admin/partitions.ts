@@ -6,13 +6,13 @@ import { byTopic, nameOf, sorted, type TopicPartition } from '../records/topic-p
 import type { AdminCall } from './calls.ts'
 import { changed, type Outcome } from './outcomes.ts'
 
-/** A partition and its new brokers, the preferred leader first. `replicas` null cancels a move that is in progress. */
+/** A partition and its new brokers, the preferred leader first. `replicas` null cancels a reassignment that is in progress. */
 export interface PartitionMove {
   readonly partition: number
   readonly replicas: readonly number[] | null
 }
 
-/** A partition move in progress. */
+/** A partition reassignment in progress. */
 export interface Reassignment extends TopicPartition {
   /** All brokers with a replica, old and new ones: first those of the new assignment, then those that will be removed. */
   readonly replicas: readonly number[]
@@ -40,7 +40,7 @@ export function reassign(
   return call.change('partition moves', moves, attempt, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)
 }
 
-/** The moves in progress, of one topic or of all, sorted by topic and partition. */
+/** The reassignments in progress, of one topic or of all, sorted by topic and partition. */
 export function reassignments(call: AdminCall, wanted?: string): Promise<readonly Reassignment[]> {
   return call.retrying('reassignments', async () => {
     const request = { timeoutMs: call.requestTimeoutMs, topics: null }
@@ -67,7 +67,7 @@ const ELECTIONS = { preferred: 0, unclean: 1 }
  */
 export type Election = keyof typeof ELECTIONS
 
-/** For each partition whether it has a new leader; false if it needed none. A replica that is not available is an error at once. */
+/** For each partition whether it has a new leader; false if it needed none. An unavailable replica fails immediately. */
 export function electLeaders(
   call: AdminCall,
   election: Election,

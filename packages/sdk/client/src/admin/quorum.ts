@@ -11,16 +11,16 @@ const { listOf, objectOf, text, wholeFrom } = argument
 /** A node that replicates the metadata log. */
 export interface QuorumReplica {
   readonly id: number
-  /** The id of the directory with its metadata log; 22 times `A` if it has none. */
+  /** The id of its metadata log directory; the zero UUID (22 `A` characters) if it has none. */
   readonly directoryId: string
   readonly logEndOffset: number
-  /** When it last asked the leader for records, in milliseconds since 1970; -1 if unknown. */
+  /** When it last fetched from the leader, in milliseconds since 1970; -1 if unknown. */
   readonly lastFetch: number
-  /** When it last had all records of the leader, in milliseconds since 1970; -1 if unknown. */
+  /** When it was last caught up with the leader, in milliseconds since 1970; -1 if unknown. */
   readonly lastCaughtUp: number
 }
 
-/** The quorum of controllers, which stores the cluster's metadata. */
+/** The controller quorum, which stores the cluster's metadata. */
 export interface QuorumDescription {
   readonly leaderId: number
   readonly leaderEpoch: number
@@ -48,7 +48,7 @@ export interface Voter {
 const METADATA = '__cluster_metadata'
 const ANSWER_MS = 5_000
 
-/** Describes the quorum of controllers, and changes its voters. */
+/** Describes the controller quorum, and changes its voters. */
 export class QuorumAdmin {
   private readonly calls: AdminCalls
 
@@ -61,7 +61,7 @@ export class QuorumAdmin {
     const request = { topics: [{ topicName: METADATA, partitions: [{ partitionIndex: 0 }] }] }
     return this.calls.run(options, (call) =>
       call.retrying('metadata quorum', async () => {
-        // Every broker passes the request on to the active controller. The controller that this client knows may be the one that failed.
+        // Every broker forwards the request to the active controller. The controller that this client knows may be the one that failed.
         const answer = await call.toAny(DescribeQuorumApi, request, Math.min(call.requestTimeoutMs, ANSWER_MS))
         checkAnswer(answer, 'metadata quorum')
         const [partition] = answer.topics[0]?.partitions ?? []

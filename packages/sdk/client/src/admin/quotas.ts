@@ -9,7 +9,7 @@ import type { ChangeOptions } from './topics.ts'
 
 const { flag, listOf, numberFrom, objectOf, oneOf, optional, orNull, text, valuesOf } = argument
 
-/** Whom a quota limits: a user, a client id, both together, or an address. Null means the default for those without a quota of their own. */
+/** The entity that a quota applies to: a user, a client id, both, or an IP address. Null means the default entity. */
 export interface QuotaEntity {
   readonly user?: string | null
   readonly clientId?: string | null
@@ -28,7 +28,7 @@ export interface QuotaChange {
   readonly quotas: Readonly<Record<string, number | null>>
 }
 
-/** Selects quotas: `any` stands for every name and the default. Quotas of entities with further parts match too, unless `strict` is set. */
+/** Selects quotas: `any` matches every name and the default. Entities with additional components match too, unless `strict` is set. */
 export interface QuotaFilter {
   readonly user?: string | null | { readonly any: true }
   readonly clientId?: string | null | { readonly any: true }
@@ -45,7 +45,7 @@ const EXACT = 0
 const DEFAULT = 1
 const ANY = 2
 
-/** Reads and changes how much clients may send and read. */
+/** Describes and alters client quotas. */
 export class QuotaAdmin {
   private readonly calls: AdminCalls
 
@@ -73,7 +73,7 @@ export class QuotaAdmin {
     )
   }
 
-  /** Sets and removes quotas; others are kept. Rejects with `BatchError` if the quotas of an entity are refused. */
+  /** Sets and removes quotas; others are kept. Rejects with `BatchError` if any entity fails. */
   async alter(changes: readonly QuotaChange[], options: ChangeOptions = {}): Promise<void> {
     check('admin.quotas.alter', QUOTAS.alter, { changes, options })
     const outcomes = await this.calls.run(options, (call) =>
@@ -109,7 +109,7 @@ function keyOf(entityType: string): string {
   return ENTITY_KEYS.find((key) => ENTITY_TYPES[key] === entityType) ?? entityType
 }
 
-/** Brokers return the parts of an entity in any order. */
+/** Brokers return the components of an entity in any order. */
 function nameOf(entity: readonly EntityPart[]): string {
   const texts = entity.map(({ entityType, entityName }) => JSON.stringify([entityType, entityName]))
   return texts.toSorted().join()

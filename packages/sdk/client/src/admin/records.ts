@@ -20,8 +20,8 @@ const PLACES = {
 }
 
 /**
- * A place in a partition: the first record, the end, the end of what consumers of committed records can read now, the end of the leader's log with what is not replicated yet, the record with the highest timestamp, the first record on the brokers' own disks, the last one in
- * tiered storage, or the first one at or after a time (milliseconds since 1970).
+ * An offset spec: the log start offset, the high watermark, the last stable offset, the leader's log end offset, the record with the highest timestamp, the local log start offset,
+ * the last offset in tiered storage, or the first record at or after a timestamp (milliseconds since the Unix epoch).
  */
 export type OffsetPlace = keyof typeof PLACES | { readonly timestamp: number }
 
@@ -42,7 +42,7 @@ export interface PartitionProducer {
   readonly transactionStart: number | null
 }
 
-/** The open transaction of a producer in one partition: the place, and the producer as `admin.producers` returns it. */
+/** The open transaction of a producer in one partition: the partition, and the producer as `admin.producers` returns it. */
 export interface OpenTransaction extends TopicPartition {
   readonly producerId: number
   readonly producerEpoch: number
@@ -62,7 +62,7 @@ export async function partitionOffsets(
   return found.map((one) => (one === null || one.offset < 0 ? null : one.offset))
 }
 
-/** The first offset and the end. */
+/** The start and end offsets. */
 export async function offsets(
   call: AdminCall,
   place: TopicPartition,
@@ -72,7 +72,7 @@ export async function offsets(
   return { earliest: earliest?.offset ?? -1, latest: latest?.offset ?? -1 }
 }
 
-/** For each partition of a topic the first record at or after a time, or null. */
+/** For each partition of a topic the first record at or after a timestamp, or null. */
 export async function offsetsAt(
   call: AdminCall,
   topic: string,
@@ -84,7 +84,7 @@ export async function offsetsAt(
   return found.map((one) => (one.offset < 0 ? null : one))
 }
 
-/** Deletes records at the leaders. Resolves with the new first offsets. */
+/** Deletes records at the leaders. Resolves with the new log start offsets. */
 export function deleteRecords(
   call: AdminCall,
   deletions: readonly RecordDeletion[],
@@ -101,10 +101,10 @@ export function deleteRecords(
   })
 }
 
-/** Later versions name topics by their ids. */
+/** Later versions identify topics by id. */
 const ProduceByNameApi = upTo(12, ProduceApi)
 
-/** Writes a batch as it is. Resolves with the offset of its first record, when all in-sync replicas have it. */
+/** Writes a batch unchanged. Resolves with the offset of its first record, when all in-sync replicas have it. */
 export function writeBatch(
   call: AdminCall,
   place: TopicPartition,
@@ -150,7 +150,7 @@ export function producers(
   })
 }
 
-/** Ends transactions at the leaders of their partitions, without their coordinators. */
+/** Aborts transactions directly at the partition leaders, bypassing their coordinators. */
 export function abortTransactions(
   call: AdminCall,
   transactions: readonly OpenTransaction[],
@@ -201,7 +201,7 @@ function atLeaders<I extends TopicPartition, R>(
   ask: (connection: Connection, asked: readonly I[]) => Promise<readonly Outcome<R>[]>,
 ): Promise<readonly Outcome<R>[]> {
   const { cluster, rules } = call
-  /** The ids that their topics had when a request got no answer. Requests have only names, so the next one could change another topic. */
+  /** The topic ids at the time a request got no response. Requests carry only names, so a retry could affect a recreated topic. */
   const unanswered = new Map<I, string>()
   const askOnce = (connection: Connection, asked: readonly I[]): Promise<readonly Outcome<R>[]> => {
     const ids = asked.map(({ topic }) => cluster.known(topic)?.topicId ?? ZERO_UUID)
@@ -240,14 +240,14 @@ function atLeaders<I extends TopicPartition, R>(
   })
 }
 
-/** An error if another topic has the name of the one with this id now. */
+/** An error if the topic with this id was recreated under the same name. */
 function replaced({ cluster }: AdminCall, place: TopicPartition, topicId = ZERO_UUID): KafkaError | null {
   if (!cluster.isReplaced({ topic: place.topic, topicId })) return null
-  const why = 'the topic was deleted and created again, so the request was not repeated'
+  const why = 'the topic was deleted and recreated, so the request was not retried'
   return Object.assign(new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, textOf(place), why), { retriable: false })
 }
 
-/** Why a partition of a known topic can't be asked; null if it has a leader. */
+/** Why no request can be sent for a partition of a known topic; null if it has a leader. */
 function missing({ cluster }: AdminCall, { topic, partition }: TopicPartition): KafkaError | null {
   const count = cluster.known(topic)?.partitions.length ?? 0
   const what = `topic ${topic} partition ${partition}`

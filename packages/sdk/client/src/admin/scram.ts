@@ -39,11 +39,11 @@ export interface ScramCredential {
 /** A credential to be set. */
 export interface NewScramCredential extends ScramCredential {
   readonly password: string
-  /** How often the password is hashed: 4096 to 16384. Default 4096. */
+  /** The iteration count: 4096 to 16384. Default 4096. */
   readonly iterations?: number
 }
 
-/** A credential as a cluster stores it. It can check a login, but not make one. */
+/** A credential as a cluster stores it. It can verify a client, but cannot be used to authenticate as one. */
 export interface StoredScramCredential extends ScramCredential {
   readonly iterations: number
   readonly salt: Uint8Array
@@ -55,7 +55,7 @@ const SALT_BYTES = 32
 const ITERATIONS = 4_096
 const derive = promisify(pbkdf2)
 
-/** Lists, sets and deletes the passwords of users who log in with SCRAM. Passwords are hashed here and never sent. */
+/** Lists, sets and deletes SCRAM credentials. Passwords are hashed in the client and never sent. */
 export class ScramAdmin {
   private readonly calls: AdminCalls
 
@@ -75,7 +75,7 @@ export class ScramAdmin {
     )
   }
 
-  /** The credentials of certain users, in their order. Rejects with `BatchError` RESOURCE_NOT_FOUND for a user without one. */
+  /** The credentials of certain users, in input order. Rejects with `BatchError` RESOURCE_NOT_FOUND for a user without one. */
   async describe(users: readonly string[], options: CallOptions = {}): Promise<readonly ScramUser[]> {
     check('admin.scram.describe', SCRAM.describe, { users, options })
     const outcomes = await this.calls.run(options, (call) =>
@@ -95,7 +95,7 @@ export class ScramAdmin {
     return all('users', outcomes)
   }
 
-  /** Sets passwords, and replaces those that the users have for the same mechanism. Rejects with `BatchError` if a credential is refused. */
+  /** Sets passwords, and replaces those that the users have for the same mechanism. Rejects with `BatchError` if any credential fails. */
   async set(credentials: readonly NewScramCredential[], options: CallOptions = {}): Promise<void> {
     check('admin.scram.set', SCRAM.set, { credentials, options })
     const upsertions = await Promise.all(credentials.map(hashed))
@@ -106,7 +106,7 @@ export class ScramAdmin {
   }
 
   /**
-   * Takes over credentials of another cluster, so that its users keep their passwords. Only nodes of Millrace accept them: Apache Kafka would take the keys for a
+   * Imports credentials from another cluster, so that its users keep their passwords. Only Millrace brokers accept them: Apache Kafka would treat the keys as a
    * password.
    */
   async import(credentials: readonly StoredScramCredential[], options: CallOptions = {}): Promise<void> {
@@ -118,7 +118,7 @@ export class ScramAdmin {
           'CONFIG_INVALID',
           `admin.scram.import: the keys of user ${name} must have ${bytes} bytes`,
           {
-            fix: 'Give the stored key and the server key as the other cluster has stored them.',
+            fix: 'Pass the stored key and the server key as the other cluster has stored them.',
           },
         )
       return { name, mechanism: code, iterations, salt, saltedPassword: Buffer.concat([storedKey, serverKey]) }
@@ -132,7 +132,7 @@ export class ScramAdmin {
     all('credentials', outcomes)
   }
 
-  /** Deletes credentials. Rejects with `BatchError` if a credential is refused, for example RESOURCE_NOT_FOUND if it does not exist. */
+  /** Deletes credentials. Rejects with `BatchError` if any credential fails, for example with RESOURCE_NOT_FOUND if it does not exist. */
   async delete(credentials: readonly ScramCredential[], options: CallOptions = {}): Promise<void> {
     check('admin.scram.delete', SCRAM.delete, { credentials, options })
     const deletions = credentials.map(({ user, mechanism }) => ({ name: user, mechanism: MECHANISMS[mechanism].code }))
@@ -148,7 +148,7 @@ export class ScramAdmin {
   }
 }
 
-/** A setting that only nodes have that know such credentials. */
+/** A setting that only brokers with support for importing credentials have. */
 const KNOWN_WITH = 'producer.id.first'
 
 async function checkImports(call: AdminCall): Promise<void> {
@@ -160,15 +160,15 @@ async function checkImports(call: AdminCall): Promise<void> {
   throw new KafkaError(
     ErrorCode.UNSUPPORTED_VERSION,
     'SCRAM credentials',
-    'this cluster cannot take over stored credentials',
+    'this cluster cannot import stored credentials',
   )
 }
 
 async function hashed({ user, mechanism, password, iterations = ITERATIONS }: NewScramCredential) {
-  // The general check of arguments would show a wrong value in its message.
+  // Generic argument validation would include the invalid value in its message.
   if (typeof password !== 'string' || password === '')
-    throw new MillraceError('CONFIG_INVALID', `admin.scram.set: the password of user ${user} must be text`, {
-      fix: 'Give a password that is not empty.',
+    throw new MillraceError('CONFIG_INVALID', `admin.scram.set: the password of user ${user} must be a string`, {
+      fix: 'Pass a non-empty password.',
     })
   const { code, digest, bytes } = MECHANISMS[mechanism]
   const salt = randomBytes(SALT_BYTES)

@@ -9,13 +9,13 @@ import { idsUnsupported, isAbout, isName, reference, textOf, type TopicRef, topi
 
 /** Versions from 6 on delete by name or by id, earlier ones only by name. */
 const DELETES_BY_ID = 6
-/** How much later than the first broker the others may answer. A healthy one has the answer in memory, and a deletion must not wait for a frozen one. */
+/** How long to wait for the other brokers after the first response. A healthy broker responds from memory, and a deletion must not wait for a stalled one. */
 const LATER_ANSWERS_MS = 100
 
 const GONE = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
 const IS_GONE: ReadonlySet<ErrorCode> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
 
-/** By the names of topics; `ZERO_UUID` for a topic without an id. */
+/** By topic name; `ZERO_UUID` for a topic without an id. */
 type TopicIds = ReadonlyMap<string, readonly string[]>
 
 export async function deleteTopics(call: AdminCall, topics: readonly TopicRef[]): Promise<readonly Outcome<void>[]> {
@@ -30,16 +30,16 @@ export async function deleteTopics(call: AdminCall, topics: readonly TopicRef[])
 }
 
 /**
- * The answer to a request may be lost, and when it is repeated another topic may have the name. So the brokers are asked for the ids before the first request,
- * which has the names, and later ones have these ids.
+ * A response may be lost, and by the time of the retry the topic may have been recreated. So the topic ids are looked up before the first request,
+ * which uses names, and retries use these ids.
  */
 class TopicDeletion {
-  /** What more than one request has named: an earlier one may have deleted it. */
+  /** Topics that were in more than one request: an earlier one may have deleted them. */
   readonly repeated = new Set<TopicRef>()
   private readonly requested = new Set<TopicRef>()
   private readonly call: AdminCall
   private readonly names: readonly string[]
-  /** The ids that brokers knew before the first request. There are several if a topic was created again and not all brokers have heard of it. */
+  /** The ids that brokers knew before the first request. There are several if a topic was recreated and some brokers have stale metadata. */
   private idsBefore: TopicIds | null = null
 
   constructor(call: AdminCall, names: readonly string[]) {
@@ -74,7 +74,7 @@ class TopicDeletion {
     })
   }
 
-  /** Where there were several ids, those that brokers still know. An id that is new now belongs to a later topic. */
+  /** Where there were several ids, those that brokers still know. A new id belongs to a recreated topic. */
   private async idsToRepeat(before: TopicIds): Promise<TopicIds> {
     const unclear = this.names.filter((name) => this.repeated.has(name) && (before.get(name)?.length ?? 0) > 1)
     if (unclear.length === 0) return before
@@ -84,14 +84,14 @@ class TopicDeletion {
   }
 }
 
-/** How to name a topic in another request for its deletion. Empty if it did not exist before the first one. */
+/** How a retry identifies the topic. Empty if the topic did not exist before the first request. */
 function withIds(ref: TopicRef, ids: TopicIds): readonly TopicRef[] {
   const known = isName(ref) ? (ids.get(ref) ?? []) : [ZERO_UUID]
   const real = known.filter((topicId) => topicId !== ZERO_UUID)
   return real.length > 0 || known.length === 0 ? real.map((topicId) => ({ topicId })) : [ref]
 }
 
-/** The ids that topics have now, as all brokers say that answer soon. Rejects if none answers: only a broker can say that there is no such topic. */
+/** The current topic ids according to all brokers that respond promptly. Rejects if none responds: only a broker can confirm that a topic does not exist. */
 async function idsOf(call: AdminCall, names: readonly string[]): Promise<TopicIds> {
   const { cluster } = call
   if (names.length === 0) return new Map()
@@ -100,7 +100,7 @@ async function idsOf(call: AdminCall, names: readonly string[]): Promise<TopicId
   const asking = cluster.brokerIds.map(async (id) => {
     const topics = await topicsAt(call, id, names)
     if (!names.every((name) => topics.some(isAbout(name))))
-      throw new ConnectionError(`broker ${id} left topics out of its answer`)
+      throw new ConnectionError(`broker ${id} omitted topics from its response`)
     answers.push(topics)
   })
   await Promise.any(asking).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
@@ -110,7 +110,7 @@ async function idsOf(call: AdminCall, names: readonly string[]): Promise<TopicId
   return new Map(names.map((name) => [name, [...new Set(idsIn(name))]]))
 }
 
-/** Waits for answers, but not for those of a frozen broker. */
+/** Waits for responses, but not for a stalled broker. */
 function settledSoon({ cluster: { world } }: AdminCall, answers: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
     const timer = judgeAfter(world, LATER_ANSWERS_MS, resolve)

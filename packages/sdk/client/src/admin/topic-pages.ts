@@ -9,7 +9,7 @@ type DescribedTopic = DescribeTopicPartitionsResponse['topics'][number]
 /** Where the next page begins. */
 export interface TopicCursor {
   readonly place: DescribeTopicPartitionsResponse['nextCursor']
-  /** The first partitions of the topic that goes on there. */
+  /** The first partitions of the topic that continues on the next page. */
   readonly begun: DescribedTopic | null
 }
 
@@ -20,7 +20,7 @@ export interface TopicPage {
 }
 
 export const FIRST_PAGE: TopicCursor = { place: null, begun: null }
-/** As many as a broker of Apache Kafka has in an answer at most. */
+/** The maximum that an Apache Kafka broker returns in one response. */
 const PAGE_PARTITIONS = 2_000
 
 /** The topics of a page, each with all its partitions. */
@@ -45,7 +45,7 @@ export async function topicPage(call: AdminCall, { place, begun }: TopicCursor):
   }
 }
 
-/** The first topic of a page may have begun on the page before. If another one has its name now, its first partitions were not told: it is left out. */
+/** The first topic of a page may have started on the previous page. If it was recreated meanwhile, its first partitions are unknown, so it is omitted. */
 function joinedTo(begun: DescribedTopic | null): (topic: DescribedTopic) => readonly DescribedTopic[] {
   return (topic) => {
     const isBegun = topic.name === begun?.name || (topic.partitions[0]?.partitionIndex ?? 0) > 0

@@ -62,7 +62,7 @@ export async function createTopics(
   return outcomes
 }
 
-/** Whether the topic that exists cannot be the one that was asked for. */
+/** Whether the existing topic cannot be the one that was requested. */
 async function hasOtherPartitions(
   { cluster }: AdminCall,
   { name, partitions, assignments }: NewTopic,
@@ -158,7 +158,7 @@ export function textOf(ref: TopicRef): string {
 }
 
 export function idsUnsupported(api: string): KafkaError {
-  return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, api, 'this broker knows topics only by name')
+  return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, api, 'this broker does not support topic ids')
 }
 
 /** What one broker knows about these topics. */
@@ -172,7 +172,7 @@ export async function topicsAt(
   return topics
 }
 
-/** Waits until all reachable brokers know so many partitions of these topics. A timeout is ignored, because the change itself was made. */
+/** Waits until all reachable brokers report the expected partition counts. A timeout is ignored, because the change itself was made. */
 async function waitForPropagation(call: AdminCall, wanted: ReadonlyMap<string, number>): Promise<void> {
   if (wanted.size === 0) return
   const { cluster } = call
@@ -183,7 +183,7 @@ async function waitForPropagation(call: AdminCall, wanted: ReadonlyMap<string, n
     partitions.every(({ leaderId }) => leaderId >= 0)
   await retrying('new topics', { ...call.rules, timeoutMs: PROPAGATION_TIMEOUT_MS }, async () => {
     await cluster.refreshBrokers()
-    // A question may wait behind a slow request.
+    // A metadata request may be queued behind a slow request.
     const limit = { ...call.rules, deadline: cluster.world.now() + PROPAGATION_TIMEOUT_MS, problem: 'no answer' }
     const answers = await Promise.all(
       cluster.brokerIds.map((id) => before(topicsAt(call, id, names), limit).catch(() => [])),

@@ -14,7 +14,7 @@ import { describeTopics } from './topics.ts'
 
 const { listOf, objectOf, optional, text, whole, wholeFrom } = argument
 
-/** A transactional id in the list of all. */
+/** An entry in the list of transactional ids. */
 export interface TransactionListing {
   readonly transactionalId: string
   readonly producerId: number
@@ -32,19 +32,19 @@ export interface TransactionDescription extends TransactionListing {
   readonly partitions: readonly TopicPartition[]
 }
 
-/** Selects transactional ids in one of these states, of these producers, or with a transaction that is open for so long. */
+/** Selects transactional ids in one of these states, of these producers, or with a transaction that has been open for this long. */
 export interface TransactionListOptions extends CallOptions {
   readonly states?: readonly string[]
   readonly producerIds?: readonly number[]
   readonly openForMs?: number
 }
 
-/** A transaction that is open in a partition. Readers of committed records get nothing from its first record on. */
+/** A transaction that is open in a partition. `read_committed` consumers cannot read past its first offset. */
 export interface PartitionTransaction extends OpenTransaction {
-  /** Null if the transaction hangs: no coordinator knows it, so that it stays open until `abort` ends it. */
+  /** Null for a hanging transaction: no coordinator knows it, so it stays open until `abort` is called. */
   readonly transactionalId: string | null
   readonly firstOffset: number
-  /** The time of the producer's last record here, in milliseconds since 1970; -1 if unknown. */
+  /** The timestamp of the producer's last record here, in milliseconds since 1970; -1 if unknown. */
   readonly lastTimestamp: number
 }
 
@@ -85,7 +85,7 @@ export class TransactionAdmin {
       .toSorted((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
   }
 
-  /** Describes transactional ids, in their order. Rejects with `BatchError` if one is refused or does not exist. */
+  /** Describes transactional ids, in input order. Rejects with `BatchError` if any fails or does not exist. */
   async describe(
     transactionalIds: readonly string[],
     options: CallOptions = {},
@@ -96,7 +96,7 @@ export class TransactionAdmin {
 
   /**
    * The transactions that are open in these partitions, in the order of their first records. Rejects with `BatchError` if a partition has no leader, and
-   * with COORDINATOR_NOT_AVAILABLE if a coordinator is missing: its transactions would seem to hang.
+   * with COORDINATOR_NOT_AVAILABLE if a coordinator is unavailable: its transactions would seem to hang.
    */
   async openIn(
     partitions: readonly TopicPartition[],
@@ -120,12 +120,12 @@ export class TransactionAdmin {
     const unknown = open.filter(({ transactionalId }) => transactionalId === null)
     if (unknown.length === 0) return open
     await this.expectCoordinators(options)
-    // An unknown transaction may have ended between the two questions.
+    // An unknown transaction may have completed between the two requests.
     const still = await this.withoutIds(unknown, options)
     return open.filter((one) => one.transactionalId !== null || still.some((two) => isSame(one, two)))
   }
 
-  /** Ends the open transactions of these transactional ids, and makes their producers fail. Rejects with `BatchError` if one is refused. */
+  /** Aborts the open transactions of these transactional ids, and fences their producers. Rejects with `BatchError` if any fails. */
   async fenceProducers(transactionalIds: readonly string[], options: CallOptions = {}): Promise<void> {
     check('admin.transactions.fenceProducers', TRANSACTIONS.fenceProducers, { transactionalIds, options })
     await this.each(transactionalIds, options, async (connection, transactionalId) => {
@@ -140,8 +140,8 @@ export class TransactionAdmin {
   }
 
   /**
-   * Ends transactions that were left open in a partition, so that readers of committed records can go on. Use it only if the coordinator does not end
-   * them, and `fenceProducers` otherwise. Rejects with `BatchError` if one is refused.
+   * Aborts hanging transactions in a partition, so that `read_committed` consumers can continue. Use it only if the coordinator does not complete
+   * them, and `fenceProducers` otherwise. Rejects with `BatchError` if any fails.
    */
   async abort(transactions: readonly OpenTransaction[], options: CallOptions = {}): Promise<void> {
     check('admin.transactions.abort', TRANSACTIONS.abort, { transactions, options })
@@ -153,13 +153,13 @@ export class TransactionAdmin {
     // Without the topic there is no coordinator that could know a transaction.
     if (topic instanceof KafkaError && topic.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return
     if (topic === undefined || topic instanceof Error)
-      throw topic ?? new Error(`no answer about ${TRANSACTION_STATE_TOPIC}`)
+      throw topic ?? new Error(`no metadata for ${TRANSACTION_STATE_TOPIC}`)
     const missing = topic.partitions.find(({ leader }) => leader < 0)
     if (missing !== undefined)
       throw new KafkaError(
         ErrorCode.COORDINATOR_NOT_AVAILABLE,
         'open transactions',
-        `${TRANSACTION_STATE_TOPIC} partition ${missing.partition} has no leader, so it is unknown which transactions hang`,
+        `${TRANSACTION_STATE_TOPIC} partition ${missing.partition} has no leader, so hanging transactions cannot be identified`,
       )
   }
 
@@ -217,7 +217,7 @@ async function describeTransaction(connection: Connection, transactionalId: stri
     state: state.transactionState,
     producerEpoch: state.producerEpoch,
     timeoutMs: state.transactionTimeoutMs,
-    // Apache Kafka also returns the time of a transaction that has ended.
+    // Apache Kafka also returns the start time of a completed transaction.
     startedAt: OPEN_STATES.includes(state.transactionState) ? state.transactionStartTimeMs : null,
     partitions: sorted(
       state.topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))),

@@ -10,22 +10,22 @@ import type { ClientTimer } from '../world.ts'
 
 /** Where to read batches. */
 export interface BatchPlace extends TopicPartition {
-  /** The id of the topic, so that another one with its name is never read instead. `ZERO_UUID` if it has none. */
+  /** The topic id, so that a recreated topic is never read by mistake. `ZERO_UUID` if it has none. */
   readonly topicId: string
   readonly offset: number
 }
 
-/** Batches as the broker stores them, and what it says about the partition. */
+/** Batches as the broker stores them, with the partition's state. */
 export interface StoredBatches {
   /** Begins with the batch that contains the offset, or the next one, and may end with an incomplete batch. Empty if there was none in time. */
   readonly bytes: Uint8Array
-  /** Nothing came before this place in the answer. Then a broker that has batches returns at least one. */
+  /** No other partition's data preceded this one in the response. In that case a broker that has batches returns at least one. */
   readonly wasFirst: boolean
   readonly highWatermark: number
-  /** Where the first transaction begins that is still open, or the high watermark. */
+  /** The first offset of the oldest open transaction, or the high watermark. */
   readonly lastStableOffset: number
   readonly logStart: number
-  /** The epoch of the leader that was asked. Answers with different ones may come from replicas that are compacted differently. */
+  /** The epoch of the leader that was queried. Responses with different epochs may come from replicas that are compacted differently. */
   readonly leaderEpoch: number
 }
 
@@ -33,40 +33,40 @@ const RULES = { minBytes: 1, committedOnly: false }
 const IDLE_WAIT_MS = 500
 /** Partitions that have just run out of batches must not hold up those that have more. */
 const BUSY_WAIT_MS = 20
-/** One record ends the wait of all quiet partitions. With thousands of them, a request for each record would take all the time of both sides. */
+/** One record completes the long poll of all idle partitions. With thousands of them, a request per record would saturate both sides. */
 const REST_FOR_A_PARTITION_MS = 0.25
 const PARTITION_BYTES = 1024 * 1024
 const MAX_BYTES = 8 * 1024 * 1024
-/** Apache Kafka withholds an answer that does not fit into what other requests have left of ten seconds of the quota. So the longer it does, the less is asked for. */
+/** Apache Kafka withholds a response that exceeds what remains of ten seconds of the quota. So the longer it does, the less is requested. */
 const HALVED_AFTER_MS = 5_000
 const MIN_BYTES = 16 * 1024
-/** A broker may name a throttle time of days, and its quota may be raised meanwhile. */
+/** A broker may return a throttle time of days, and its quota may be raised meanwhile. */
 const LONGEST_THROTTLE_MS = 30_000
 /** Apache Kafka never sends a batch that is larger than ten seconds of the quota. */
 const LONGEST_WITHHELD_MS = 120_000
 const WITHHELD =
-  'the broker has withheld its records for two minutes: raise the consumer_byte_rate quota of this client'
+  'the broker has throttled all fetches for two minutes: raise the consumer_byte_rate quota of this client'
 
 interface Wish extends FetchPlace {
   /** When a broker first withheld the answer because of a quota. */
   withheldAtMs?: number
-  /** Of the leader that was asked last. */
+  /** The epoch of the leader that was queried last. */
   leaderEpoch?: number
   resolve(batches: StoredBatches): void
   reject(error: Error): void
 }
 
-/** Requests that do not wait for others: a broker handles those of a connection one after another. */
+/** Requests that are not queued behind each other: a broker processes the requests of one connection sequentially. */
 interface Lane {
   readonly pool: ConnectionPool
   readonly maxWaitMs: number
-  /** Brokers that have not answered yet, or get no request for a moment. */
+  /** Brokers with a request in flight, or in backoff. */
   readonly asked: Set<number>
 }
 
 /**
- * Reads batches of any partitions as they are stored, for programs that copy topics. It keeps no positions and repeats nothing that fails: each call reads once. The
- * calls for a broker share two requests: one for the partitions that had batches at the last call, and one that waits for news of the others.
+ * Reads raw batches from any partitions, for tools that mirror topics. It tracks no positions and does not retry: each call reads once. The
+ * calls for a broker share two requests: one for the partitions that had batches at the last call, and a long poll for the others.
  */
 export class BatchReader {
   private readonly cluster: Cluster
@@ -93,7 +93,7 @@ export class BatchReader {
   }
 
   /**
-   * Waits up to half a second for batches, but only briefly at the first call and after one that had some. Waits longer for a quota, and rejects with
+   * Waits up to half a second for batches, but only briefly at the first call and after one that had some. Waits longer while throttled, and rejects with
    * THROTTLING_QUOTA_EXCEEDED after two minutes of that. Rejects with `KafkaError` if the partition has an error, and with other errors if its leader does not answer.
    */
   read({ topic, topicId, partition, offset: next }: BatchPlace): Promise<StoredBatches> {
@@ -113,7 +113,7 @@ export class BatchReader {
     this.closed()
   }
 
-  /** Later, so that calls for many partitions become one request. */
+  /** Deferred, so that calls for many partitions are merged into one request. */
   private sendSoon(): void {
     if (this.isSending) return
     this.isSending = true
@@ -129,7 +129,7 @@ export class BatchReader {
   private async learnTopics(): Promise<void> {
     const { cluster } = this
     const unknown = new Set(this.wishes.map(({ topic }) => topic).filter((topic) => cluster.stale(topic)))
-    // The wishes for topics that have an error are refused below.
+    // Reads of topics that have an error are rejected below.
     if (unknown.size > 0) await cluster.update([...unknown]).catch(() => undefined)
   }
 
@@ -140,7 +140,7 @@ export class BatchReader {
       const leader = this.cluster.isReplaced(wish) ? -1 : this.cluster.leader(wish.topic, wish.partition)
       const lane = this.quiet.get(nameOf(wish)) === wish.next ? this.idle : this.busy
       const together = requests.get(lane)?.get(leader) ?? new Map<string, Wish>()
-      // An answer does not say for which offset it is, so a request names each partition once.
+      // A response does not include the requested offset, so a request lists each partition once.
       const place = `${wish.topic}/${wish.partition}`
       if (leader < 0) this.refuse(wish, this.withoutLeader(wish))
       else if (lane.asked.has(leader) || together.has(place)) left.push(wish)
@@ -154,7 +154,7 @@ export class BatchReader {
   private withoutLeader({ topic, topicId, partition }: Wish): KafkaError {
     const known = this.cluster.known(topic)
     if (this.cluster.isReplaced({ topic, topicId }))
-      return new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`, 'it was deleted and created again')
+      return new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`, 'it was deleted and recreated')
     const exists = known !== null && partition < known.partitions.length
     const code = exists ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     return new KafkaError(code, `topic ${topic} partition ${partition}`)
@@ -171,7 +171,7 @@ export class BatchReader {
     asked.add(leader)
     const { cluster } = this
     const beganMs = cluster.world.now()
-    // The broker fills its answer in this order, so each partition is the first one now and then.
+    // The broker fills its response in this order, so the partitions are rotated.
     const first = Math.floor(cluster.world.random() * wishes.length)
     const positions = [...wishes.slice(first), ...wishes.slice(0, first)]
     const question = { leader, positions, maxBytes: maxBytesFor(wishes, beganMs) }
@@ -202,7 +202,7 @@ export class BatchReader {
     })
   }
 
-  /** A broker answers a client that is over its quota without partitions, and says how long it must wait (KIP-219). */
+  /** A broker responds to a client that exceeds its quota with no partitions and a throttle time (KIP-219). */
   private askAgain(wish: Wish, what: string): void {
     const nowMs = this.cluster.world.now()
     wish.withheldAtMs ??= nowMs
@@ -230,7 +230,7 @@ export class BatchReader {
       if (data === undefined || code !== ErrorCode.NONE) {
         this.refuse(
           wish,
-          new KafkaError(code, what, data === undefined ? 'the broker left it out of its answer' : null),
+          new KafkaError(code, what, data === undefined ? 'the broker omitted it from its response' : null),
         )
         continue
       }

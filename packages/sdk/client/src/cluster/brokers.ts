@@ -6,35 +6,35 @@ import type { Connection, ConnectionOptions } from './connection.ts'
 import { firstAnswer } from './first-answer.ts'
 import { IdleNames } from './idle-names.ts'
 
-/** A request that any broker can answer, and that may be sent to several. */
+/** A request that any broker can handle, and that may be sent to several. */
 export interface AnyRequest<R> {
   readonly pool: ConnectionPool
   readonly send: (connection: Connection) => Promise<R>
 }
 
-/** An answer with the address that gave it. */
+/** A response with the address that returned it. */
 export interface Reply<R> {
   readonly answer: R
   readonly from: Address
 }
 
-/** A broker that has not answered within this time may be silent, so the next one is asked, too. */
+/** A broker that has not responded within this time may be unreachable, so the next one is tried in parallel. */
 const HEAD_START_MS = 1_000
-/** A broker that has failed misses its turns for this time, which is too short for a topic to be taken for missing. */
+/** A failed broker is skipped for this time, which is too short for a topic to be considered missing. */
 const SHUNNED_MS = 2_000
 /** Longer than the usual time between two look-ups of a subject. */
 const IDLE_MS = 3_600_000
 
 /**
- * The brokers that the client knows, and which of them it asks. A broker that is cut off from its cluster still answers, with leaders and coordinators that
- * have been replaced, and nothing in its answer shows that. So a look-up that is repeated goes to the next broker.
+ * The known brokers, and which one to query. A broker that is partitioned from its cluster still responds, with stale leaders and coordinators,
+ * and nothing in its response indicates that. So a repeated lookup goes to the next broker.
  */
 export class Brokers {
   private readonly options: ConnectionOptions & { readonly bootstrap: readonly Address[] }
   private running: ReadonlyMap<number, Address> = new Map()
-  /** By address, until it answers again. */
+  /** By address, until it responds again. */
   private readonly failedAt = new Map<string, number>()
-  /** For each subject, such as a topic: the address that has answered its last look-up, and the number of that look-up. */
+  /** For each subject, such as a topic: the address that served its last look-up, and the number of that look-up. */
   private readonly turns = new Map<string, { readonly address: string; readonly number: number }>()
   private readonly idle = new IdleNames(IDLE_MS, (subject) => this.turns.delete(subject))
   private lookUps = 0
@@ -51,7 +51,7 @@ export class Brokers {
     return this.running.get(id)
   }
 
-  /** Takes over the brokers that are running now. */
+  /** Updates the list of running brokers. */
   replace(brokers: readonly (Address & { readonly nodeId: number })[]): void {
     this.running = new Map(brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
     const all = new Set([...this.known, ...this.options.bootstrap].map(addressText))
@@ -63,14 +63,14 @@ export class Brokers {
     return [...this.running.values()]
   }
 
-  /** Asks the same broker for as long as it answers, so that a program does not see a change and then the state before it. */
+  /** Uses the same broker for as long as it responds, so that the application does not see a change and then the state before it. */
   askAny<R>(request: AnyRequest<R>): Promise<Reply<R>> {
     return this.ask(this.byFailure([...this.known, ...this.spare]), request)
   }
 
   /**
-   * Asks the broker after the one that has answered for these subjects last time. With `orBootstrap` the bootstrap addresses have their turn, too, when no
-   * other broker is left. Otherwise they are asked only when no broker answers.
+   * Queries the broker after the one that last responded for these subjects. With `orBootstrap` the bootstrap addresses are included when no
+   * other broker is left. Otherwise they are tried only when no broker responds.
    */
   async lookUp<R>(
     subjects: readonly string[],
@@ -91,8 +91,8 @@ export class Brokers {
   }
 
   /**
-   * Asks these addresses in their order until one answers. A refusal, such as of a password, ends the search, unless there is an address that has `accepted`
-   * the client before and it comes from another one.
+   * Tries these addresses in order until one responds. A rejection, such as an authentication failure, stops the search, unless another address has
+   * `accepted` the client before.
    */
   ask<R>(addresses: readonly Address[], { pool, send }: AnyRequest<R>, accepted?: string): Promise<Reply<R>> {
     const { world, connectTimeoutMs, requestTimeoutMs } = this.options
@@ -100,7 +100,7 @@ export class Brokers {
     let unanswered = 0
     const ask = async (from: Address, isOver: () => boolean): Promise<Reply<R>> => {
       const connection = await pool.to(from)
-      if (isOver()) throw new ClosedError('another broker has answered')
+      if (isOver()) throw new ClosedError('another broker has responded')
       unanswered++
       const answer = await send(connection).finally(() => unanswered--)
       if (isRetriableCode((answer as { readonly errorCode?: number }).errorCode ?? 0)) failed(from)
@@ -114,13 +114,13 @@ export class Brokers {
           if (!(error instanceof ClosedError)) failed(address)
           throw error
         }),
-      // A request that is much work must not be sent to all brokers in quick succession.
+      // An expensive request must not be sent to all brokers in quick succession.
       headStartMs: () => Math.min(HEAD_START_MS, connectTimeoutMs, requestTimeoutMs) * 2 ** unanswered,
       slow: failed,
       isFinal: (error, address) =>
         error instanceof ClosedError ||
         (error instanceof KafkaError && (accepted === undefined || accepted === addressText(address))),
-      // Once the cluster was reached, one wrong address does not turn an outage into a final error.
+      // Once the cluster was reached, one wrong address does not turn an outage into a fatal error.
       choose: (errors) =>
         (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error),
     })
@@ -140,7 +140,7 @@ export class Brokers {
     const isShunned = (address: Address): boolean =>
       (this.failedAt.get(addressText(address)) ?? shunnedSince) > shunnedSince
     const inTurn = (ring: readonly Address[]): readonly Address[] => {
-      // Without a place in the ring no broker may always be the first.
+      // Without a position in the ring, avoid always starting with the same broker.
       const next = ring.some(isLast) ? ring.findIndex(isLast) + 1 : Math.floor(world.random() * ring.length)
       return [...ring.slice(next), ...ring.slice(0, next)]
     }

@@ -7,22 +7,22 @@ export interface Answered {
   readonly errorMessage?: string | null
 }
 
-/** Throws `KafkaError` if the answer has an error, or if the broker left it out. */
+/** Throws `KafkaError` if the answer has an error, or if the broker omitted it. */
 export function checkAnswer(answer: Answered | undefined, what: string): void {
   if (answer === undefined)
-    throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker left it out of its answer')
+    throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
   const { errorCode, errorMessage = null } = answer
   if (errorCode !== ErrorCode.NONE) throw new KafkaError(errorCode as ErrorCode, what, errorMessage)
 }
 
 /** As `checkAnswer`, for topics that must exist already: an unknown topic is not retried. */
 export function checkTopicAnswer(answer: Answered | undefined, what: string): void {
-  checkExisting(answer, what, 'there is no such topic')
+  checkExisting(answer, what, 'the topic does not exist')
 }
 
-/** The same for partitions. The answer does not tell whether the whole topic is unknown. */
+/** The same for partitions. The answer does not indicate whether the whole topic is unknown. */
 export function checkPartitionAnswer(answer: Answered | undefined, what: string): void {
-  checkExisting(answer, what, 'there is no such topic, or it does not have this partition')
+  checkExisting(answer, what, 'the topic or the partition does not exist')
 }
 
 function checkExisting(answer: Answered | undefined, what: string, unknown: string): void {

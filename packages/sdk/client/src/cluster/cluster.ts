@@ -60,7 +60,7 @@ export class Cluster {
   }
 
   /**
-   * The metadata of a topic, requested if it is missing or old. Rejects with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if the brokers do
+   * The metadata of a topic, requested if it is missing or stale. Rejects with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if the brokers do
    * not know the topic for three seconds, and with `TimeoutError` if no broker answers within the retry timeout.
    */
   async topic(name: string, signal = this.signal): Promise<TopicMetadata> {
@@ -72,7 +72,7 @@ export class Cluster {
       const found = this.topics.get(name)
       if (found !== undefined) return found
       deadline ??= this.world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
-      const error = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${name}`, 'there is no such topic')
+      const error = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${name}`, 'the topic does not exist')
       throw this.world.now() < deadline ? error : Object.assign(error, { retriable: false })
     })
   }
@@ -84,8 +84,8 @@ export class Cluster {
   }
 
   /**
-   * The same, but also with partitions that were added since the client has asked for the topic: it asks again while it does not know `partition`, for as
-   * long as a broker may need to hear of it. With `Infinity` it asks once, so that the answer is always a new one.
+   * The same, but including partitions that were added since the last metadata request: it refreshes while `partition` is unknown, for as
+   * long as metadata may take to propagate. With `Infinity` it refreshes once, so that the result is always fresh.
    */
   async topicWith(partition: number, name: string, signal = this.signal): Promise<TopicMetadata> {
     const isNew = this.known(name) === null
@@ -103,33 +103,33 @@ export class Cluster {
     return this.topic(name, signal)
   }
 
-  /** The metadata that the client has now, without a request. */
+  /** The cached metadata, without a request. */
   known(name: string): TopicMetadata | null {
     return this.topics.get(name) ?? null
   }
 
-  /** Whether the topic with this id was deleted, and another one has its name now. */
+  /** Whether the topic with this id was deleted and recreated under the same name. */
   isReplaced({ topic, topicId }: { readonly topic: string; readonly topicId: string }): boolean {
     return areOfDifferentTopics(topicId, this.known(topic)?.topicId ?? ZERO_UUID)
   }
 
-  /** The leader according to the present metadata; -1 for none. */
+  /** The leader according to the cached metadata; -1 for none. */
   leader(topic: string, partition: number): number {
     return this.topics.get(topic)?.partitions[partition]?.leader ?? -1
   }
 
-  /** Whether the metadata of a topic is missing or too old. */
+  /** Whether the metadata of a topic is missing or stale. */
   stale(name: string): boolean {
     const known = this.topics.get(name)
     return known === undefined || this.world.now() - known.fetchedAt >= this.options.metadataMaxAgeMs
   }
 
-  /** For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not asked. */
+  /** For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not queried. */
   missingForMs(name: string): number {
     return this.topics.missingForMs(name)
   }
 
-  /** Takes over the new leader that a broker reported together with an error (KIP-951). Returns false if it is not newer than the known one, or of a deleted topic. */
+  /** Applies the new leader that a broker reported together with an error (KIP-951). Returns false if it is not newer than the known one, or of a deleted topic. */
   updateLeader(
     place: { readonly topic: string; readonly topicId: string; readonly partition: number },
     current: { readonly leaderId: number; readonly leaderEpoch: number },
@@ -149,7 +149,7 @@ export class Cluster {
 
   /**
    * Requests the metadata of these topics, and removes those that do not exist. Resolves with the errors of the others. Concurrent calls for the same
-   * topics share one request, whose errors may also be about topics that only the other call has named.
+   * topics share one request, whose errors may also be about topics that only the other call requested.
    */
   async update(names: readonly string[]): Promise<TopicErrors> {
     const running = this.refreshing
@@ -181,7 +181,7 @@ export class Cluster {
   addressOf(id: number): Address {
     const address = this.brokers.addressOf(id)
     if (address !== undefined) return address
-    throw new ConnectionError(id < 0 ? 'there is no leader now' : `broker ${id} is not running`)
+    throw new ConnectionError(id < 0 ? 'no leader is available' : `broker ${id} is not running`)
   }
 
   /** A connection to a broker from the caller's pool. Rejects with `ConnectionError` if the broker is unknown. */
@@ -199,13 +199,13 @@ export class Cluster {
     return (await this.brokers.askAny({ pool, send })).answer
   }
 
-  /** Asks where something is, such as the coordinator of a group. Each look-up of a subject goes to another broker than the one before. */
+  /** Looks something up, such as a group coordinator. Consecutive lookups of a subject go to different brokers. */
   async lookUp<Q, R>(subject: string, api: Api<Q, R>, request: Versioned<Q>, pool = this.pool): Promise<R> {
     const send = (connection: Connection): Promise<R> => connection.sendPromptly(api, request, connection.promptMs)
     return (await this.brokers.lookUp([subject], { pool, send })).answer
   }
 
-  /** The rules for retries within the client's retry timeout. */
+  /** The retry policy for the client's retry timeout. */
   retryRules(signal: AbortSignal = this.signal): RetryRules {
     const { retryBackoffMs: backoffMs, retryBackoffMaxMs: backoffMaxMs, retryTimeoutMs: timeoutMs } = this.options
     return { world: this.world, backoffMs, backoffMaxMs, timeoutMs, signal }
@@ -218,7 +218,7 @@ export class Cluster {
   }
 }
 
-/** Whether these ids belong to two topics. `ZERO_UUID` stands for an unknown id, which can be that of any topic. */
+/** Whether these ids belong to different topics. `ZERO_UUID` stands for an unknown id, which can be that of any topic. */
 export function areOfDifferentTopics(one: string, other: string): boolean {
   return one !== ZERO_UUID && other !== ZERO_UUID && one !== other
 }

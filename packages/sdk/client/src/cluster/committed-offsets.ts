@@ -14,15 +14,15 @@ export interface CommittedOffset extends TopicPartition {
   readonly metadata: string
 }
 
-/** A committed offset, with what a program needs that copies offsets between clusters. */
+/** A committed offset, with the details needed to mirror offsets between clusters. */
 export interface MarkedOffset extends CommittedOffset {
-  /** How often it was copied from another cluster. 0 if a client has committed it, and while members read its topic. */
+  /** How many times it was copied from another cluster. 0 if a client has committed it, and while members read its topic. */
   readonly copies: number
   /** A transaction may still change it. Then `offset` is -1. */
   readonly isPending: boolean
 }
 
-/** A partition of a certain topic, not of any with its name. */
+/** A partition whose topic is identified by id as well as by name. */
 export interface IdentifiedPartition extends TopicPartition {
   /** `ZERO_UUID` if the topic has no id. */
   readonly topicId: string
@@ -34,15 +34,15 @@ export interface NewOffset extends TopicPartition {
   readonly metadata?: string
 }
 
-/** An offset up to which a member has read. */
+/** A member's position. */
 export interface ReadOffset extends NewOffset {
-  /** The leader epoch of the batch before it, so that the next member detects a truncation of the log. */
+  /** The leader epoch of the preceding batch, so that the next member detects a truncation of the log. */
   readonly batchEpoch?: number
 }
 
-/** An offset that a group has in another cluster. */
+/** An offset that is mirrored from another cluster. */
 export interface OffsetCopy extends NewOffset {
-  /** One more than the offset has that it replaces. Default 1. */
+  /** One more than the value of the offset that it replaces. Default 1. */
   readonly copies?: number
 }
 
@@ -55,7 +55,7 @@ export const NEW_OFFSETS = listOf(
   'a list of { topic, partition, offset }',
 )
 
-/** The member that commits. A client that is no member has the epoch -1 and no id. */
+/** The committing member. A client that is not a member has epoch -1 and no id. */
 export interface Committer {
   readonly memberId: string
   /** The generation of a classic group, or the member epoch. */
@@ -63,7 +63,7 @@ export interface Committer {
   readonly instanceId: string | null
 }
 
-/** Later versions name topics only by their ids, so that an offset never counts for a new topic of the same name. */
+/** Later versions identify topics only by id, so that an offset never applies to a recreated topic. */
 const OffsetFetchByNameApi = upTo(9, OffsetFetchApi)
 export const OffsetCommitByNameApi = upTo(9, OffsetCommitApi)
 
@@ -81,7 +81,7 @@ export interface WantedOffsets {
   readonly requireStable: boolean
 }
 
-/** Asks the coordinator of a group. A partition without a committed offset has -1. Rejects with `KafkaError` if a partition has an error. */
+/** Fetches offsets from the group coordinator. A partition without a committed offset has -1. Rejects with `KafkaError` if a partition has an error. */
 export async function fetchCommittedOffsets(
   connection: Connection,
   groupId: string,
@@ -161,11 +161,11 @@ function checked({ errorCode, ...offset }: AnsweredOffset): CommittedOffset {
 interface GroupsQuestion<T> {
   readonly requireStable: boolean
   readonly memberEpoch: number
-  /** What it throws is the error of the group. */
+  /** An exception becomes the error of that group. */
   readonly convert: (answer: AnsweredOffset) => T
 }
 
-/** One request asks for all groups, where the broker knows such requests. */
+/** Uses one request for all groups if the broker supports that. */
 async function askGroups<T>(
   connection: Connection,
   groupIds: readonly string[],
@@ -241,7 +241,7 @@ interface OffsetsOfTopic {
   }[]
 }
 
-/** The offsets as requests have them. */
+/** The offsets in request format. */
 export function offsetsByTopic(offsets: readonly ReadOffset[]): readonly OffsetsOfTopic[] {
   return byTopic(offsets).map(([name, ofTopic]) => ({
     name,

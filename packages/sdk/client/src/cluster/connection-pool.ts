@@ -3,12 +3,12 @@ import { ClosedError } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import { Connection, type ConnectionOptions } from './connection.ts'
 
-/** A broker that refused the client is not asked again for this time, so that a wrong password does not become an attack. */
+/** The backoff after a broker has rejected the client, so that a wrong password does not flood it with attempts. */
 const REFUSED_MS = 1_000
-/** After two connections in a row that failed at their start, the next one waits. Calls for many partitions would otherwise open one after the other. */
+/** The backoff after two consecutive failed connection attempts. Calls for many partitions would otherwise reconnect in a tight loop. */
 const RECONNECT = { backoffMs: 50, backoffMaxMs: 500 }
 
-/** Attempts in a row that have not led to a connection. */
+/** Consecutive failed connection attempts. */
 interface Failures {
   readonly count: number
   /** When the next attempt may begin, in milliseconds of the client's clock. */
@@ -17,7 +17,7 @@ interface Failures {
 
 /**
  * One connection to each broker. Producers, consumers, admin and metadata requests have their own pools, because a broker handles the
- * requests of a connection one after another: a fetch that waits for records would delay all requests after it.
+ * requests of a connection sequentially: a fetch that waits for records would delay all requests after it.
  */
 export class ConnectionPool {
   private readonly options: ConnectionOptions
@@ -58,12 +58,12 @@ export class ConnectionPool {
     this.failures.set(key, { count: count + 1, notBefore: this.options.world.now() + pauseMs })
   }
 
-  /** Closes the connection to this address. Requests without an answer fail with the error. */
+  /** Closes the connection to this address. In-flight requests fail with the error. */
   abandon(address: Address, error: Error): void {
     this.connections.get(addressText(address))?.close(error)
   }
 
-  /** Closes all connections at once. Requests without an answer fail. */
+  /** Closes all connections immediately. In-flight requests fail. */
   close(): void {
     this.closed = true
     for (const connection of this.connections.values()) connection.close()

@@ -17,7 +17,7 @@ export interface ConnectionOptions {
   /** The connection is closed if a broker announces a larger response. */
   readonly maxFrameBytes: number
   readonly telemetry: Telemetry
-  /** Null for connections in plain text. */
+  /** Null for plaintext connections. */
   readonly tls: TlsConnector | null
   /** Null for listeners without SASL. */
   readonly login: Login | null
@@ -42,7 +42,7 @@ interface Outgoing {
   readonly written?: (error?: Error | null) => void
 }
 
-/** A request, or a function that builds it for the agreed version, because some APIs moved their fields. */
+/** A request, or a function that builds it for the negotiated version, because some APIs moved their fields. */
 export type Versioned<Q> = Q | ((version: number) => Q)
 
 /** The API without its later versions. */
@@ -52,35 +52,35 @@ export function upTo<Q, R>(last: number, api: Api<Q, R>): Api<Q, R> {
 
 type VersionRange = readonly [min: number, max: number]
 
-/** A healthy broker answers within this time if it has the answer in memory. */
+/** A healthy broker responds within this time if it can respond from memory. */
 export const PROMPT_MS = 5_000
 
-/** How the client names itself to brokers. */
+/** How the client identifies itself to brokers. */
 export const SOFTWARE = { clientSoftwareName: 'millrace-ts', clientSoftwareVersion: VERSION }
 
 /**
- * A connection to a broker. It begins with an ApiVersions request and, if needed, a login. Requests are answered in the order in which they
+ * A connection to a broker. It starts with an ApiVersions request and, if needed, SASL authentication. Responses arrive in the order in which the requests
  * were sent.
  */
 export class Connection {
   readonly address: Address
   /**
-   * Resolves when the API versions are known and the client is logged in. Rejects with `ConnectionError`, `TimeoutError`, `ProtocolError`,
+   * Resolves when the API versions are known and the client is authenticated. Rejects with `ConnectionError`, `TimeoutError`, `ProtocolError`,
    * `CertificateError` or `KafkaError`.
    */
   readonly ready: Promise<this>
   /**
-   * The timeout of requests that a broker answers from memory. It doubles with each connection in a row that has timed out, up to `requestTimeoutMs`, so
-   * that a broker that is only slow is reached in the end.
+   * The timeout of requests that a broker serves from memory. It doubles with each consecutive connection that has timed out, up to `requestTimeoutMs`, so
+   * that a broker that is merely slow is eventually reached.
    */
   readonly promptMs: number
   private readonly socket: ClientSocket
   private readonly options: ConnectionOptions
-  /** Requests without an answer, in the order in which they were sent. */
+  /** In-flight requests, in the order in which they were sent. */
   private readonly waiting: Waiting[] = []
-  /** Requests that wait for the end of another login; null without one. */
+  /** Requests that wait for re-authentication to complete; null if none is in progress. */
   private held: Outgoing[] | null = null
-  /** When the next request needs another login before it. */
+  /** When the connection must re-authenticate before its next request. */
   private loginDueAt = Number.POSITIVE_INFINITY
   private readonly frames: FrameAssembler
   private versions: ReadonlyMap<number, VersionRange> = new Map()
@@ -91,13 +91,13 @@ export class Connection {
   private readonly connecting = Promise.withResolvers<void>()
   /** When the broker refused the client, in milliseconds of the client's clock: another attempt would have the same result. */
   refusedAt = Number.NEGATIVE_INFINITY
-  /** How many requests the broker has answered. */
+  /** The number of responses received. */
   private answers = 0
   private failure: Error | null = null
   /** Rejects when the connection fails. */
   private readonly broken = Promise.withResolvers<never>()
 
-  /** The correlation ids continue those of `previous`, as in Java and librdkafka. An isolated broker recognises a client that comes back by them. */
+  /** The correlation ids continue those of `previous`, as in Java and librdkafka. An isolated broker recognises a client that reconnects by them. */
   constructor(address: Address, options: ConnectionOptions, previous?: Connection) {
     this.correlationId = previous?.correlationId ?? 0
     const leastMs = previous?.failure instanceof TimeoutError ? 2 * previous.promptMs : PROMPT_MS
@@ -123,7 +123,7 @@ export class Connection {
     return this.failure === null
   }
 
-  /** Whether no request waits for its answer. */
+  /** Whether no request is in flight. */
   private get isIdle(): boolean {
     return this.waiting.length === 0 && this.held === null
   }
@@ -136,7 +136,7 @@ export class Connection {
       throw new KafkaError(
         ErrorCode.UNSUPPORTED_VERSION,
         `${api.name} at ${this.name}`,
-        'the broker supports no version that this client supports',
+        'the broker and this client have no API version in common',
       )
     return version
   }
@@ -147,7 +147,7 @@ export class Connection {
     return range !== undefined && range[0] <= api.versions[1] && api.versions[0] <= range[1]
   }
 
-  /** The level of a feature, such as `transaction.version`, on which the cluster has agreed; 0 without it. */
+  /** The finalized level of a feature, such as `transaction.version`; 0 if it is disabled. */
   feature(name: string): number {
     return this.features.get(name) ?? 0
   }
@@ -161,7 +161,7 @@ export class Connection {
     return (await this.sendAs(api, version, asked, { timeoutMs })) as R
   }
 
-  /** As `send` with a short timeout, which counts only on an idle connection: otherwise it would end the slow request that this one waits for. */
+  /** Like `send` with a short timeout, which applies only on an idle connection: otherwise it would abort the slow request ahead of this one. */
   sendPromptly<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs?: number): Promise<R> {
     return this.send(api, request, this.isIdle ? timeoutMs : undefined)
   }
@@ -176,10 +176,10 @@ export class Connection {
       else resolve()
     }
     this.transmit({ parts, waiting: null, written })
-    await this.within(timeoutMs, `${this.name} did not read a request ${api.name} within ${timeoutMs} ms`, promise)
+    await this.within(timeoutMs, `${this.name} did not read the ${api.name} request within ${timeoutMs} ms`, promise)
   }
 
-  /** Closes the connection. Requests without an answer fail with the error. */
+  /** Closes the connection. In-flight requests fail with the error. */
   close(error: Error = new ClosedError(`the connection to ${this.name} was closed by this client`)): void {
     this.fail(error)
   }
@@ -207,7 +207,7 @@ export class Connection {
     return this.within(connectTimeoutMs, problem, this.connecting.promise)
   }
 
-  /** Follows the promise. If it takes too long, the connection fails with a `TimeoutError`, and so does the result. */
+  /** Awaits the promise. If it takes too long, the connection fails with a `TimeoutError`, and so does the result. */
   private async within<T>(timeoutMs: number, problem: string, promise: Promise<T>): Promise<T> {
     const late = Promise.withResolvers<never>()
     let isOver = false
@@ -245,13 +245,13 @@ export class Connection {
       (await this.sendAs(api, this.version(api), request, { isLogin: true })) as R
     const { requestTimeoutMs } = this.options
     const loggedIn = authenticate(login, this.name, send, () => this.options.world.random())
-    const problem = `the login to ${this.name} took longer than requestTimeoutMs (${requestTimeoutMs} ms)`
-    // The program's own function for the password or the token may never answer.
+    const problem = `authentication with ${this.name} took longer than requestTimeoutMs (${requestTimeoutMs} ms)`
+    // The application's password or token callback may never return.
     const lifetimeMs = await this.within(requestTimeoutMs, problem, Promise.race([loggedIn, this.broken.promise]))
     this.loginDueAt = this.options.world.now() + lifetimeMs
   }
 
-  /** Later requests wait, because the broker accepts none between the messages of a login. */
+  /** Later requests wait, because the broker accepts none during a SASL exchange. */
   private async logInAgain(): Promise<void> {
     this.held = []
     this.loginDueAt = Number.POSITIVE_INFINITY
@@ -265,7 +265,7 @@ export class Connection {
     for (const outgoing of held) this.transmit(outgoing)
   }
 
-  /** Requests of a login do not wait for its end. */
+  /** SASL requests are not queued behind the authentication that they belong to. */
   private transmit(outgoing: Outgoing, { isLogin = false } = {}): void {
     if (!isLogin && this.held === null && this.options.world.now() >= this.loginDueAt) void this.logInAgain()
     if (!isLogin && this.held !== null) return void this.held.push(outgoing)
@@ -286,7 +286,7 @@ export class Connection {
       const late = (): void => {
         const isOpen = this.waiting.includes(waiting) || this.held?.some((one) => one.waiting === waiting) === true
         if (isOpen)
-          this.fail(new TimeoutError(`${this.name} did not answer a request ${api.name} within ${timeoutMs} ms`))
+          this.fail(new TimeoutError(`${this.name} did not respond to the ${api.name} request within ${timeoutMs} ms`))
       }
       const timer = judgeAfter(this.options.world, timeoutMs, late)
       const waiting: Waiting = { id, api, version, resolve, reject, timer, sentAt: this.options.world.now() }
@@ -342,7 +342,7 @@ export class Connection {
     }
   }
 
-  /** A response must belong to the oldest request. Anything else means that the other side does not follow the protocol. */
+  /** A response must belong to the oldest request. Anything else means that the peer does not follow the protocol. */
   private receive(frame: Uint8Array): void {
     const id = responseCorrelationId(frame)
     const waiting = this.waiting[0]

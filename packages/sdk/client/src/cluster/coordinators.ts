@@ -9,7 +9,7 @@ import type { Connection, Versioned } from './connection.ts'
 import { IdleNames } from './idle-names.ts'
 import { unlessMoved } from './moved-work.ts'
 
-/** The coordinator of a group, with the address that it advertises. */
+/** A group coordinator with its advertised address. */
 export interface Coordinator {
   readonly id: number
   readonly host: string
@@ -18,16 +18,16 @@ export interface Coordinator {
 
 /** How a request is sent. */
 interface Sending<R> {
-  /** How long to wait for the answer. */
+  /** The response timeout. */
   readonly timeoutMs: number
   readonly signal?: AbortSignal
-  /** Gets the answer to each attempt, also one that comes after the signal was aborted. */
+  /** Receives the response to each attempt, also one that comes after the signal was aborted. */
   readonly sent?: (answer: Promise<R>) => void
 }
 
 interface Asking<T> {
   readonly rules?: RetryRules
-  /** Gets the answers as they arrive, so that they remain when others fail. */
+  /** Receives the responses as they arrive, so that they are kept when others fail. */
   readonly answers?: Map<string, T>
 }
 
@@ -38,14 +38,14 @@ export type Question<T> = (
   coordinator: Coordinator,
 ) => Promise<ReadonlyMap<string, T>>
 
-/** What a coordinator is responsible for, with its code in the protocol. */
+/** The coordinator type, with its code in the protocol. */
 const KINDS = { group: 0, 'transactional id': 1 } as const
 /** From this version on one request can have several groups, in another field. */
 const MANY_KEYS = 4
-/** The coordinator of a group that was not mentioned for this long may be forgotten. */
+/** The cached coordinator of a group that was unused for this long may be evicted. */
 const IDLE_MS = 60_000
 
-/** Another broker coordinates the group, or soon will: the request is sent again there. */
+/** Another broker coordinates the group, or soon will: the request is retried there. */
 export const COORDINATOR_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
@@ -66,15 +66,15 @@ export class Coordinators {
     this.kind = kind
   }
 
-  /** Stores a coordinator that is known from another answer. */
+  /** Caches a coordinator that is known from another response. */
   learn(groupId: string, coordinator: Coordinator): void {
     this.known.set(groupId, coordinator)
     this.idle.used(groupId, this.cluster.world.now())
   }
 
   /**
-   * Sends the question to the coordinators of all groups, once to each broker. Failed requests are repeated within the
-   * client's retry timeout, after a new look-up. Rejects with the first error that cannot be retried.
+   * Sends the request to the coordinators of all groups, once to each broker. Failed requests are retried within the
+   * client's retry timeout, after a new look-up. Rejects with the first non-retriable error.
    */
   async ask<T>(
     what: string,
@@ -83,7 +83,7 @@ export class Coordinators {
     { rules = this.cluster.retryRules(), answers = new Map<string, T>() }: Asking<T> = {},
   ): Promise<ReadonlyMap<string, T>> {
     await retrying(what, rules, async (tries) => {
-      // The look-ups need other brokers to turn to, also in a client that uses no topic.
+      // Lookups need other brokers to fall back on, even in a client that uses no topic.
       if (tries > 0 || this.cluster.brokerIds.length === 0) void this.cluster.update([]).catch(() => undefined)
       const open = groupIds.filter((groupId) => !answers.has(groupId))
       const places = await Promise.all(open.map((groupId) => this.find(groupId)))
@@ -96,8 +96,8 @@ export class Coordinators {
             const hasMoved = (): Promise<boolean> => this.hasMoved(ids[0] as string, coordinator)
             const watch = { pool: this.pool, address: coordinator, hasMoved }
             const found = await unlessMoved(this.cluster, watch, (connection) => {
-              // The caller was told that the request has failed, so it must not change anything any more.
-              if (rules.signal.aborted) throw new ClosedError(`${what}: the request was given up`)
+              // The caller has seen the request fail, so it must not change anything.
+              if (rules.signal.aborted) throw new ClosedError(`${what}: the request was aborted`)
               return question(connection, ids, coordinator)
             })
             for (const [groupId, answer] of found) answers.set(groupId, answer)
@@ -124,8 +124,8 @@ export class Coordinators {
   }
 
   /**
-   * Sends a request about one group, again while the coordinator changes or loads. Other errors are left to the caller. Rejects with `ClosedError` when the
-   * signal is aborted; a request that is on its way may still be carried out.
+   * Sends a request for one group, retrying while the coordinator moves or loads. Other errors are left to the caller. Rejects with `ClosedError` when the
+   * signal is aborted; an in-flight request may still be executed.
    */
   send<Q, R extends Answered>(
     groupId: string,
@@ -159,7 +159,7 @@ export class Coordinators {
     return addressText(this.cluster.addressOf(coordinator.id)) !== addressText(coordinator)
   }
 
-  /** A coordinator that is still in the cluster answers by itself when it loses a group. */
+  /** A coordinator that is still in the cluster reports on its own that it has lost a group. */
   private async hasMoved(groupId: string, coordinator: Coordinator): Promise<boolean> {
     await this.cluster.update([])
     return this.hasLeft(coordinator) && addressText(await this.lookUp(groupId)) !== addressText(coordinator)
@@ -184,7 +184,7 @@ export class Coordinators {
   }
 }
 
-/** The coordinator is the right one, and still ends the transaction before. */
+/** The coordinator is correct, but is still completing the previous transaction. */
 function isBusy(error: unknown): boolean {
   return error instanceof KafkaError && error.code === ErrorCode.CONCURRENT_TRANSACTIONS
 }

@@ -1,23 +1,23 @@
 import { type ClientTimer, type ClientWorld, judgeAfter } from '../world.ts'
 
-/** How one question is put to several candidates. */
+/** How one request is sent to several candidates. */
 export interface Search<C, R> {
   readonly world: ClientWorld
-  /** `isOver` tells that the answer is no longer needed. */
+  /** `isOver` indicates that the answer is no longer needed. */
   readonly ask: (candidate: C, isOver: () => boolean) => Promise<R>
-  /** How long the candidate that is asked now has before the next one is asked, too. */
+  /** How long the current candidate has before the next one is tried in parallel. */
   readonly headStartMs: () => number
   /** Called when a candidate has used up its head start. */
   readonly slow: (candidate: C) => void
-  /** Whether this error ends the search. */
+  /** Whether this error stops the search. */
   readonly isFinal: (error: Error, candidate: C) => boolean
-  /** Chooses the error of a search in which all have failed. */
+  /** Selects the error to report when all candidates have failed. */
   readonly choose: (errors: readonly Error[]) => Error
 }
 
 /**
- * Asks one candidate after another, and resolves with the first answer. The next one is asked when one fails or is slow. A slow one is not given up, so a
- * silent candidate costs only its head start, and a busy one can still answer. There must be at least one.
+ * Hedged request: tries one candidate after another, and resolves with the first response. The next one is tried when one fails or is slow. A slow one is not cancelled, so an
+ * unresponsive candidate costs only its head start, and a busy one can still respond. There must be at least one.
  */
 export async function firstAnswer<C, R>(candidates: readonly C[], search: Search<C, R>): Promise<R> {
   const { promise, resolve, reject } = Promise.withResolvers<R>()

@@ -1,10 +1,10 @@
 import { ProtocolError } from '../errors.ts'
 
 const SHARED_BYTES = 64 * 1024
-/** The first two bytes of an alert, with which a listener with TLS answers to plain text. */
+/** The first two bytes of the alert with which a TLS listener responds to plaintext. */
 const TLS_ALERT = 0x1503
 
-/** Splits a stream into frames, each with an int32 length before it. The stream is read into `room`, so that large frames are not copied. */
+/** Splits a stream into frames, each with an int32 length prefix. The stream is read into `room`, so that large frames are not copied. */
 export class FrameAssembler {
   private readonly maxFrameBytes: number
   private readonly deliver: (frame: Uint8Array) => void
@@ -12,7 +12,7 @@ export class FrameAssembler {
   private headBytes = 0
   private body: Buffer | null = null
   private bodyBytes = 0
-  /** Receives the beginnings of frames, and small ones. */
+  /** Receives small frames and the start of large ones. */
   private readonly shared = Buffer.allocUnsafeSlow(SHARED_BYTES)
 
   constructor(maxFrameBytes: number, deliver: (frame: Uint8Array) => void) {
@@ -20,12 +20,12 @@ export class FrameAssembler {
     this.deliver = deliver
   }
 
-  /** The memory for the next bytes of the stream: the rest of a frame, or a buffer that is used again. */
+  /** The memory for the next bytes of the stream: the rest of a frame, or a reused buffer. */
   room(): Buffer {
     return this.body === null ? this.shared : this.body.subarray(this.bodyBytes)
   }
 
-  /** `chunk` may change afterwards. Throws `ProtocolError` for an invalid length, and passes on errors of `deliver`. */
+  /** `chunk` may change afterwards. Throws `ProtocolError` for an invalid length, and propagates errors of `deliver`. */
   push(chunk: Buffer): void {
     let at = 0
     while (at < chunk.length) at = this.body === null ? this.takeHead(chunk, at) : this.takeBody(chunk, at, this.body)
@@ -36,7 +36,7 @@ export class FrameAssembler {
     this.headBytes += taken
     if (this.headBytes < 4) return at + taken
     const length = this.head.readInt32BE(0)
-    if (length >>> 16 === TLS_ALERT) throw new ProtocolError('the broker answers with TLS')
+    if (length >>> 16 === TLS_ALERT) throw new ProtocolError('the broker responded with TLS')
     if (length < 4 || length > this.maxFrameBytes)
       throw new ProtocolError(`invalid response length ${length} (the maximum is ${this.maxFrameBytes})`)
     this.headBytes = 0

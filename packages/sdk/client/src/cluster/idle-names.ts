@@ -1,4 +1,4 @@
-/** Finds the names that are no longer used. A client may run for years beside topics and groups that come and go. */
+/** Finds names that are no longer in use. A client may run for years while topics and groups are created and deleted. */
 export class IdleNames {
   private readonly idleMs: number
   private readonly forget: (name: string) => void

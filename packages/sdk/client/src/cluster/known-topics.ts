@@ -7,9 +7,9 @@ import { IdleNames } from './idle-names.ts'
 /** The metadata of a partition. */
 export interface PartitionMetadata {
   readonly partition: number
-  /** -1: the partition has no leader now. */
+  /** -1 if the partition has no leader. */
   readonly leader: number
-  /** Rises with every change of the leader; -1 if the broker does not report it. */
+  /** Increases with every leader change; -1 if the broker does not report it. */
   readonly leaderEpoch: number
   readonly replicas: readonly number[]
   /** The in-sync replicas. */
@@ -31,31 +31,31 @@ export interface TopicMetadata {
 
 export type MetadataTopic = MetadataResponse['topics'][number]
 
-/** Brokers with old metadata hear of a new topic within this time. */
+/** A new topic propagates to all brokers within this time. */
 const OLD_METADATA_MS = 2_000
-/** How many ids are kept for a name. The metadata of a broker is never so many deletions old. */
+/** How many ids are kept per name. A broker's metadata is never this many deletions behind. */
 const MAX_IDS = 10
-/** If the brokers name only a former id or older leaders for this time, the client was wrong about what is newer, or the cluster was restored from a backup. */
+/** If the brokers report only a former id or older leaders for this long, the cached metadata is wrong, or the cluster was restored from a backup. */
 const ONLY_OLDER_MS = 60_000
 /** A topic whose metadata was not requested for a day is not in use. */
 const IDLE_MS = 86_400_000
 
 /**
- * What the brokers have said about topics. Each broker learns of changes at its own time, so an answer may be older than the one before: it undoes
- * neither a change of the leader nor a new topic of the same name.
+ * The topic metadata cache. Changes reach each broker at a different time, so a response may be staler than the previous one: it must revert
+ * neither a leader change nor the recreation of a topic.
  */
 export class KnownTopics {
   private readonly world: Pick<ClientWorld, 'now'>
   private readonly topics = new Map<string, TopicMetadata>()
   /** For topics in use that the brokers do not know: since when, in milliseconds of the client's clock. */
   private readonly missing = new Map<string, number>()
-  /** The ids that the topics of a name have had, the present one last. */
+  /** The ids that each topic name has had, the current one last. */
   private readonly ids = new Map<string, readonly string[]>()
-  /** The broker that has last said which topic has a name, or that none has. */
+  /** The broker that last reported the id for a topic name, or that the topic does not exist. */
   private readonly sources = new Map<string, number>()
   /** Topics whose last answers had a former id: since when. */
   private readonly formerSince = new Map<string, number>()
-  /** Topics whose last answers had older leaders or fewer partitions than were known: since when. */
+  /** Topics whose last answers had older leaders or fewer partitions than were cached: since when. */
   private readonly olderSince = new Map<string, number>()
   private readonly idle = new IdleNames(IDLE_MS, (name) => {
     for (const byName of [this.topics, this.missing, this.ids, this.sources, this.formerSince, this.olderSince])
@@ -70,20 +70,20 @@ export class KnownTopics {
     return this.topics.get(name)
   }
 
-  /** For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not asked. */
+  /** For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not queried. */
   missingForMs(name: string): number {
     const since = this.missing.get(name)
     return since === undefined ? 0 : this.world.now() - since
   }
 
-  /** The broker on whose word the client has a topic, or misses it; -1 if that is not known. */
+  /** The broker that reported the topic as present or missing; -1 if unknown. */
   sourceOf(name: string): number {
     return this.sources.get(name) ?? -1
   }
 
   /**
-   * Whether a broker contradicts another one about which topic has a name. Ids have no order, so either of them may have the older metadata. Only the
-   * answers of one broker are in order.
+   * Whether a broker contradicts another one about a topic's id. Ids are unordered, so either broker may have the stale metadata. Only the
+   * responses of a single broker are ordered.
    */
   isDisputed(topic: MetadataTopic, broker: number): boolean {
     const name = topic.name ?? ''
@@ -95,7 +95,7 @@ export class KnownTopics {
     return known.topicId !== ZERO_UUID && known.topicId !== topic.topicId
   }
 
-  /** Whether an answer names a leader that is known to have a successor. */
+  /** Whether a response reports a leader that is known to be stale. */
   isOutdated({ name, topicId, partitions }: MetadataTopic): boolean {
     const known = this.topics.get(name ?? '')
     if (topicId === ZERO_UUID || known?.topicId !== topicId) return false
@@ -105,7 +105,7 @@ export class KnownTopics {
     )
   }
 
-  /** Takes over the answer of a broker about a topic. Returns its error, unless that says that there is no such topic. */
+  /** Applies a broker's metadata for a topic. Returns its error, unless the error is that the topic does not exist. */
   learn(topic: MetadataTopic, broker = -1): KafkaError | null {
     const name = topic.name ?? ''
     this.idle.used(name, this.world.now())
@@ -116,13 +116,13 @@ export class KnownTopics {
     return null
   }
 
-  /** Called instead of `learn` for an answer that does not count, so that the topic is not asked for again at once. */
+  /** Called instead of `learn` for an ignored response, so that the topic is not requested again immediately. */
   keep(name: string): void {
     const known = this.topics.get(name)
     if (known !== undefined) this.topics.set(name, { ...known, fetchedAt: this.world.now() })
   }
 
-  /** Takes over a newer leader of a partition. Returns false if it is not newer than the known one. */
+  /** Applies a newer leader of a partition. Returns false if it is not newer than the known one. */
   updateLeader(
     topic: string,
     partition: number,
@@ -138,11 +138,11 @@ export class KnownTopics {
     return true
   }
 
-  /** Returns false if the answer is about a former topic of the name. */
+  /** Returns false if the answer is about a previous incarnation of the topic. */
   private update(name: string, fresh: TopicMetadata): boolean {
     const ids = this.ids.get(name) ?? []
     const present = ids.at(-1) ?? ZERO_UUID
-    // A cluster that is being upgraded gives its topics ids, and its old brokers leave them out.
+    // A cluster that is being upgraded gives its topics ids, and its old brokers omit them.
     const topicId = fresh.topicId === ZERO_UUID ? present : fresh.topicId
     const known = this.topics.get(name)
     if (topicId !== present && ids.includes(topicId) && this.lastedMs(this.formerSince, name) < ONLY_OLDER_MS) {
@@ -159,7 +159,7 @@ export class KnownTopics {
     return true
   }
 
-  /** Called for each answer that seems to be older than what is known. */
+  /** Called for each response that appears to be older than the cached metadata. */
   private lastedMs(starts: Map<string, number>, name: string): number {
     const since = starts.get(name) ?? this.world.now()
     starts.set(name, since)
@@ -176,7 +176,7 @@ export class KnownTopics {
       this.olderSince.delete(name)
       return newest
     }
-    // Without ids a topic that was created again looks like old metadata, but goes on doing so.
+    // Without ids a recreated topic looks like stale metadata, except that it persists.
     const limitMs = fresh.topicId === ZERO_UUID ? OLD_METADATA_MS : ONLY_OLDER_MS
     if (this.lastedMs(this.olderSince, name) < limitMs) return newest
     this.olderSince.delete(name)
@@ -192,7 +192,7 @@ export class KnownTopics {
   }
 }
 
-/** One of the two is there: partitions are never removed from a topic. */
+/** At least one of the two exists: partitions are never removed from a topic. */
 function newer(known: PartitionMetadata | undefined, fresh: PartitionMetadata | undefined): PartitionMetadata {
   if (known === undefined || fresh === undefined) return (fresh ?? known) as PartitionMetadata
   return fresh.leaderEpoch >= 0 && known.leaderEpoch > fresh.leaderEpoch ? known : fresh

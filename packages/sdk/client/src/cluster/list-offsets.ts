@@ -13,16 +13,16 @@ const { objectOf, optional, wholeFrom } = argument
 export const EARLIEST = -2
 /** The timestamp that requests the end: the offset after the last record, or the last stable offset if only committed records are read. */
 export const LATEST = -1
-/** The replica id of tools, to which a broker tells the end of its log. */
+/** The debugging replica id, for which a broker returns its log end offset. */
 const DEBUGGING_REPLICA = -2
-/** The timestamps that request other places, with the first version of ListOffsets that knows them: an older broker would take them for times. */
+/** The other special timestamps, with the first ListOffsets version that supports them: an older broker would treat them as real timestamps. */
 const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [-3, 7],
   [-4, 8],
   [-5, 9],
 ])
 
-/** Where to begin: the first offset, the end, a certain offset, or the first record at or after a time (milliseconds since 1970). */
+/** Where to start: the earliest, the latest or a specific offset, or the first record at or after a timestamp (milliseconds since 1970). */
 export type StartPosition = 'earliest' | 'latest' | { readonly offset: number } | { readonly timestamp: number }
 
 export const START_POSITION: argument.Kind = {
@@ -48,7 +48,7 @@ export interface OffsetQuery {
   readonly timestamp: number
 }
 
-/** `offset` is -1 if there is no record at or after the time. */
+/** `offset` is -1 if there is no record at or after the timestamp. */
 export interface FoundOffset {
   readonly offset: number
   /** The timestamp of the record; -1 for EARLIEST and LATEST. */
@@ -74,7 +74,7 @@ export interface OffsetRules {
 }
 
 /**
- * Finds offsets by time, with one request to each leader; returns them in the order of the queries. Retries
+ * Finds offsets by timestamp, with one request to each leader; returns them in the order of the queries. Retries
  * within the client's retry timeout. Rejects with `KafkaError` if a partition does not exist.
  */
 export async function listOffsets(
@@ -103,7 +103,7 @@ export async function listOffsets(
   return queries.map((query) => found.get(query) as FoundOffset)
 }
 
-/** Finds the start offsets, in the order of `starts`. A time after the last record gives the end of the partition. */
+/** Finds the start offsets, in the order of `starts`. A timestamp after the last record gives the end of the partition. */
 export async function startOffsets(
   cluster: Cluster,
   starts: readonly { readonly topic: string; readonly partition: number; readonly from: StartPosition }[],
@@ -131,7 +131,7 @@ export async function startOffsets(
   )
 }
 
-/** Finds where to begin in partitions and, with `untilEnd`, where to stop: at the end that they have now. Returns both in the order of `starts`. */
+/** Finds the start offsets of partitions and, with `untilEnd`, the stop offsets: their current end. Returns both in the order of `starts`. */
 export async function readingRanges(
   cluster: Cluster,
   starts: readonly { readonly topic: string; readonly partition: number; readonly from: StartPosition }[],
@@ -150,7 +150,7 @@ function timestampOf(from: StartPosition): number | null {
   return 'offset' in from ? null : from.timestamp
 }
 
-/** Works as `listOffsets`, but returns null for partitions that do not exist or have no leader, and does not wait for them. */
+/** Like `listOffsets`, but returns null for partitions that do not exist or have no leader, and does not wait for them. */
 export async function listOffsetsWhereLed(
   cluster: Cluster,
   queries: readonly OffsetQuery[],
@@ -223,7 +223,7 @@ async function ask(cluster: Cluster, leader: number, { asked, rules, found }: As
   const send = (connection: Connection): Promise<ListOffsetsResponse> => {
     const version = connection.version(ListOffsetsApi)
     if (asked.some(({ timestamp }) => version < (KNOWN_SINCE.get(timestamp) ?? 0)))
-      throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'offsets', 'the broker does not know this kind of place')
+      throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'offsets', 'the broker does not support this offset spec')
     return connection.send(ListOffsetsApi, {
       replicaId: rules.isLogEnd === true ? DEBUGGING_REPLICA : -1,
       isolationLevel: rules.committedOnly ? 1 : 0,
@@ -240,7 +240,7 @@ async function ask(cluster: Cluster, leader: number, { asked, rules, found }: As
     const what = `topic ${query.topic} partition ${query.partition}`
     const partition = answers.get(`${query.topic}/${query.partition}`)
     if (partition === undefined)
-      failure ??= new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker left it out of its answer')
+      failure ??= new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
     else if (partition.errorCode === ErrorCode.NONE)
       found.set(query, { offset: partition.offset, timestamp: partition.timestamp })
     else failure ??= new KafkaError(partition.errorCode as ErrorCode, what)

@@ -3,7 +3,7 @@ import type { Cluster } from './cluster.ts'
 
 /**
  * Refreshes the metadata of topics after errors. There is one request at a time, for all topics
- * that were asked for meanwhile. Errors are ignored: the caller asks again.
+ * that were requested meanwhile. Errors are ignored: the caller retries.
  */
 export class MetadataRefresher {
   private readonly cluster: Cluster
@@ -32,7 +32,7 @@ export class MetadataRefresher {
         () => true,
         () => false,
       )
-      // The caller may ask again at once. The delay prevents a tight loop while the cluster refuses connections.
+      // The caller may retry immediately. The delay prevents a tight loop while the cluster refuses connections.
       if (!answered) await sleep(world, options.retryBackoffMs, signal)
       this.done()
     }

@@ -8,7 +8,7 @@ import type { ConnectionPool } from './connection-pool.ts'
 import { PROMPT_MS } from './connection.ts'
 import type { KnownTopics, MetadataTopic } from './known-topics.ts'
 
-/** By the names of topics. */
+/** By topic name. */
 export type TopicErrors = ReadonlyMap<string, KafkaError>
 
 /** What the requests share with their cluster. */
@@ -26,7 +26,7 @@ type Metadata = Reply<MetadataResponse>
 /** The subject of look-ups without topics. No topic has this name. */
 const BROKERS = ''
 
-/** Sends Metadata requests, and decides which answers the client believes. */
+/** Sends Metadata requests, and decides which responses the client trusts. */
 export class MetadataRequests {
   controllerId = -1
   private readonly parts: MetadataParts
@@ -38,7 +38,7 @@ export class MetadataRequests {
     this.parts = parts
   }
 
-  /** Updates these topics and the brokers, and resolves with the errors of topics. With `creates` a cluster may create the topics that it lacks. */
+  /** Updates these topics and the brokers, and resolves with the errors of topics. With `creates` a cluster may create missing topics. */
   async update(names: readonly string[], { creates = false } = {}): Promise<TopicErrors> {
     const { brokers, topics } = this.parts
     const request = this.request(names, { creates })
@@ -73,16 +73,16 @@ export class MetadataRequests {
   }
 
   /**
-   * Lets a second broker decide whether topics were deleted or created again, if possible the one that was contradicted. Without its answer nothing changes,
-   * because consumers give up their positions in a topic that was replaced.
+   * Has a second broker confirm that topics were deleted or recreated, preferably the one that was contradicted. Without its response nothing changes,
+   * because consumers discard their positions in a recreated topic.
    */
   private async settle(names: readonly string[], others: MetadataResponse['brokers']): Promise<TopicErrors> {
     const { options, brokers, topics, signal } = this.parts
     const { world } = options
     const sources = new Set(names.map((name) => topics.sourceOf(name)))
     const judges = others.toSorted((a, b) => Number(sources.has(b.nodeId)) - Number(sources.has(a.nodeId)))
-    // Other topics of the request wait meanwhile. A slow broker can still speak when it has its turn.
-    const limit = { world, signal, deadline: world.now() + PROMPT_MS, problem: 'no second broker has answered' }
+    // Other topics of the request wait meanwhile. A slow broker is queried again on its next turn.
+    const limit = { world, signal, deadline: world.now() + PROMPT_MS, problem: 'no second broker responded' }
     const reply = await before(brokers.ask(judges, this.request(names)), limit).catch(() => null)
     if (reply === null) {
       for (const name of names) topics.keep(name)
@@ -92,10 +92,10 @@ export class MetadataRequests {
     return this.learnTopics(reply.answer.topics, sourceOf(reply))
   }
 
-  /** Throws if the answer as a whole is of no use. */
+  /** Throws if the whole response is unusable. */
   private learnBrokers({ answer }: Metadata): void {
     const { brokers, topics } = this.parts
-    // The known brokers belong to another cluster now, so the client begins anew (KIP-1102).
+    // The known brokers belong to another cluster now, so the client rebootstraps (KIP-1102).
     if (answer.errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) brokers.replace([])
     if (answer.errorCode !== ErrorCode.NONE) throw new KafkaError(answer.errorCode as ErrorCode, 'metadata')
     if (answer.brokers.length === 0) throw new ConnectionError('the cluster has no running brokers yet')
@@ -114,7 +114,7 @@ export class MetadataRequests {
     return errors
   }
 
-  /** Asks for the brokers regularly, also while nothing is sent: otherwise all that the client knows might be replaced meanwhile. */
+  /** Refreshes the broker list periodically, even while idle: otherwise all known brokers might be replaced meanwhile. */
   private lookAgain(): void {
     const { options, signal } = this.parts
     this.looking?.cancel()
@@ -139,7 +139,7 @@ function nameOf({ name }: MetadataTopic): string {
   return name ?? ''
 }
 
-/** The broker that has answered; -1 if it was reached at another address than its own, such as that of a load balancer. */
+/** The broker that has answered; -1 if it was reached at an address other than its own, such as that of a load balancer. */
 function sourceOf({ answer, from }: Metadata): number {
   const isAsked = (broker: Address): boolean => addressText(broker) === addressText(from)
   return answer.brokers.find(isAsked)?.nodeId ?? -1

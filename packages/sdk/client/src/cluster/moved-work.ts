@@ -8,16 +8,16 @@ import type { Connection } from './connection.ts'
 /** While a request waits, the client checks this often whether its broker is still the right one. */
 const CHECK_MS = 1_000
 
-/** A request at a broker that may lose its job without a word, because it is frozen or cut off. */
+/** A request to a broker that may silently lose its role, because it is stalled or partitioned. */
 export interface Watch {
   readonly pool: ConnectionPool
   readonly address: Address
-  /** Whether another broker has the job now. An error counts as no. */
+  /** Whether another broker has taken over the role. An error is treated as false. */
   readonly hasMoved: () => Promise<boolean>
 }
 
 /**
- * Connects and sends, but fails with `ConnectionError` as soon as another broker has the job. A broker that is only slow keeps the whole timeout of the
+ * Connects and sends, but fails with `ConnectionError` as soon as another broker has taken over. A broker that is merely slow gets the full timeout of the
  * request.
  */
 export async function unlessMoved<R>(
@@ -30,7 +30,7 @@ export async function unlessMoved<R>(
   const check = async (): Promise<void> => {
     const isMoved = await hasMoved().catch(() => false)
     if (isOver) return
-    const problem = `${addressText(address)} has not answered, and another broker has taken over from it`
+    const problem = `${addressText(address)} has not responded, and another broker has taken over from it`
     if (isMoved) pool.abandon(address, new ConnectionError(problem))
     else timer = world.after(checkMs, () => void check())
   }
@@ -52,7 +52,7 @@ export interface LeaderRequest {
   readonly holdsMs?: number
 }
 
-/** `unlessMoved` for a leader. Once the answer is overdue, the client asks who leads the partitions. Rejects as `Cluster.broker` does. */
+/** `unlessMoved` for a leader. Once the answer is overdue, the client refreshes the partition leaders. Rejects as `Cluster.broker` does. */
 export async function askLeader<R>(
   cluster: Cluster,
   { pool, leader, partitions, holdsMs = 0 }: LeaderRequest,

@@ -1,7 +1,7 @@
 import { ConnectionError } from '../errors.ts'
 import { explainTlsError, type TlsSides } from '../security/certificate-error.ts'
 
-/** What an error event of a socket means. */
+/** Translates a socket error. */
 export function socketError(
   error: NodeJS.ErrnoException,
   { wasConnected, ...sides }: TlsSides & { readonly wasConnected: boolean },
@@ -10,17 +10,17 @@ export function socketError(
   const explained = explainTlsError(error, sides)
   if (explained !== null) return explained
   if (/before secure TLS/.test(error.message)) return closedEarly(broker)
-  // Node writes `::1:9092`, which nothing accepts as an address.
+  // Node writes `::1:9092`, which is not a valid address.
   const message = error.message.replace(/(?<= )([\da-f:]*:[\da-f:.]*:[\da-f.]*):(\d+)/i, '[$1]:$2')
   const reason = message === '' ? (error.code ?? 'unknown error') : message
   return new ConnectionError(
-    wasConnected ? `the connection to ${broker} broke: ${reason}` : `could not connect to ${broker}: ${reason}`,
+    wasConnected ? `the connection to ${broker} was lost: ${reason}` : `could not connect to ${broker}: ${reason}`,
   )
 }
 
-/** The error for a broker that closed the connection before it answered to anything but ApiVersions. */
+/** The error for a broker that closed the connection before it responded to anything but ApiVersions. */
 export function closedEarly(broker: string): ConnectionError {
-  return Object.assign(new ConnectionError(`the connection to ${broker} was closed by the broker at its beginning`), {
-    fix: 'Check that the client has the settings of the listener: tls if it uses TLS, and sasl if it requires a login (security.protocol in a properties file). Otherwise see the log of the broker.',
+  return Object.assign(new ConnectionError(`the connection to ${broker} was closed by the broker during the handshake`), {
+    fix: 'Check that the client matches the listener: tls if it uses TLS, and sasl if it requires authentication (security.protocol in a properties file). Otherwise see the broker log.',
   })
 }

@@ -22,7 +22,7 @@ export interface ConsumerPosition {
 
 /**
  * Reads assigned partitions, without a consumer group. It can be iterated once: `for await (const record of consumer)`. Each record of a partition is
- * returned once, in the order of offsets. The next records are fetched while the present ones are processed. The consumer continues when leaders
+ * returned once, in offset order. The next records are prefetched while the current ones are processed. The consumer continues when leaders
  * change and brokers restart. The iteration rejects with `KafkaError` or `TimeoutError`, and with `ProtocolError` for corrupt batches.
  */
 export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<ConsumedRecord<K, V>> {
@@ -91,7 +91,7 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   }
 
   /**
-   * Continues at another position. Fetched records that were not returned yet are discarded. Resolves with the new offset. With
+   * Seeks to another position. Fetched records that were not returned yet are discarded. Resolves with the new offset. With
    * `until: 'end'` the end does not change. Rejects with `KafkaError` if the partition is not assigned.
    */
   async seek(place: { readonly topic: string; readonly partition: number }, to: StartPosition): Promise<number> {
@@ -101,7 +101,7 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     return this.reading.seek(place, to)
   }
 
-  /** Ends the iteration and closes the consumer's connections. `position` can still be read. */
+  /** Stops the iteration and closes the consumer's connections. `position` can still be read. */
   close(): void {
     this.closing.abort()
   }
@@ -109,7 +109,7 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   private iterateOnce(): void {
     if (this.isIterated)
       throw new MillraceError('REQUEST_REFUSED', 'A consumer can be iterated only once.', {
-        fix: 'Create another consumer that begins at the offsets in `position`.',
+        fix: 'Create another consumer that starts at the offsets in `position`.',
       })
     this.isIterated = true
   }

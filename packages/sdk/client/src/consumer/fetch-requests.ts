@@ -19,17 +19,17 @@ export interface FetchRules {
   readonly wholeTopics: ReadonlySet<string>
 }
 
-/** Later versions name topics by id, so that the offset of a deleted topic is not looked for in a new one of its name. Clusters upgraded from old ones may lack ids. */
+/** Later versions identify topics by id, so that a deleted topic's offset is not fetched from a recreated one. Upgraded clusters may lack ids. */
 const FetchByNameApi = upTo(12, FetchApi)
 
 /** The offset from which a partition is read. */
 export interface FetchPlace extends IdentifiedPartition {
   readonly next: number
-  /** The leader epoch of the batch before it. The broker answers with `divergingEpoch` if its log has lost that batch. */
+  /** The leader epoch of the preceding batch. The broker returns `divergingEpoch` if that batch was truncated from its log. */
   readonly epoch?: number
 }
 
-/** What a leader is asked for in one request. */
+/** The content of one Fetch request to a leader. */
 export interface FetchQuestion {
   readonly leader: number
   /** The broker fills its answer in this order. */
@@ -39,7 +39,7 @@ export interface FetchQuestion {
 
 type QuestionRules = Pick<FetchRules, 'maxWaitMs' | 'minBytes' | 'maxPartitionBytes' | 'committedOnly'>
 
-/** Fetches records from a leader. Rejects with `KafkaError` if the whole request has an error, and with `ConnectionError` when a silent leader is replaced. */
+/** Fetches records from a leader. Rejects with `KafkaError` if the whole request has an error, and with `ConnectionError` when an unresponsive leader is replaced. */
 export async function fetchRecords(
   { cluster, pool }: { readonly cluster: Cluster; readonly pool: ConnectionPool },
   { leader, positions, maxBytes }: FetchQuestion,
@@ -61,7 +61,7 @@ function fetchRequest(
   { positions, maxBytes }: Omit<FetchQuestion, 'leader'>,
   rules: QuestionRules,
 ): FetchRequest {
-  // A topic is named again where that keeps the order, as Kafka's own client does.
+  // A topic is listed again where that preserves the order, as in Kafka's Java client.
   const runs: [FetchPlace, ...FetchPlace[]][] = []
   for (const place of positions) {
     const last = runs.at(-1)
@@ -85,7 +85,7 @@ function fetchRequest(
       topicId: run[0].topicId,
       partitions: run.map(({ topic, partition, next, epoch = -1 }) => ({
         partition,
-        // Prevents an answer from an old leader that does not know of its successor yet: its log may end before this position.
+        // Fences a stale leader that does not know of its successor yet: its log may end before this position.
         currentLeaderEpoch: cluster.known(topic)?.partitions[partition]?.leaderEpoch ?? -1,
         fetchOffset: next,
         lastFetchedEpoch: epoch,

@@ -15,17 +15,17 @@ import type { FetchPlan } from './scheduler.ts'
 type PartitionData = FetchResponse['responses'][number]['partitions'][number]
 type Asked = FetchPlace & { readonly lease: Lease }
 
-/** New partitions of a topic that is read completely are looked for so often. */
+/** The interval at which a fully assigned topic is checked for new partitions. */
 const NEW_PARTITIONS_MS = 3_000
-/** How long a broker may keep a request that leaves partitions out. */
+/** How long a broker may hold a request that omits partitions. */
 const PARTIAL_WAIT_MS = 50
-/** A smaller part of an answer is copied if it has to wait, because a view keeps the whole answer in memory. */
+/** A smaller slice of a response is copied if it has to wait, because a view keeps the whole response in memory. */
 const COPIED_SHARE = 1 / 16
 const IS_UNKNOWN: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
 
-/** Fills the queues of leases, with one Fetch request in flight to each leader. Where a lease does not fit its log, it finds the terms of the next one. */
+/** Fills the queues of leases, with one Fetch request in flight to each leader. If a lease's position is not in the log, it determines the next lease. */
 export class Fetcher {
-  /** The error that ended fetching. */
+  /** The error that stopped fetching. */
   failure: Error | null = null
   private readonly reading: Reading
   private readonly place: ReadingPlace
@@ -54,25 +54,25 @@ export class Fetcher {
     const plan = scheduler.plan(wanted, leases)
     const byLeader = Map.groupBy(plan.leases, ({ lastLeader }) => lastLeader)
     const leaders = new Set([...wanted.map(({ lastLeader }) => lastLeader), ...this.fetching]).size
-    // An answer may be larger than asked for by one batch, and must still fit into a frame.
+    // A response may exceed the requested size by one batch, and must still fit into a frame.
     const bytes = Math.max(1, Math.floor(Math.min(plan.bytes / leaders, this.place.cluster.options.maxFrameBytes / 2)))
     for (const [leader, own] of byLeader)
       if (!this.fetching.has(leader)) void this.fetch(leader, { ...plan, leases: own, bytes })
     return dueMs
   }
 
-  /** Whether a lease can be fetched from `lastLeader`. If not, this begins what is missing. */
+  /** Whether a lease can be fetched from `lastLeader`. If not, starts the missing lookup. */
   private isReady(lease: Lease, nowMs: number): boolean {
     const { cluster, group } = this.place
     const { topic, partition, terms } = lease
     const known = cluster.known(topic)
     const ageMs = known === null || !this.rules.wholeTopics.has(topic) ? 0 : nowMs - known.fetchedAt
     if (cluster.stale(topic) || ageMs > NEW_PARTITIONS_MS) this.refresher.ask(topic)
-    // The first id of a topic is no change of it.
+    // A topic that gets its first id was not recreated.
     if (known !== null && lease.topicId === ZERO_UUID) lease.topicId = known.topicId
     lease.lastLeader = cluster.leader(topic, partition)
     if (cluster.isReplaced(lease) && partition < (known?.partitions.length ?? 0)) {
-      // A group gives the records of a deleted topic up, because their offsets cannot be committed.
+      // A group consumer discards the records of a deleted topic, because their offsets cannot be committed.
       if (group !== null || this.isFinished(lease)) this.leaveLog(lease, null)
     } else if (lease.lastLeader < 0) {
       const code = known === null ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.LEADER_NOT_AVAILABLE
@@ -126,7 +126,7 @@ export class Fetcher {
     const code = data.errorCode as ErrorCode
     const { epoch, endOffset } = data.divergingEpoch
     if (code === ErrorCode.OFFSET_OUT_OF_RANGE) {
-      // Brokers also say this if they do not know the epoch.
+      // Brokers also return this if they do not know the epoch.
       if (queue.fetched.epoch >= 0) queue.fetched = { ...queue.fetched, epoch: -1 }
       else if (this.isFinished(lease)) this.leaveLog(lease, null)
     } else if (code !== ErrorCode.NONE) {
@@ -155,8 +155,8 @@ export class Fetcher {
     const { bytes, next, epoch, malformed } = extentOf(records)
     if (bytes === 0 && !malformed && !isFirst) return
     if (next <= from) {
-      const lacking = malformed ? 'no batch of format 2' : 'no complete batch from there on'
-      return this.fail(new ProtocolError(`${whatOf(lease)}: the answer for offset ${from} has ${lacking}`))
+      const lacking = malformed ? 'no batch in message format v2' : 'no complete batch from that offset'
+      return this.fail(new ProtocolError(`${whatOf(lease)}: the response for offset ${from} has ${lacking}`))
     }
     this.place.cluster.options.telemetry.counts.bytesRead += bytes
     const aborted = this.rules.committedOnly ? (data.abortedTransactions ?? []) : []
@@ -167,7 +167,7 @@ export class Fetcher {
     this.reading.scheduler.filled(lease)
   }
 
-  /** Whether all records of a lease are handled, so that it can be replaced without losing any. If not, it is looked at again later. */
+  /** Whether all records of a lease are handled, so that it can be replaced without losing any. If not, it is checked again later. */
   private isFinished(lease: Lease): boolean {
     const { cluster } = this.place
     if (lease.queue.isEmpty && lease.owner.running === 0) return true
@@ -181,7 +181,7 @@ export class Fetcher {
     if (this.rules.onOutOfRange !== 'fail')
       return void this.lookUp(lease, (rules) => this.findSequel(lease, truncatedTo, rules))
     const why = this.place.cluster.isReplaced(lease)
-      ? 'the topic was deleted and created again'
+      ? 'the topic was deleted and recreated'
       : truncatedTo === null
         ? `offset ${offset} is not in its log`
         : `its log was truncated from offset ${offset} to ${truncatedTo} by an unclean leader election`
@@ -196,19 +196,19 @@ export class Fetcher {
     const timestamps = [this.rules.onOutOfRange === 'earliest' ? EARLIEST : LATEST, LATEST]
     const queries = timestamps.map((timestamp) => ({ topic, partition, timestamp }))
     const [first, last] = (await listOffsets(cluster, queries, rules)) as [FoundOffset, FoundOffset]
-    // Requests for offsets have only names: the answer may be about the next topic already.
+    // ListOffsets requests carry only names: the response may already be for a recreated topic.
     if (cluster.isReplaced({ topic, topicId })) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`)
     if (!lease.isLive || owner.state !== 'reading') return
-    // An unclean election has made the log shorter: all that is left was read. Without an id it may be another topic.
+    // An unclean election has truncated the log: all that remains was read. Without an id it may be a different topic.
     const isShorter = !isRecreated && topicId !== ZERO_UUID && lease.queue.fetched.offset > last.offset
     const offset = truncatedTo ?? (isShorter ? last : first).offset
     const end = !terms.untilEnd ? terms.end : isRecreated ? last.offset : Math.min(terms.end, last.offset)
     owner.renew({ topicId, start: { offset, epoch: -1 }, search: null, end })
-    // The committed offset may be reached again, behind other records.
+    // The committed offset may be reached again, with different records.
     owner.committed = UNCERTAIN
     if (!isRecreated) return
     group?.recreated(owner)
-    // The new topic may have more partitions than the one before.
+    // The new topic may have more partitions than the previous one.
     if (this.rules.wholeTopics.has(topic)) this.addPartitions(topic)
   }
 
@@ -220,7 +220,7 @@ export class Fetcher {
     if (lease.isLive) lease.owner.renew({ start: { offset, epoch: -1 }, search: null, end: Math.min(terms.end, end) })
   }
 
-  /** Looks up offsets for a lease, which is not fetched meanwhile. Never rejects: after an error the lease is tried again later. */
+  /** Looks up offsets for a lease, which is not fetched meanwhile. Never rejects: after an error the lease is retried later. */
   private async lookUp(lease: Lease, find: (rules: OffsetRules) => Promise<void>): Promise<void> {
     const { pool, signal } = this.place
     lease.isAsking = true
@@ -237,7 +237,7 @@ export class Fetcher {
     const now = cluster.world.now()
     if (!lease.isLive) return
     lease.failingSince ??= now
-    // A group takes the partitions of a deleted topic away by itself.
+    // The group revokes the partitions of a deleted topic on its own.
     const isUnknown = error instanceof KafkaError && IS_UNKNOWN.has(error.code)
     const timeoutMs =
       isUnknown && group === null ? Math.min(cluster.options.retryTimeoutMs, giveUpAfterMs) : giveUpAfterMs
@@ -263,7 +263,7 @@ export class Fetcher {
     this.reading.changed()
   }
 
-  /** Adds new partitions of a topic that is read completely. They are read from the first offset. */
+  /** Adds new partitions of a fully assigned topic. They are read from the first offset. */
   private addPartitions(topic: string): void {
     const { cluster } = this.place
     const known = cluster.known(topic)

@@ -2,19 +2,19 @@ import type { StartPosition } from '../cluster/list-offsets.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { type Budget, type Position, RecordQueue } from './queue.ts'
 
-/** The committed offset of a partition while it is not known. It equals no offset, so the next commit is sent in any case. */
+/** The placeholder for an unknown committed offset. It equals no real offset, so the next commit is always sent. */
 export const UNCERTAIN = -2
 
-/** What a lease is begun with. */
+/** The parameters of a lease. */
 export interface Terms {
-  /** `ZERO_UUID` while the cluster has given the topic none. */
+  /** `ZERO_UUID` while the topic has no id. */
   readonly topicId: string
   readonly start: Position
-  /** What has to be looked up before `start` counts: a place in the log, or the group's committed offset. */
+  /** What must be looked up before `start` is valid: a position in the log, or the group's committed offset. */
   readonly search: StartPosition | 'committed' | null
   /** Reading stops before this offset. */
   readonly end: number
-  /** Reading also stops where the log ended at the start. */
+  /** Reading also stops at the end offset that the log had at the start. */
   readonly untilEnd: boolean
 }
 
@@ -27,7 +27,7 @@ export const FOLLOWING: Omit<Terms, 'topicId'> = {
 }
 
 /**
- * The right to read one topic's partition from one position on. To go on elsewhere, its owner replaces it. Late responses and handlers then change only
+ * The claim to read one partition of one topic from a given position. To seek, its owner replaces it. Late responses and handlers then change only
  * the old lease, which is no longer read. Times are milliseconds of the client's clock.
  */
 export class Lease {
@@ -36,12 +36,12 @@ export class Lease {
   readonly queue: RecordQueue
   /** Changes only from `ZERO_UUID` to the first id of the topic. */
   topicId: string
-  /** Where the records that can be read end, as the last answer said; -1 before the first. */
+  /** The end of the readable records according to the last response; -1 before the first. */
   logEnd = -1
   logEndAt = Number.NEGATIVE_INFINITY
-  /** A request for it has not been answered yet. */
+  /** A request for it is in flight. */
   isAsking = false
-  /** A format loads what the next records need. */
+  /** A format is loading what the next records need. */
   isLoading = false
   notBefore = 0
   failures = 0
@@ -64,34 +64,34 @@ export class Lease {
     return this.owner.partition
   }
 
-  /** Whether it is the present lease of a partition that the consumer still has. */
+  /** Whether it is the current lease of a partition that the consumer still owns. */
   get isLive(): boolean {
     return this.owner.lease === this && this.owner.isHeld
   }
 }
 
-/** A partition that a consumer has, from when it gets it until it gives it up or loses it: what outlasts its leases. */
+/** A consumer's ownership of a partition, from assignment until it is revoked or lost: the state that outlives its leases. */
 export class Ownership implements TopicPartition {
   readonly topic: string
   readonly partition: number
   lease: Lease
-  /** While `draining`, only records are handed out that others have overtaken. The last two states are final. */
+  /** While `draining`, only records that later ones have overtaken are dispatched. The last two states are final. */
   state: 'reading' | 'draining' | 'stopped' | 'released' | 'lost' = 'reading'
   isPaused = false
   /** The last `seek`, while it looks up its offset. */
   seeking: Promise<unknown> | null = null
-  /** Nothing is handed out until the group has committed where it begins. */
+  /** Nothing is dispatched until the group has committed its start offset. */
   mustCommitStart = false
-  /** Tasks that the program is handling, also of earlier leases, and their keys. */
+  /** Tasks that the program is handling, including those of earlier leases, and their keys. */
   running = 0
   readonly runningKeys = new Set<string>()
-  /** Rises when the partition gets records: others then come before it. */
+  /** Increases when the partition is served, so that other partitions come first. */
   turn = 0
-  /** What the group has committed; -1 for nothing. */
+  /** The group's committed offset; -1 for none. */
   committed = UNCERTAIN
-  /** Offsets below this are of an earlier ownership: others have read on since. */
+  /** Offsets below this belong to an earlier ownership: other members have consumed past them. */
   lowest = 0
-  /** Where the records begin that were handed out since the last transaction; null if there are none. */
+  /** The first offset dispatched since the last transaction; null if there is none. */
   unsettled: Position | null = null
   private readonly budget: Budget
   private readonly losing = new AbortController()
@@ -103,7 +103,7 @@ export class Ownership implements TopicPartition {
     this.lease = new Lease(this, terms, budget)
   }
 
-  /** Aborted when the partition is lost, so that what the program does with its records no longer counts. */
+  /** Aborted when the partition is lost, after which the results for its records are ignored. */
   get signal(): AbortSignal {
     return this.losing.signal
   }
@@ -112,7 +112,7 @@ export class Ownership implements TopicPartition {
     return this.state !== 'released' && this.state !== 'lost'
   }
 
-  /** Replaces the lease, and discards its records. Terms that are not given stay. */
+  /** Replaces the lease, and discards its records. Omitted terms are kept. */
   renew(changed: Partial<Terms>): void {
     const old = this.lease
     old.queue.discard()
@@ -128,7 +128,7 @@ export class Ownership implements TopicPartition {
     this.state = state
     this.lease.queue.discard()
     if (state === 'released') return
-    // A commit of the records under way has to fail.
+    // A commit of the in-progress records must fail.
     if (this.running > 0) this.committed = UNCERTAIN
     this.losing.abort()
   }

@@ -13,7 +13,7 @@ export interface Assignment {
   readonly partition?: number
   /** Default `earliest`. */
   readonly from?: StartPosition
-  /** Reading stops before this offset. The iteration ends when it has stopped in all partitions. */
+  /** Reading stops before this offset. The iteration completes when it has stopped in all partitions. */
   readonly to?: number
 }
 
@@ -22,17 +22,17 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
   readonly assign: readonly Assignment[]
   /** `end`: stop after the records that exist at the start. Default: continue with new records. */
   readonly until?: 'end'
-  /** How long a broker waits for `minBytes` before it answers. Default 500 ms. */
+  /** How long a broker waits for `minBytes` before it responds. Default 500 ms. */
   readonly maxWaitMs?: number
-  /** Default 1: a broker answers as soon as there is a record. */
+  /** Default 1: a broker responds as soon as there is a record. */
   readonly minBytes?: number
   /** The limit for one partition in one fetch. A single larger batch is still returned whole. Default 1 MiB. */
   readonly maxPartitionBytes?: number
-  /** The memory for records that are requested, wait, or are being handled. A single larger batch is still read. Default 32 MiB. */
+  /** The memory for records that are being fetched, buffered or handled. A single larger batch is still read. Default 32 MiB. */
   readonly prefetchBytes?: number
-  /** Skip records of aborted transactions, and wait for the end of open ones. Default true. */
+  /** Skip records of aborted transactions, and wait for open ones to complete (`read_committed`). Default true. */
   readonly committedOnly?: boolean
-  /** What to do if the position is not in the log any more, or the topic was deleted and created again. Default `fail`. */
+  /** What to do if the position is out of range, or the topic was deleted and created again. Default `fail`. */
   readonly onOutOfRange?: 'earliest' | 'latest' | 'fail'
   /**
    * The iteration fails if temporary errors prevent reading a partition for longer than this. Default: the client's retry timeout
@@ -64,7 +64,7 @@ export const FETCHING = {
   onOutOfRange: optional(oneOf('earliest', 'latest', 'fail')),
 }
 
-/** The names that other clients have for these options. */
+/** The names of these options in other clients. */
 export const FETCHING_ELSEWHERE = {
   maxWaitTimeInMs: 'use maxWaitMs',
   maxBytes: 'use prefetchBytes',

@@ -1,19 +1,19 @@
 import type { BatchReader } from '../records/batch-reader.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 
-/** A place in a log. */
+/** A position in a log. */
 export interface Position {
   readonly offset: number
-  /** The leader epoch of the batch before it, by which a truncation of the log is detected (KIP-320); -1 if it is unknown. */
+  /** The leader epoch of the preceding batch, used to detect log truncation (KIP-320); -1 if it is unknown. */
   readonly epoch: number
 }
 
 /** The memory of all queues of a consumer. */
 export interface Budget {
   bytes: number
-  /** The part that is in records, after decompression. */
+  /** The part held by decompressed records. */
   openBytes: number
-  /** The part of that which is in entries, and cannot be given back. */
+  /** The part of that held by entries, which cannot be released. */
   entryBytes: number
 }
 
@@ -22,52 +22,52 @@ export interface Entry {
   /** Empty for control records and gaps, and when they are done. */
   records: ConsumedRecord[]
   readonly count: number
-  /** Where reading goes on after them. */
+  /** The position after them. */
   next: number
   readonly epoch: number
   readonly bytes: number
   isDone: boolean
-  /** Set where records with the same key follow each other. */
+  /** Set if records with the same key are handled in order. */
   key: string | null
-  /** How often it has failed, and when it is due again. */
+  /** The number of failed attempts, and when the next one is due. */
   failures: number
   dueMs: number
 }
 
-/** What a record needs beside its data, roughly. */
+/** The approximate memory overhead of a record. */
 const RECORD_BYTES = 32
 const NONE: ConsumedRecord[] = []
 
 /**
- * The records of a lease from their fetch until they are done: first as fetched bytes, then as the records of the open batch, then as entries. Entries are cut in
+ * The records of a lease from their fetch until they are done: first as fetched bytes, then as the records of the open batch, then as entries. Entries are created in
  * order and may be done in any order; `handled` never passes one that is not.
  */
 export class RecordQueue {
-  /** Where the next fetch begins. */
+  /** The next fetch position. */
   fetched: Position
   /** Everything before this offset is done. */
   handled: number
   /** The offset after the last record that was handed out; 0 if there is none. */
   begun = 0
-  /** Whether that was another attempt. */
+  /** Whether that was a retry. */
   wasRetry = false
   bytes = 0
   openBytes = 0
-  /** Since when the consumer lacks memory and no entry is done; otherwise null. */
+  /** Since when the consumer has been short of memory without an entry completing; otherwise null. */
   idleSince: number | null = null
-  /** The first offset that was seen of the last leader epoch. */
+  /** The first offset seen in the last leader epoch. */
   epochStart: number
-  /** From the oldest that is not done. */
+  /** Starts at the oldest entry that is not done. */
   readonly entries: Entry[] = []
-  /** Entries that have failed, by the time when they are due. */
+  /** Failed entries, by retry time. */
   readonly retries: Entry[] = []
-  /** Entries that have waited for another one of their key, and may begin now. */
+  /** Entries that were blocked by another one with their key, and can now start. */
   readonly ready: Entry[] = []
   /** For each key with an entry that is not done: those that wait behind it. */
   readonly lines = new Map<string, Entry[]>()
   private budget: Budget
   private readonly chunks: BatchReader[] = []
-  /** `bytes` are those that no entry has taken over. */
+  /** `bytes` counts those not yet attributed to an entry. */
   private batch = { records: NONE, next: 0, epoch: -1, bytes: 0 }
   private at = 0
   private handledEpoch: number
@@ -137,7 +137,7 @@ export class RecordQueue {
     return entry
   }
 
-  /** The same as `done` and `cut(1)`, but faster, because the entry is used again. False unless it is the only one, and two more records follow in its batch. */
+  /** The same as `done` and `cut(1)`, but faster, because the entry is reused. False unless it is the only one, and two more records follow in its batch. */
   advance(entry: Entry): boolean {
     const { records } = this.batch
     if (this.entries.length !== 1 || this.entries[0] !== entry || this.at + 1 >= records.length) return false
@@ -165,15 +165,15 @@ export class RecordQueue {
     }
   }
 
-  /** A `dueMs` of 0 gives back an entry that the program has not got. */
+  /** A `dueMs` of 0 requeues an entry that the application never received. */
   retry(entry: Entry, dueMs: number): void {
-    // A view would keep the whole answer of its fetch in memory.
+    // A view would keep the whole fetch response in memory.
     if (dueMs > 0 && entry.failures++ === 0 && entry.records.length === 1) copyBytes(entry.records[0] as ConsumedRecord)
     entry.dueMs = dueMs
     this.retries.splice(this.retries.findLastIndex((other) => other.dueMs <= dueMs) + 1, 0, entry)
   }
 
-  /** Lets the next entry of a key begin. */
+  /** Unblocks the next entry with this key. */
   leave(key: string): void {
     const next = this.lines.get(key)?.shift()
     if (next === undefined) this.lines.delete(key)
@@ -189,7 +189,7 @@ export class RecordQueue {
     this.fetched = last === undefined ? this.position : { offset: last.next, epoch: last.epoch }
   }
 
-  /** Frees everything. `handled` stays, and what happens to the queue from now on does not count. */
+  /** Frees everything. `handled` is kept, and later changes to the queue are ignored. */
   discard(): void {
     this.trim()
     this.budget.entryBytes -= this.openBytes
@@ -219,7 +219,7 @@ function sizeOf({ key, value, headers }: ConsumedRecord): number {
   return bytes
 }
 
-/** Changes the record itself, because a decoder knows it by its identity. */
+/** Mutates the record, because a decoder tracks it by identity. */
 function copyBytes(record: ConsumedRecord): void {
   const own = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : Buffer.from(bytes))
   const headers = record.headers.map(({ key, value }) => ({ key, value: own(value) }))

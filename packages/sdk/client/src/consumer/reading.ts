@@ -19,23 +19,23 @@ export interface ReadingPlace {
   readonly decoder: Pick<RecordDecoder<unknown, unknown>, 'prepare' | 'hasLoaded'>
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
-  /** Ends the consumer. */
+  /** Closes the consumer. */
   readonly fail: (error: unknown) => void
   /** Null without a group. */
   readonly group: {
-    /** Null while the session lasts, otherwise a promise of the time when it is certain again. */
+    /** Null while the session is known to be valid, otherwise a promise that resolves when it is confirmed. */
     doubtAt(wallMs: number): Promise<void> | null
     /** The topic was created again, and the owner has a lease for the new one. */
     recreated(owner: Ownership): void
   } | null
 }
 
-/** Records are handed out for so long before the event loop gets a turn, for heartbeats, commits and fetches. */
+/** Records are dispatched for this long before yielding to the event loop, for heartbeats, commits and fetches. */
 const SLICE_MS = 20
-/** Planning fetches visits every partition. So handled records trigger it only after a pause of 1 ms for each this many partitions. */
+/** Fetch planning visits every partition, so handled records trigger it only after a delay of 1 ms per this many partitions. */
 const PLANNED_PER_MS = 100
 
-/** The partitions of a consumer on their way from the brokers to the program: it gives the scheduler its clock, and carries out what that decides. */
+/** Moves a consumer's records from the brokers to the application: supplies the scheduler with a clock, and executes its decisions. */
 export class Reading {
   readonly scheduler: Scheduler
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
@@ -47,7 +47,7 @@ export class Reading {
   private readonly owners = new Map<string, Ownership>()
   private listeners: (() => void)[] = []
   private timer: ClientTimer | null = null
-  /** The next turn of the event loop, and whether the scheduler and the program have to look again then. */
+  /** The next turn of the event loop, and whether the scheduler and the program must check again then. */
   private turn: { readonly timer: ClientTimer; readonly sinceMs: number; plans: boolean; tells: boolean } | null = null
   private doubt: Promise<void> | null = null
   private plannedMs = 0
@@ -71,7 +71,7 @@ export class Reading {
     return this.owners.get(nameOf(place))
   }
 
-  /** Throws `KafkaError` unless the consumer has the partition. One that is being revoked counts, because a handler cannot know of that. */
+  /** Throws `KafkaError` unless the consumer owns the partition. One that is being revoked is accepted, because a handler cannot know of that. */
   assigned(place: TopicPartition): Ownership {
     const owner = this.find(place)
     if (owner !== undefined) return owner
@@ -93,7 +93,7 @@ export class Reading {
     this.changed()
   }
 
-  /** Goes on at another place, and resolves with its offset. Nothing of the partition is handed out meanwhile. Of several calls the last one counts. */
+  /** Seeks, and resolves with the new offset. No record of the partition is dispatched meanwhile. The last of several calls wins. */
   async seek(place: TopicPartition, to: StartPosition): Promise<number> {
     const owner = this.assigned(place)
     const seeking = this.offsetOf(place, to)
@@ -108,7 +108,7 @@ export class Reading {
       owner.renew({
         topicId: terms.search === 'committed' ? (this.place.cluster.known(owner.topic)?.topicId ?? topicId) : topicId,
         start: { offset, epoch: -1 },
-        // The end of the log may still have to be found.
+        // The end offset may still have to be looked up.
         search: terms.search !== null && terms.untilEnd ? { offset } : null,
       })
       return offset
@@ -118,7 +118,7 @@ export class Reading {
     }
   }
 
-  /** Begins the next task. After null, `change` tells when there may be one. */
+  /** Starts the next task. After null, `change` signals when there may be one. */
   take(): Task | null {
     const { scheduler } = this
     if (this.isClosed || !this.mayGoOn()) return null
@@ -127,7 +127,7 @@ export class Reading {
       // Records that were fetched before an error are still valid.
       if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
       if (task === null || !this.isInDoubt()) return task
-      // Decoding a batch takes long enough for the process to be stopped meanwhile.
+      // Decoding a batch takes long enough for the process to be paused meanwhile.
       this.end(task, 0)
       this.changed()
       return null
@@ -142,18 +142,18 @@ export class Reading {
     return this.mayGoOn() && this.scheduler.advance(task)
   }
 
-  /** Counts the records of a task as handled, so that they can be committed. */
+  /** Marks the records of a task as handled, so that they can be committed. */
   pass({ lease, entry }: Task): void {
     lease.queue.done(entry)
   }
 
-  /** The program has ended a task. Records that were not passed are handed out again at `dueMs`, or never. */
+  /** The application has finished a task. Records that were not passed are dispatched again at `dueMs`, or never. */
   end(task: Task, dueMs: number | null = null): void {
     this.scheduler.end(task, dueMs)
     if (task.lease.owner.state !== 'reading') this.tell()
   }
 
-  /** The one rule for errors of the program: they end the consumer, unless the result no longer counts. The records come again in both cases. */
+  /** An application error stops the consumer, unless the task's result is already ignored. The records are redelivered in both cases. */
   failed(task: Task, error: unknown): void {
     if (task.lease.owner.state !== 'lost') this.place.fail(error)
     this.end(task)
@@ -176,7 +176,7 @@ export class Reading {
     this.tell()
   }
 
-  /** The same for the answer of a broker: its next request leaves before the records are handled. */
+  /** The same for a broker's response: the next request is sent before the records are handled. */
   answered(): void {
     this.plan()
     this.tell()

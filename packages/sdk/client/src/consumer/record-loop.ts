@@ -12,7 +12,7 @@ export interface LoopPlace<K, V> {
   readonly counts: Pick<ClientCounts, 'recordsHandled'>
   /** Called when there is no record now. True if none will come. */
   readonly isAtEnd: () => boolean
-  /** Closes the consumer. Rejects with the error that ended it. */
+  /** Closes the consumer. Rejects with the error that stopped it. */
   readonly close: () => Promise<void>
 }
 
@@ -22,12 +22,12 @@ type Ready<T> = T | null | Promise<T | null>
 
 const DONE = { value: undefined, done: true } as const
 
-/** Hands the tasks of a reading to a program that takes one after the other. */
+/** Passes the tasks of a reading to an application that handles them sequentially. */
 export class RecordLoop<K, V> {
   /** What the program is handling. */
   current: Task | null = null
   private readonly place: LoopPlace<K, V>
-  /** Earlier tasks that it has joined with the current one. */
+  /** Earlier tasks that were merged with the current one. */
   private readonly joined: Task[] = []
   private pulls = 0
   private pulling: Promise<unknown> = Promise.resolve()
@@ -46,7 +46,7 @@ export class RecordLoop<K, V> {
     return this.iterate(() => this.batchOf(this.nextTask()))
   }
 
-  /** A further batch, if one waits. The earlier ones count as handled, but keep their partitions until the loop asks for the next one. */
+  /** Another batch, if one is buffered. The earlier ones are treated as handled, but hold their partitions until the loop requests the next one. */
   joinBatch(): Ready<Batch<K, V>> {
     if (this.current !== null) {
       this.place.reading.pass(this.current)
@@ -95,7 +95,7 @@ export class RecordLoop<K, V> {
     reading.end(task)
   }
 
-  /** Waits until the program has handled records as bytes. Meanwhile it may have paused, closed or gone on elsewhere. */
+  /** Waits until the application has handled undecodable records. Meanwhile it may have paused, closed or seeked. */
   private async afterUndecodable(task: Task, others: Promise<Batch<K, V>>): Promise<Batch<K, V> | null> {
     const { reading } = this.place
     const { lease, entry } = task
@@ -114,16 +114,16 @@ export class RecordLoop<K, V> {
   private iterate<T>(ready: () => Ready<T>): AsyncIterator<T, undefined> {
     return {
       next: () => {
-        // Records that are there already need no turn of their own.
+        // Buffered records need no extra event loop turn.
         const value = this.pulls === 0 ? ready() : null
         if (value !== null && !(value instanceof Promise)) return Promise.resolve({ value, done: false })
-        // Calls are answered in order, also if the caller does not wait.
+        // Calls resolve in order, even if the caller does not await them.
         this.pulls++
         const result = this.pulling.then(() => this.pull(ready, value)).finally(() => this.pulls--)
         this.pulling = result.catch(() => undefined)
         return result
       },
-      // The loop was left in the midst of a record, perhaps by an error: it does not count as handled.
+      // The loop exited in the middle of a record, perhaps with an error: the record is not treated as handled.
       return: async () => {
         const closing = this.place.close().catch(() => undefined)
         for (const task of [...this.joined.splice(0), this.current]) if (task !== null) this.place.reading.end(task)

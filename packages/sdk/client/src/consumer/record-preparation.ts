@@ -4,28 +4,28 @@ import { backoff } from '../retry.ts'
 import type { Lease, Ownership } from './lease.ts'
 import type { ReadingPlace } from './reading.ts'
 
-/** For so long a format may fail before its records leave the memory. */
+/** How long a format may fail before its records are evicted from memory. */
 const KEEP_MS = 1_000
 const READ_AGAIN = { backoffMs: 100, backoffMaxMs: 5_000 }
 
 type PreparationPlace = Pick<ReadingPlace, 'cluster' | 'decoder' | 'signal' | 'fail'> & { readonly changed: () => void }
 
 interface Wait {
-  /** The first record that is read again. The program may have gone on elsewhere with `seek`. */
+  /** The first record to read again. The application may have called `seek` meanwhile. */
   readonly offset: number
   readonly sinceMs: number
   tries: number
 }
 
 /**
- * Lets the formats of a consumer load what the records of a batch need, such as schemas. Only their partition waits. While that fails, it is fetched again from
- * time to time, so that its records wait in the log, not in memory.
+ * Lets the formats of a consumer load what the records of a batch need, such as schemas. Only their partition waits. While loading fails, it is refetched
+ * periodically, so that its records wait in the log, not in memory.
  */
 export class RecordPreparation {
   private readonly place: PreparationPlace
   private readonly giveUpAfterMs: number
   private readonly waits = new WeakMap<Ownership, Wait>()
-  /** Whether the program was warned, and no partition has gone on since. */
+  /** Whether a warning was emitted, and no partition has resumed since. */
   private hasWarned = false
 
   constructor(place: PreparationPlace, giveUpAfterMs: number) {
@@ -66,12 +66,12 @@ export class RecordPreparation {
     const wait = known?.offset === offset ? known : { offset, sinceMs: world.now(), tries: 0 }
     if (!decoder.hasLoaded || !isRetriable(error) || world.now() - wait.sinceMs > this.giveUpAfterMs) return false
     this.waits.set(owner, wait)
-    // The reason itself, without the time for which it was tried.
+    // The underlying cause, without the retry timeout.
     const reason = error.cause instanceof Error ? error.cause : error
     if (!this.hasWarned)
       world.warn(
         'MILLRACE_FORMAT_WAITS',
-        `topic ${topic} partition ${partition} waits at offset ${offset}, because its format cannot load what it needs: ${reason.message}. It goes on as soon as that can be loaded, for example when the schema registry is back.`,
+        `topic ${topic} partition ${partition} is blocked at offset ${offset}, because its format cannot load what it needs: ${reason.message}. It resumes as soon as loading succeeds, for example when the schema registry is available again.`,
       )
     this.hasWarned = true
     this.tell(owner, offset, reason)

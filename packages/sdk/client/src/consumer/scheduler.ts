@@ -8,11 +8,11 @@ export interface Task {
   readonly entry: Entry
 }
 
-/** How a program takes its records. */
+/** How a program consumes its records. */
 export interface Manner {
   /** 1, or `Infinity` for whole batches. */
   readonly records: number
-  /** The ordering guarantee. `loop` is for programs that handle one task after the other by themselves. */
+  /** The ordering guarantee. `loop` is for programs that handle tasks sequentially in their own loop. */
   readonly order: 'loop' | 'partition' | 'key'
 }
 
@@ -23,36 +23,36 @@ export interface FetchPlan {
   /** For all requests together, and for each partition. */
   readonly bytes: number
   readonly partitionBytes: number
-  /** Others were left out for lack of memory. They must not wait long for these requests. */
+  /** Others were omitted for lack of memory. They must not wait long for these requests. */
   readonly isPartial: boolean
 }
 
-/** With key order, the most records that are read ahead of one that is not done. */
+/** With key order, the maximum number of records that are read ahead of one that is not done. */
 const AHEAD = 10_000
-/** A partition gives its memory to others when they have lacked it for so long. */
+/** A partition releases its memory when others have been starved for this long. */
 const STALL_MS = 2_000
 
 /**
  * Decides what is handed out and what is fetched. It has no clock and sends nothing.
  *
- * Half of `prefetchBytes` is for records that wait, the other half for requests in flight. Above the half, only partitions without records are fetched, and only
- * for a program that has nothing to do. Above three quarters, partitions that move slowly or not at all give their records back.
+ * Half of `prefetchBytes` is for buffered records, the other half for requests in flight. Above half, only partitions without records are fetched, and only
+ * if the application is idle. Above three quarters, slow or stalled partitions release their records.
  */
 export class Scheduler {
   readonly budget: Budget = { bytes: 0, openBytes: 0, entryBytes: 0 }
   manner: Manner = { records: 1, order: 'loop' }
-  /** The program has asked for a task, and there was none. */
+  /** The program has requested a task, and there was none. */
   isStarving = false
   private readonly half: number
   /** Called with each batch that is opened. Its records wait if it sets `isLoading`. */
   private readonly opened: (lease: Lease, records: readonly ConsumedRecord[]) => void
-  /** The leases that have records, in the order of their turns. */
+  /** The leases that have records, in round-robin order. */
   private readonly waiting = new Set<Lease>()
   /** A loop gets all records of a batch before those of another partition. */
   private current: Lease | null = null
   /** A single record above the limit must not hold up the other partitions. */
   private largestRecord = 0
-  /** Since when a program with nothing to do has been kept from records by the limit. */
+  /** Since when the memory limit has kept an idle application from getting records. */
   private shortSince: number | null = null
   private turns = 0
 
@@ -71,13 +71,13 @@ export class Scheduler {
     return this.current !== null && this.current.queue.hasOpenRecords
   }
 
-  /** Called when a lease has got records. */
+  /** Called when a lease has received records. */
   filled(lease: Lease): void {
     lease.owner.turn = ++this.turns
     this.waiting.add(lease)
   }
 
-  /** Begins the next task, if there is one. Throws `ProtocolError` at a corrupt batch. */
+  /** Starts the next task, if there is one. Throws `ProtocolError` at a corrupt batch. */
   take(nowMs: number): Task | null {
     const task = (this.isInBatch ? this.begin(this.current as Lease, nowMs) : null) ?? this.beginNext(nowMs)
     this.isStarving = task === null
@@ -91,7 +91,7 @@ export class Scheduler {
     return true
   }
 
-  /** Ends a task. If its entry is not done, it is handed out again at `dueMs`, or never. */
+  /** Finishes a task. If its entry is not done, it is handed out again at `dueMs`, or never. */
   end({ lease, entry }: Task, dueMs: number | null): void {
     const { owner } = lease
     owner.running--
@@ -101,7 +101,7 @@ export class Scheduler {
     if (entry.isDone || !lease.isLive) owner.lease.queue.leave(entry.key)
   }
 
-  /** Whether a partition that is being given up has no more work. */
+  /** Whether a partition that is being revoked has no more work. */
   isDrained(owner: Ownership): boolean {
     return !owner.isHeld || (owner.running === 0 && (!mayHandOut(owner) || overtaken(owner.lease) === -1))
   }
@@ -153,7 +153,7 @@ export class Scheduler {
     return 1.5 * this.half + this.largestRecord
   }
 
-  /** Slow handlers could take hours to free the memory. The largest queues that wait for them give back as much as is needed. */
+  /** Slow handlers could take hours to free the memory. The largest queues that wait for them release as much as is needed. */
   private makeRoom(): void {
     this.shortSince = null
     for (const lease of [...this.waiting].sort((a, b) => b.queue.bytes - a.queue.bytes))
@@ -191,7 +191,7 @@ export class Scheduler {
       const at = overtaken(lease)
       return at === -1 ? undefined : ready.splice(at, 1)[0]
     }
-    // Retries and other records take turns, because either may never end.
+    // Retries and other records alternate, because either could starve the other.
     const isDue = retries.length > 0 && (retries[0] as Entry).dueMs <= nowMs
     const other = isDue && !queue.wasRetry ? undefined : (ready.shift() ?? this.newEntry(lease))
     queue.wasRetry = isDue && other === undefined

@@ -6,7 +6,7 @@ import type { TopicPartition } from '../records/topic-partition.ts'
 import { FOLLOWING, type Terms } from './lease.ts'
 import type { Assignment } from './options.ts'
 
-/** A partition, and where to begin in it. */
+/** A partition and its start position. */
 interface Start {
   readonly place: TopicPartition
   readonly from: StartPosition
@@ -19,7 +19,7 @@ type StartRules = OffsetRules & { readonly untilEnd: boolean }
 /** How long partitions with a leader wait for those whose leader does not answer. */
 const OTHERS_WAIT_MS = 3_000
 
-/** Finds where a consumer begins in each partition of its assignment. Where that is not known yet, the fetcher finds it out later. */
+/** Finds the start position of each assigned partition. The fetcher later resolves those that are not known yet. */
 export async function startPositions(
   cluster: Cluster,
   assign: readonly Assignment[],
@@ -31,7 +31,7 @@ export async function startPositions(
   const located = new Set(await locate(cluster, starts, rules))
   if (rules.signal.aborted) throw new ClosedError('the consumer was closed')
   for (const start of starts) {
-    // Records that are written before it is found out where the log ended are new, too.
+    // Records that are written before the end offset is resolved are new, too.
     const search = start.from === 'latest' ? { timestamp: beganAt } : start.from
     if (!located.has(start)) start.terms = { ...start.terms, search }
   }
@@ -58,7 +58,7 @@ async function startsOf(
 }
 
 /**
- * Finds the offsets of partitions, and returns these. Where some have no leader, or one that does not answer, the fetcher begins with them later,
+ * Finds and returns the offsets of partitions. Those without a leader, or with an unresponsive one, are left to the fetcher,
  * unless there are no others.
  */
 async function locate(cluster: Cluster, starts: readonly Start[], rules: StartRules): Promise<readonly Start[]> {

@@ -3,19 +3,19 @@ import type { Cluster } from '../cluster/cluster.ts'
 
 const CLOSE_MS = 30_000
 
-/** What a consumer does at its end. */
+/** The steps of a consumer's shutdown. */
 export interface EndingSteps {
-  /** Finishes what is under way, and leaves the group. `late` is aborted when the time for that is over. */
+  /** Finishes in-progress work, and leaves the group. `late` is aborted when the close timeout expires. */
   readonly finish: (late: AbortSignal) => Promise<void>
-  /** No record may begin any more, not even one that others have overtaken. */
+  /** No more records may start, not even those that later ones have overtaken. */
   readonly halt: () => void
-  /** The time is over: what is still being handled comes again. */
+  /** The timeout has expired: records that are still being handled will be redelivered. */
   readonly abandon: () => void
   /** Called last. */
   readonly closed: () => void
 }
 
-/** The end of a group's consumer. The program begins it, or a signal, or an error. */
+/** The shutdown of a group consumer, triggered by the application, a signal or an error. */
 export class Ending {
   /** Aborted when no more records are handed out. The member stays in its group until its records are committed. */
   readonly stopped: AbortSignal
@@ -43,7 +43,7 @@ export class Ending {
     this.forgetSignals.push(closeOnAbort(signal, () => void this.close()))
   }
 
-  /** Never rejects. The shortest time of all calls counts. */
+  /** Never rejects. The earliest deadline of all calls applies. */
   close(timeoutMs: number = CLOSE_MS): Promise<void> {
     this.closing ??= this.shutDown()
     this.drainLimit.add(timeoutMs / 2)
@@ -58,7 +58,7 @@ export class Ending {
     void this.close()
   }
 
-  /** Closes the consumer. Rejects with the error that ended it, if there was one. */
+  /** Closes the consumer. Rejects with the error that stopped it, if there was one. */
   async closeAndRethrow(): Promise<void> {
     await this.close()
     if (this.failure !== null) throw this.failure.error

@@ -33,9 +33,9 @@ import { TransactionProgress } from './offsets/transaction-progress.ts'
 import { type GroupConsumerOptions, type GroupRules, groupRules } from './options.ts'
 
 /**
- * Reads topics as a member of a group, which shares the partitions among its members. Iterate it (`for await`), or give `run` a handler; once. A
- * record counts as handled when the loop asks for the next one, or when the handler's promise resolves. Only handled records are committed, so a
- * record may come again after a crash, and none is lost. Membership does not depend on how long a record takes.
+ * Reads topics as a member of a group, which shares the partitions among its members. Either iterate it (`for await`) or call `run`, only once. A
+ * record is considered handled when the loop requests the next one, or when the handler's promise resolves. Only handled records are committed, so a
+ * record may be redelivered after a crash, and none is lost. Membership does not depend on how long a record takes.
  */
 export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   implements AsyncIterable<ConsumedRecord<K, V>>, AsyncDisposable
@@ -60,7 +60,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly handledInTransaction: TransactionProgress
   private readonly options: GroupConsumerOptions<K, V>
   private readonly whenClosed: () => void
-  /** Callbacks of the program that have not ended. */
+  /** Application callbacks that have not completed. */
   private calling = 0
   private isUsed = false
 
@@ -126,14 +126,14 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     telemetry.lags.add(this.knownLag)
   }
 
-  /** The partitions that this member has now. */
+  /** The partitions currently assigned to this member. */
   get assignment(): readonly TopicPartition[] {
     return this.member.owned
   }
 
   /**
-   * Null as long as this member certainly has its partitions. When its session may be over, because the process has stood still or does not reach the coordinator, a promise that resolves
-   * when the coordinator has answered again, or the consumer is closed. Partitions that may be lost are told to `onRebalance` before. No records are handed out meanwhile; a program that keeps
+   * Null while this member is certain to own its partitions. If its session may have expired, after a process pause or while the coordinator is unreachable, a promise that resolves
+   * when the coordinator has responded or the consumer is closed. Partitions that may be lost are reported to `onRebalance` first. No records are delivered meanwhile; an application that buffers
    * records and writes them later should wait, too.
    */
   get doubt(): Promise<void> | null {
@@ -145,7 +145,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return this.loop.records()
   }
 
-  /** The same records a batch of one partition at a time: cheaper where there are many. A batch is handled when the loop asks for the next one. */
+  /** Returns the same records in batches, each of one partition, which is faster at high volume. A batch is handled when the loop requests the next one. */
   batches(): AsyncIterable<readonly ConsumedRecord<K, V>[]> {
     return {
       [Symbol.asyncIterator]: () => {
@@ -156,8 +156,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Calls the handler for each record, several at a time if asked to, until the consumer is closed. A record whose handler fails is tried again with
-   * `retry`, then put into the `deadLetter` topic. Without these the other records under way are finished and committed, the consumer closes, and
+   * Calls the handler for each record, concurrently if configured, until the consumer is closed. A record whose handler fails is retried according to
+   * `retry`, then written to the `deadLetter` topic. Without these options, the other in-progress records are finished and committed, the consumer closes, and
    * `run` rejects with the error.
    */
   async run(options: RunOptions, handler: RecordHandler<K, V>): Promise<void>
@@ -173,8 +173,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * How far this member is behind in each partition that it reads. The answers to its fetches tell that; only for partitions from which nothing is
-   * fetched now a broker is asked. Rejects with `KafkaError` or `TimeoutError` when it does not answer.
+   * This member's lag in each assigned partition, taken from its fetch responses. A broker is queried only for partitions that are not currently
+   * being fetched. Rejects with `KafkaError` or `TimeoutError` if it does not respond.
    */
   async lag(): Promise<readonly ConsumerLag[]> {
     const { committedOnly, maxWaitMs } = this.rules
@@ -184,7 +184,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /**
    * Reads, processes and writes exactly once: calls the handler for each batch in a transaction of the producer, which also commits the batch's
-   * offsets. Batches that wait share a transaction. When a transaction is aborted because of a temporary error or a rebalance, its records come again. When the handler fails, the
+   * offsets. Buffered batches share a transaction. When a transaction is aborted because of a temporary error or a rebalance, its records come again. When the handler fails, the
    * transaction is aborted, the consumer closes, and the error is thrown.
    */
   async runInTransactions<OutK, OutV>(
@@ -201,20 +201,20 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   /** For `commitOffsets` of a transaction. */
   get progress(): GroupProgress {
     if (this.rules.commit === 'manual') return this.handledInTransaction
-    throw new MillraceError('REQUEST_REFUSED', 'This consumer commits its offsets by itself, not in transactions.', {
+    throw new MillraceError('REQUEST_REFUSED', 'This consumer commits its offsets automatically, not in transactions.', {
       fix: "Create it with commit: 'manual', or use consumer.runInTransactions.",
     })
   }
 
   /**
-   * Commits all records that were handled, and the one that the loop is handling now, unless a callback such as `onRevoke` runs. With `offsets` it commits these instead, for a program with
-   * `commit: 'manual'` that stores records later. Those of partitions that the member has lost are left out. When it has a partition again, so are those below
-   * the offset at which it began anew, because others have read on; `seek` allows them.
+   * Commits all handled records, and the one that the loop is currently handling, unless a callback such as `onRevoke` is running. With `offsets` it commits those instead, for applications with
+   * `commit: 'manual'` that store records later. Offsets of lost partitions are skipped. If a partition was assigned to this member again, so are offsets below
+   * the one at which it resumed, because other members have consumed past them; `seek` allows them.
    */
   async commit(offsets?: readonly NewOffset[]): Promise<void> {
     const { reading, committer } = this
     if (offsets === undefined) {
-      // The commit must fail if the group has already given the partition of the current record to another member.
+      // The commit must fail if the group has already assigned the partition of the current record to another member.
       const current = this.calling === 0 ? this.passCurrent() : []
       return committer.commit([...new Set([...reading.all, ...current])])
     }
@@ -223,7 +223,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
       const owner = reading.find(offset)
       return owner === undefined ? [] : [[owner, { ...offset }] as const]
     })
-    // The program may have been told of the partitions a moment ago.
+    // The application may have just been notified of the partitions.
     const isKnown = (): boolean => !given.some(([owner]) => isStarting(owner))
     if (!isKnown()) await reading.until(isKnown)
     const isOwn = ([{ isHeld, lease, lowest }, { offset }]: (typeof given)[number]): boolean =>
@@ -231,14 +231,14 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return committer.commitOffsets(given.filter(isOwn))
   }
 
-  /** Goes on at another place and resolves with the offset. Rejects with `KafkaError` when this member does not have the partition. */
+  /** Seeks to another position and resolves with the offset. Rejects with `KafkaError` if the partition is not assigned to this member. */
   async seek(place: TopicPartition, to: StartPosition): Promise<number> {
     check('consumer.seek', PARTITION, place)
     check('consumer.seek', START_POSITION, to)
     return this.reading.seek(place, to)
   }
 
-  /** Hands out no records of a partition until `resume`; this member keeps it. */
+  /** Stops delivering records of a partition until `resume`; it stays assigned to this member. */
   pause(place: TopicPartition): void {
     this.reading.assigned(place).isPaused = true
     this.reading.changed()
@@ -250,7 +250,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Hands out no more records, waits for those that are being handled, commits them and leaves the group. Never rejects, and ends after `timeoutMs`
+   * Stops delivering records, waits for those in progress, commits them and leaves the group. Never rejects, and resolves after `timeoutMs`
    * (30 s) at the latest. In a `for await` loop use `break` instead: awaited there, it would wait for the loop itself.
    */
   close(options: CloseOptions = {}): Promise<void> {
@@ -263,7 +263,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   private begin(): void {
     if (this.isUsed)
-      throw new MillraceError('REQUEST_REFUSED', 'This consumer is being read already, or was.', {
+      throw new MillraceError('REQUEST_REFUSED', 'This consumer has already been started.', {
         fix: 'Create another consumer of the same group.',
       })
     this.isUsed = true
@@ -283,7 +283,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     await subscribed.follow(topics, this.stopped, (names) => this.member.subscribe(names))
   }
 
-  /** Goes on while the consumer closes, because a handler may hang until the time for that is over. */
+  /** Continues while the consumer closes, because a handler may hang until the close timeout. */
   private async commitRegularly(): Promise<void> {
     const signal = closingSignal(this.leaving, this.cluster.signal)
     for (;;) {
@@ -295,7 +295,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     }
   }
 
-  /** Counts what the loop is handling now as handled, for a commit in its midst. Returns its partition, if there is one. */
+  /** Marks the loop's current record as handled, for a commit from inside the loop. Returns its partition, if there is one. */
   private passCurrent(): readonly Ownership[] {
     const { current } = this.loop
     if (current !== null) this.reading.pass(current)
@@ -307,7 +307,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly knownLag = (): readonly MemberLag[] =>
     knownLag(this.reading.all).map((lag) => ({ group: this.rules.group, ...lag }))
 
-  /** An error of a callback ends the consumer, also one that comes later, from an async function. */
+  /** An error in a callback stops the consumer, as does a later rejection of an async callback. */
   private async call(callback: () => unknown): Promise<void> {
     this.calling++
     try {
@@ -326,7 +326,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     void this.call(() => this.options.onRebalance?.(event))
   }
 
-  /** The offsets of the deleted topic say nothing about the new one. */
+  /** The offsets of the deleted topic do not apply to the new one. */
   private recreated(owner: Ownership): void {
     const { topic, partition } = owner
     owner.committed = -1
@@ -347,7 +347,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     await this.partitions.handOver(this.reading.all)
     if (!late.aborted) this.member.handedOver()
     this.leaving.abort()
-    // A JoinGroup that waits for the other members is broken off.
+    // A JoinGroup that waits for the other members is aborted.
     this.joins.close()
     await this.member.leave()
   }

@@ -14,9 +14,9 @@ import type { GroupOffsets } from './offsets/group-offsets.ts'
 import type { GroupRules } from './options.ts'
 
 const RETRY_MS = 500
-/** A committed offset is compared with the id and the leader epochs of its topic. Older metadata may not have those at which another member has read. */
+/** A committed offset is validated against its topic's id and leader epochs. Older metadata may lack those that another member has seen. */
 const FRESH_MS = 1_000
-/** Before a partition is given up, records that others have overtaken are handed out for at most this time. */
+/** Before a partition is revoked, records that later ones have overtaken are dispatched for at most this time. */
 const DRAIN_MS = 15_000
 
 export interface GroupPartitionsParts {
@@ -27,20 +27,20 @@ export interface GroupPartitionsParts {
   readonly committer: Committer
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
-  /** Lets the program store and commit what it has kept of partitions that are given up. Never rejects. */
+  /** Lets the application store and commit what it has buffered for revoked partitions. Never rejects. */
   readonly revoking: (partitions: readonly TopicPartition[]) => Promise<unknown>
   readonly fail: (error: unknown) => void
 }
 
-/** Starts partitions at the group's committed offsets, and gives them up once their records are handled and committed. */
+/** Starts partitions at the group's committed offsets, and releases them once their records are handled and committed. */
 export class GroupPartitions implements PartitionReading {
-  /** Whether a partition has gone of which records were handed out since the last transaction. */
+  /** Whether a partition with records dispatched since the last transaction was revoked or lost. */
   hasLostProgress = false
   private readonly parts: GroupPartitionsParts
   private readonly rules: GroupRules
-  /** The names of the partitions that this member has had before. */
+  /** The names of the partitions that this member has owned before. */
   private readonly earlier = new Set<string>()
-  /** The program is asked once for each, also if the consumer is closed meanwhile: it would otherwise store what it has kept twice. */
+  /** The application is called once per partition, even if the consumer is closed meanwhile: it would otherwise store its buffered records twice. */
   private readonly revoking = new WeakMap<Ownership, Promise<unknown>>()
 
   constructor(parts: GroupPartitionsParts, rules: GroupRules) {
@@ -48,7 +48,7 @@ export class GroupPartitions implements PartitionReading {
     this.rules = rules
   }
 
-  /** Waits only for the first answer of the group: one partition must not keep the others from being read or given up. */
+  /** Waits only for the group's first response: one partition must not keep the others from being read or revoked. */
   async start(partitions: readonly TopicPartition[]): Promise<void> {
     const { cluster, reading, signal } = this.parts
     const owners = partitions.map((place) => {
@@ -81,13 +81,13 @@ export class GroupPartitions implements PartitionReading {
     for (const owner of this.ownersOf(partitions)) this.remove(owner, 'lost')
   }
 
-  /** Hands out no more records of these partitions, not even those that others have overtaken. */
+  /** Stops dispatching records of these partitions, even those that later ones have overtaken. */
   halt(owners: readonly Ownership[]): void {
     for (const owner of owners) if (owner.isHeld) owner.state = 'stopped'
     this.parts.reading.changed()
   }
 
-  /** Resolves when the records under way are handled and committed, and the program has done what it wants to do before it gives the partitions up. */
+  /** Resolves when the in-progress records are handled and committed, and the application's revoke callback has completed. */
   async handOver(owners: readonly Ownership[]): Promise<void> {
     const { reading, committer } = this.parts
     const isDrained = (owner: Ownership): boolean => reading.scheduler.isDrained(owner)
@@ -104,15 +104,15 @@ export class GroupPartitions implements PartitionReading {
     }
     const open = held().filter((owner) => owner.lease.terms.search === null && !this.revoking.has(owner))
     const places = open.map(({ topic, partition }) => ({ topic, partition }))
-    // Only after they are noted: the program may throw or close the consumer, which hands over again.
+    // Only after they are recorded: the application may throw or close the consumer, which revokes again.
     const asked = open.length === 0 ? null : Promise.resolve(places).then(this.parts.revoking)
     for (const owner of open) this.revoking.set(owner, asked as Promise<unknown>)
     await Promise.all(held().map(async (owner) => this.revoking.get(owner)))
-    // A commit that is sent again after another member has got the partition would undo the commits of that member.
+    // A commit that is retried after the partition was assigned to another member would overwrite that member's commits.
     await committer.ended
   }
 
-  /** Commits where the group begins in new partitions, until the consumer closes. Otherwise it would begin at a later end after a restart. */
+  /** Commits the group's start offsets in new partitions, until the consumer closes. Otherwise a restart would begin at a later end offset. */
   async commitStarts(): Promise<void> {
     const { cluster, reading, committer, signal } = this.parts
     const open = (): readonly Ownership[] =>
@@ -140,7 +140,7 @@ export class GroupPartitions implements PartitionReading {
   }
 
   /**
-   * Starts the partitions whose committed offset is certain. For the others a broker has not heard of the topic yet, or a transaction is about to commit an offset.
+   * Starts the partitions whose committed offset is known. For the others, a broker does not know the topic yet, or a transactional offset commit is pending.
    * Never rejects.
    */
   private async tryToStart(owners: readonly Ownership[], refreshed: readonly string[]): Promise<void> {
@@ -174,12 +174,12 @@ export class GroupPartitions implements PartitionReading {
     owner.committed = offset
     owner.mustCommitStart = offset < 0 && this.rules.from === 'latest'
     if (offset < 0) return owner.renew({ topicId, search: beginning.startIn({ topic, partition, topicId }) })
-    // An epoch that the partition has not reached is that of another cluster, from which the offset was copied.
+    // An epoch that the partition has not reached comes from another cluster, from which the offset was copied.
     const isOwn = leaderEpoch <= (cluster.known(topic)?.partitions[partition]?.leaderEpoch ?? -1)
     owner.renew({ topicId, search: null, start: { offset, epoch: isOwn ? Math.max(-1, leaderEpoch) : -1 } })
   }
 
-  /** The partitions of a deleted topic are taken away soon, or it comes back. */
+  /** The partitions of a deleted topic are revoked soon, unless it reappears. */
   private failUnlessPassing(error: unknown): void {
     const isUnknown = error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (!isUnknown && !mayGoOn(error) && !this.parts.signal.aborted) this.parts.fail(error)

@@ -7,7 +7,7 @@ import type { RebalanceEvent } from '../telemetry/telemetry.ts'
 
 const { listOf, numberFrom, objectOf, oneOf, optional, text } = argument
 
-/** How a consumer reads as a member of a group. */
+/** Options of a consumer that is a member of a group. */
 export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   extends
     DecodingOptions<K, V>,
@@ -21,36 +21,36 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   readonly topics: readonly (string | RegExp)[]
   /**
    * Where to start in a partition for which the group has committed no offset. Default `earliest`. With `latest`, partitions that are added after the group has
-   * begun are read from their first record all the same.
+   * started are still read from their first record.
    */
   readonly from?: 'earliest' | 'latest'
   /**
-   * `handled`, the default, commits the offsets of records that were handled: every `commitIntervalMs`, before a partition is given up, and
+   * `handled`, the default, commits the offsets of records that were handled: every `commitIntervalMs`, before a partition is revoked, and
    * at close. `manual` leaves it to `commit()`.
    */
   readonly commit?: 'handled' | 'manual'
   /** Default 1 s. */
   readonly commitIntervalMs?: number
-  /** Makes this a static member: its partitions wait for it while it restarts. Each member needs its own id. */
+  /** Makes this a static member: it keeps its partitions while it restarts. Each member needs its own id. */
   readonly instanceId?: string
-  /** The group protocol. `auto`, the default, uses KIP-848 where the broker has it, and the classic protocol elsewhere. */
+  /** The group protocol. `auto`, the default, uses KIP-848 if the broker supports it, and the classic protocol otherwise. */
   readonly protocol?: 'auto' | 'consumer' | 'classic'
-  /** How the members of a classic group divide the partitions. All members need a common one. Default `cooperative-sticky`. */
+  /** The partition assignor of a classic group. All members need a common one. Default `cooperative-sticky`. */
   readonly assignor?: 'cooperative-sticky' | 'range'
-  /** A classic member that is not heard of for so long is removed. (With KIP-848 the broker decides.) Default 45 s. */
+  /** A classic member that sends no heartbeat for this long is removed. (With KIP-848 the broker decides.) Default 45 s. */
   readonly sessionTimeoutMs?: number
-  /** How long the group waits until this member has given up partitions, with the records that it is handling. Default 5 minutes. */
+  /** How long the group waits for this member to finish its in-progress records and revoke partitions. Default 5 minutes. */
   readonly rebalanceTimeoutMs?: number
-  /** Called after each change of the partitions. Nothing waits for a promise that it returns, but an error ends the consumer. */
+  /** Called after each assignment change. A returned promise is not awaited, but an error stops the consumer. */
   readonly onRebalance?: (event: RebalanceEvent) => unknown
   /**
-   * Called before partitions are given up, also at the end, when no record of them is being handled. The group waits for the promise that it returns, so
-   * that a program with `commit: 'manual'` can store what it has kept and commit it. Not called when the group has removed this member.
+   * Called before partitions are revoked, including at close, once none of their records is being handled. The group waits for the returned promise, so
+   * that a program with `commit: 'manual'` can store and commit its buffered records. Not called when the group has removed this member.
    */
   readonly onRevoke?: (partitions: readonly TopicPartition[]) => unknown
   /**
-   * Called when the topic of a partition was deleted and created again under its name, before the first record of the new topic. Offsets of the old one mean
-   * nothing there, so a program with `commit: 'manual'` must not commit them any more.
+   * Called when the topic of a partition was deleted and created again under its name, before the first record of the new topic. Offsets of the old one are
+   * invalid there, so a program with `commit: 'manual'` must not commit them any more.
    */
   readonly onRecreated?: (partition: TopicPartition) => void
   /** Closes the consumer when it is aborted: it finishes and commits the records under way, and leaves the group. */
@@ -70,7 +70,7 @@ export type GroupRules = Required<
 }
 
 const topicOrPattern: argument.Kind = {
-  expected: 'the name of a topic, or a regular expression',
+  expected: 'a topic name or a regular expression',
   fits: (value) => topicName.fits(value) || value instanceof RegExp,
 }
 
@@ -96,7 +96,7 @@ const GROUP_CONSUMER_OPTIONS = objectOf<GroupConsumerOptions>(
   },
   {
     instead: {
-      assign: 'a group assigns the partitions; leave out group to read certain ones',
+      assign: 'a group assigns the partitions; omit group to read specific ones',
       topic: 'use topics, which is a list',
       fromBeginning: 'use from: "earliest", which is the default',
       'auto.offset.reset': 'use from',

@@ -3,13 +3,13 @@ import { callback, check, nonEmpty, withDefaults } from '../options.ts'
 
 const { listOf, numberFrom, objectOf, optional, text } = argument
 
-/** A part of the work: `work` names it, as a topic has a name, and `part` counts from 0, as partitions do. */
+/** A part of the work: `work` is its name, like a topic name, and `part` counts from 0, like a partition number. */
 export interface WorkPart {
   readonly work: string
   readonly part: number
 }
 
-/** A member of a work group, as its leader saw it when it divided the work. */
+/** A member of a work group, as its leader saw it when it assigned the work. */
 export interface WorkGroupMember {
   readonly memberId: string
   readonly isLeader: boolean
@@ -20,34 +20,34 @@ export interface WorkGroupMember {
 
 export interface WorkGroupOptions {
   readonly group: string
-  /** The type in lists of groups. A group refuses members of another type. Default `work`. */
+  /** The protocol type, shown in group listings. A group refuses members of another type. Default `work`. */
   readonly protocolType?: string
-  /** How many parts a work has. The leader of the group asks. */
+  /** The number of parts of a work. Called on the group leader. */
   readonly countOf: (work: string) => number
   /**
-   * What it costs a member to take over a part, for example because it has no copy of the state. The leader of the group asks, with the data of this member and
-   * of all. A part that nobody has goes where the cost is lowest. One that has a member moves to another one, so that all have as many, only where the cost is less
+   * The cost for a member to take over a part, for example because it has no copy of the state. Called on the group leader, with the data of that member and
+   * of all members. An unowned part goes where the cost is lowest. An owned part moves to another member for balance only if the cost is less
    * than 1. Default 0.
    */
   readonly costOf?: (part: WorkPart, data: string, all: readonly string[]) => number
-  /** This member has these parts from now on. */
+  /** Starts these parts, which this member now owns. */
   readonly start: (parts: readonly WorkPart[]) => void
-  /** Ends these parts. Other members get them when the promise resolves. */
+  /** Stops these parts. Other members get them when the promise resolves. */
   readonly stop: (parts: readonly WorkPart[]) => Promise<void>
-  /** Ends these parts at once: other members may have them already. */
+  /** Stops these parts immediately: other members may already own them. */
   readonly drop: (parts: readonly WorkPart[]) => void
-  /** What this member tells all others when the group divides the work, such as its address. */
+  /** The data that this member shares with all others at each rebalance, such as its address. */
   readonly memberData?: () => string
-  /** Called each time the group has divided the work, and without members when this one has lost the group. */
+  /** Called after each rebalance, and with no members when this member has dropped out of the group. */
   readonly onAssigned?: (
     members: readonly WorkGroupMember[],
     own: { readonly memberId: string; readonly generation: number },
   ) => void
-  /** The member has ended with this error, for example because the group has members of another type. */
+  /** The member has stopped with this error, for example because the group has members of another type. */
   readonly onFailed?: (error: Error) => void
-  /** A member that is not heard of for so long is removed. Default 10 s. */
+  /** A member that sends no heartbeat for this long is removed. Default 10 s. */
   readonly sessionTimeoutMs?: number
-  /** How long the group waits until a member has ended parts that others get. Default 60 s. */
+  /** How long the group waits for a member to stop its revoked parts. Default 60 s. */
   readonly rebalanceTimeoutMs?: number
 }
 

@@ -22,8 +22,8 @@ import {
 } from './work-group-options.ts'
 
 /**
- * Divides work among processes, as a consumer group divides partitions: each part has one member, and moves only when it must. A member that has not
- * heard from the group for most of the session timeout drops its parts, because others get them soon.
+ * Distributes work among processes, as a consumer group distributes partitions: each part has one owner, and moves only when it must. A member that has had no
+ * response from the coordinator for most of the session timeout drops its parts, because they will soon be reassigned.
  */
 export class WorkGroup implements AsyncDisposable {
   private readonly options: Required<WorkGroupOptions>
@@ -31,10 +31,10 @@ export class WorkGroup implements AsyncDisposable {
   private readonly requests: ConnectionPool
   /** For requests that wait for other members. */
   private readonly joins: ConnectionPool
-  /** A commit waits for the replicas, and the answers to later requests of its connection with it. */
+  /** A commit waits for replication, and blocks later requests on its connection. */
   private readonly commits: ConnectionPool
   private readonly coordinators: Coordinators
-  /** Takes no more parts. */
+  /** Accepts no more parts. */
   private readonly ending = new AbortController()
   private readonly closing = new AbortController()
   private readonly reconciler: AssignmentReconciler
@@ -42,12 +42,12 @@ export class WorkGroup implements AsyncDisposable {
   private readonly offsets: GroupOffsets
   private readonly watch: HeartbeatWatch
   private readonly whenClosed: () => void
-  /** The calls of `stop` that have not ended, by the reconciler's parts. */
+  /** The calls of `stop` that have not completed, by the reconciler's parts. */
   private readonly stopping = new Map<TopicPartition, Promise<void>>()
   private isJoined = false
   private hasFailed = false
   private closed: Promise<void> | null = null
-  /** Settles when the time for a close is over. */
+  /** Settles when the close timeout expires. */
   private readonly late = Promise.withResolvers<void>()
   private readonly closeLimit: CloseLimit
 
@@ -66,7 +66,7 @@ export class WorkGroup implements AsyncDisposable {
       reading: {
         start: async (parts) => {
           given.start(parts.map(partOf))
-          // This process may have stood still before it read what the group has given it.
+          // This process may have been paused before it read its assignment.
           this.watch.check()
         },
         stop: (parts) => this.stop(parts),
@@ -82,7 +82,7 @@ export class WorkGroup implements AsyncDisposable {
     const { group, sessionTimeoutMs, rebalanceTimeoutMs } = given
     this.watch = new HeartbeatWatch({
       world: cluster.world,
-      // A rebalance removes a silent member, too.
+      // A rebalance removes an unresponsive member, too.
       sessionTimeoutMs: Math.min(sessionTimeoutMs, rebalanceTimeoutMs),
       heartbeat: () => this.heartbeat(),
       expired: () => this.expire(),
@@ -107,12 +107,12 @@ export class WorkGroup implements AsyncDisposable {
     this.member = new ClassicMember(place, rules, [])
   }
 
-  /** The parts of this member, also while it ends them. */
+  /** The parts of this member, including those being stopped. */
   get parts(): readonly WorkPart[] {
     return this.reconciler.owned.map(partOf)
   }
 
-  /** Joins the group, or tells it that there is other work, or another number of parts. */
+  /** Joins the group, or notifies it that the work or the number of parts has changed. */
   share(works: readonly string[]): void {
     check('workGroup.share', NEW_WORK, works)
     if (this.closed !== null)
@@ -123,9 +123,9 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /**
-   * Returns a function that is true until this member drops its parts or is closed. It is also right directly after a standstill of the process.
-   * Take a lease when a part begins. Call it before each write, or give it to a producer as `mayWrite`.
-   * It stays true when a part ends with `stop`, so `stop` has to close that producer.
+   * Returns a function that is true until this member drops its parts or is closed. It is accurate even directly after a process pause.
+   * Take a lease when a part starts. Call it before each write, or pass it to a producer as `mayWrite`.
+   * It stays true when a part is stopped with `stop`, so `stop` has to close that producer.
    */
   lease(): () => boolean {
     const isSame = this.reconciler.lease()
@@ -136,7 +136,7 @@ export class WorkGroup implements AsyncDisposable {
     }
   }
 
-  /** Commits offsets as this member. Rejects with `KafkaError` when the group does not know it any more, or it drops its parts meanwhile. */
+  /** Commits offsets as this member. Rejects with `KafkaError` when the group no longer knows it, or it drops its parts meanwhile. */
   async commitOffsets(offsets: readonly NewOffset[]): Promise<void> {
     const { group } = this.options
     const named = offsets.map((offset) => ({ ...offset, topicId: ZERO_UUID }))
@@ -144,7 +144,7 @@ export class WorkGroup implements AsyncDisposable {
     const refused = await this.offsets.commit(
       () => named,
       () => {
-        // When the member has joined again, the group would take the offsets for those of its new parts.
+        // After a rejoin, the group would attribute the offsets to the member's new parts.
         if (!isHeld()) throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, `commit of group ${group}`)
         return { ...this.member.identity, instanceId: null }
       },
@@ -153,8 +153,8 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /**
-   * Ends all parts and leaves the group, so that others get them at once. Never rejects. After `timeoutMs` it drops the parts that have not ended, and others get
-   * them after the session. Default: as long as the parts need.
+   * Stops all parts and leaves the group, so that others get them immediately. Never rejects. After `timeoutMs` it drops the parts that have not stopped, and others get
+   * them after the session timeout. Default: no timeout.
    */
   close(options: CloseOptions = {}): Promise<void> {
     const { timeoutMs } = validOrDefaults('workGroup.close', CLOSE_OPTIONS, options)
@@ -170,7 +170,7 @@ export class WorkGroup implements AsyncDisposable {
   private async shutDown(): Promise<void> {
     await Promise.race([this.leave(), this.late.promise])
     this.closeLimit.end()
-    // The time was over before the parts had ended. Others get them soon.
+    // The timeout expired before the parts had stopped. Others get them soon.
     if (!this.closing.signal.aborted) this.reconciler.lose()
     this.endMembership()
     this.requests.close()
@@ -206,7 +206,7 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   private async heartbeat(): Promise<void> {
-    // Without its member the group has to give the parts to others.
+    // Without its member the group has to reassign the parts.
     if (this.hasFailed || this.member.identity.memberId === '') return
     const { group: groupId, sessionTimeoutMs } = this.options
     let sentMs = 0
@@ -218,7 +218,7 @@ export class WorkGroup implements AsyncDisposable {
     const { errorCode } = await this.coordinators.send(groupId, HeartbeatApi, request, {
       timeoutMs: sessionTimeoutMs,
     })
-    // The member itself joins again, and hears of other errors.
+    // The member rejoins on its own, and detects other errors itself.
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.REBALANCE_IN_PROGRESS) this.watch.confirmed(sentMs)
   }
 

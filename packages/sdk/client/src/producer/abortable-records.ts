@@ -1,6 +1,6 @@
 import type { Accepted } from './batch.ts'
 
-/** The records that signals can withdraw. It has one listener for each signal, because programs often use the same one for many records. */
+/** The records that abort signals can withdraw. There is one listener per signal, because applications often share one among many records. */
 export class AbortableRecords {
   private readonly withdraw: (record: Accepted, signal: AbortSignal) => void
   private readonly bySignal = new Map<AbortSignal, Set<Accepted>>()

@@ -25,9 +25,9 @@ export interface Accepted {
   readonly track: Track | null
 }
 
-/** Where a record is that can be withdrawn. */
+/** The location of a record that can be withdrawn. */
 export interface Track {
-  /** Null while the record waits to join one. */
+  /** Null while the record waits to be added to a batch. */
   batch: ProducerBatch | null
   /** Whether its result was reported before it joined a batch. */
   ended: boolean
@@ -43,17 +43,17 @@ export interface Withdrawal {
 /** Replaces the waiter of a withdrawn record. */
 const NOBODY: Waiter = { sent: () => undefined, failed: () => undefined }
 
-/** The approximate memory of a record besides its bytes, for its promise and list entries. */
+/** The approximate memory overhead of a record, for its promise and list entries. */
 export const RECORD_OVERHEAD_BYTES = 128
 
 /**
  * Records of one partition that are sent together. A sealed batch does not change, so a
- * repetition has the same bytes, unless it gets new sequence numbers.
+ * retry has the same bytes, unless it gets new sequence numbers.
  */
 export class ProducerBatch {
   /** When the first of its records was accepted. */
   readonly openedAt: number
-  /** The end of the first record's delivery timeout. */
+  /** The delivery deadline of the first record. */
   readonly deadline: number
   /** The epoch of its first record, which is the lowest. */
   readonly epoch: number
@@ -62,9 +62,9 @@ export class ProducerBatch {
   /** The number of failed attempts. */
   failures = 0
   lastError: Error | null = null
-  /** The sequence numbers, which are assigned when the batch is sent first; null before, and without idempotence. */
+  /** The sequence numbers, which are assigned when the batch is first sent; null until then, and without idempotence. */
   numbers: BatchNumbers | null = null
-  /** Whether it waits for the answer to a later batch, which tells whether it is written: see `PartitionQueue.askLater`. */
+  /** Whether it waits for the response to a later batch, which reveals whether it was written: see `PartitionQueue.askLater`. */
   isInDoubt = false
   private buffer: RecordBuffer
   private waiters: Waiter[] = []
@@ -74,7 +74,7 @@ export class ProducerBatch {
   /** Records to withdraw as soon as it is certain that they were not written. */
   readonly withdrawals: Withdrawal[] = []
   private withdrawn = 0
-  /** The index that `indexOf` has found last. */
+  /** The index that `indexOf` found last. */
   private found = 0
   /** The batches that have its records now, if it was split. */
   private parts: readonly ProducerBatch[] = []
@@ -111,7 +111,7 @@ export class ProducerBatch {
     this.unclearAttempts++
   }
 
-  /** Called when the broker has answered that the last attempt wrote nothing. */
+  /** Called when the broker has confirmed that the last attempt wrote nothing. */
   refused(): void {
     this.unclearAttempts--
   }
@@ -245,7 +245,7 @@ export class ProducerBatch {
     return part?.holderOf(record) ?? this
   }
 
-  /** Begins behind the record that was found last: a signal withdraws thousands in their order. */
+  /** Starts after the record that was found last: a signal withdraws thousands in order. */
   private indexOf({ waiter, place }: Withdrawal): number {
     const { length } = this.waiters
     for (let step = 0; step < length; step++) {

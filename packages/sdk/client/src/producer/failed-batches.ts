@@ -11,17 +11,17 @@ import { MAYBE_WRITTEN, type PartitionAnswer, type SentBatch, WRONG_SEQUENCE } f
 export interface FailureParts {
   readonly cluster: Cluster
   readonly refresher: MetadataRefresher
-  /** Whether a batch can get other sequence numbers, which it cannot in a transaction. */
+  /** Whether a batch can get new sequence numbers, which it cannot in a transaction. */
   readonly canRenumber: boolean
   /** Counts a batch that was made from another one. */
   readonly begin: (batch: ProducerBatch) => void
   /** Reports the outcome of a batch and frees its memory. */
   readonly finish: (batch: ProducerBatch, report: () => void) => void
-  /** Tells the metrics that a batch was given up. */
+  /** Records a failed batch in the metrics. */
   readonly report: (sent: SentBatch, error: Error) => void
 }
 
-/** What becomes of batches that a broker has refused, or whose answer is missing: they are repeated, split, numbered anew or given up. */
+/** Handles batches that a broker has rejected, or whose response is missing: they are retried, split, resequenced or failed. */
 export class FailedBatches {
   private readonly parts: FailureParts
 
@@ -35,8 +35,8 @@ export class FailedBatches {
   }
 
   /**
-   * Handles the error of the first failed batch. Those after it are repeated whatever their
-   * error was, because it was usually caused by the first one.
+   * Handles the error of the first failed batch. Those after it are retried regardless of their
+   * own error, which was usually caused by the first one.
    */
   handle(queue: PartitionQueue): void {
     const failed = queue.takeFailed<PartitionAnswer | Error>()
@@ -51,7 +51,7 @@ export class FailedBatches {
     for (const { batch } of failed) if (queue.has(batch)) this.withdrawRecords(queue, batch)
   }
 
-  /** Withdraws the records of a waiting batch that are to be withdrawn. */
+  /** Removes the records marked for withdrawal from a waiting batch. */
   withdrawRecords(queue: PartitionQueue, batch: ProducerBatch): void {
     if (batch.maybeWritten || !batch.withdrawRecords()) return
     if (batch.numbers !== null) {

@@ -1,5 +1,5 @@
 /**
- * Finds the end of a flush, which waits only for records that were sent before it. Each flush
+ * Tracks the completion of a flush, which waits only for records that were sent before it. Each flush
  * begins a new epoch, and unfinished records are counted by epoch.
  */
 export class Flushes {
@@ -32,7 +32,7 @@ export class Flushes {
     this.waiting = this.waiting.filter((flush) => flush.epoch >= lowest)
   }
 
-  /** Resolves when all records that began before this call have ended. */
+  /** Resolves when all records sent before this call have completed. */
   all(): Promise<void> {
     if (this.outstanding.size === 0) return Promise.resolve()
     const epoch = this.epochNow++

@@ -6,18 +6,18 @@ import type { BatchNumbers, ProducerEpoch } from '../records/batch-writer.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { retrying } from '../retry.ts'
 
-/** The last epoch that a producer id can have. */
+/** The maximum epoch of a producer id. */
 const LAST_EPOCH = 0x7ffe
 const LAST_SEQUENCE = 0x7fff_ffff
 
-/** Where a producer has its id from: a broker, or the coordinator of its transactional id. */
+/** The source of a producer id: any broker, or the transaction coordinator. */
 export interface ProducerIds {
   /** Null without transactions. */
   readonly transactionalId: string | null
   readonly produceApi: typeof ProduceApi
   /** The id, or a promise of it, when batches may be sent to these partitions. */
   prepare(partitions: readonly TopicPartition[]): Promise<ProducerEpoch> | ProducerEpoch
-  /** The id has no more epochs, or another producer uses it. In a transaction the epoch cannot rise: nothing more can be written. */
+  /** The id's epochs are exhausted, or another producer uses it. In a transaction the epoch cannot be bumped: nothing more can be written. */
   renew(): void
 }
 
@@ -33,7 +33,7 @@ export class ProducerIdentity implements ProducerIds {
     this.cluster = cluster
   }
 
-  /** Rejects as `retrying` does, and with `KafkaError` if the broker assigns no id. The next call then asks again. */
+  /** Rejects as `retrying` does, and with `KafkaError` if the broker assigns no id. The next call then retries. */
   prepare(): Promise<ProducerEpoch> | ProducerEpoch {
     const known = this.present ?? this.requested
     if (known !== null) return known
@@ -70,16 +70,16 @@ const NO_IDENTITY = { transactionalId: null, transactionTimeoutMs: 60_000, produ
 
 function explained(error: Error): Error {
   if (!(error instanceof KafkaError) || error.retriable) return error
-  // Whoever may write to some topic gets an id (KIP-679), so a producer without idempotence would be refused, too.
+  // Write permission on any topic is enough to get an id (KIP-679), so a non-idempotent producer would be rejected, too.
   if (error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-    return new KafkaError(error.code, 'producer id', 'this user may not write to any topic')
+    return new KafkaError(error.code, 'producer id', 'this user is not authorized to write to any topic')
   const detail = `${error.message}; without it (idempotent: false) a retry may write a record twice`
   return new KafkaError(error.code, 'the producer cannot be idempotent', detail)
 }
 
 /**
- * Assigns sequence numbers to the batches of one partition, in the order in which they are sent first. A repeated batch keeps its numbers. If a batch
- * is given up and may have been written, the next one begins a new epoch, so that the broker refuses the old batch if it arrives later.
+ * Assigns sequence numbers to the batches of one partition, in the order in which they are first sent. A retried batch keeps its numbers. If a batch
+ * fails but may have been written, the next one starts a new epoch, so that the broker refuses the old batch if it arrives later.
  */
 export class PartitionSequence {
   private readonly ids: ProducerIds
@@ -93,7 +93,7 @@ export class PartitionSequence {
   }
 
   /**
-   * Whether the present log has a batch of this epoch. Only then it refuses batches that are out of order. Of an unknown
+   * Whether the current log has a batch of this epoch. Only then does it reject out-of-order batches. From an unknown
    * producer it accepts any first sequence number, so a second batch could be written without the first one.
    */
   get isConfirmed(): boolean {
@@ -105,7 +105,7 @@ export class PartitionSequence {
     if (this.producerId < 0) Object.assign(this, { producerId, epoch, next: 0 })
   }
 
-  /** Called before a transaction, which has an epoch of its own. */
+  /** Called before a transaction, which has its own epoch. */
   restart(): void {
     this.producerId = -1
     this.confirmed = false
@@ -128,12 +128,12 @@ export class PartitionSequence {
     return { producerId, producerEpoch, baseSequence, transactional: this.ids.transactionalId !== null }
   }
 
-  /** Takes back the numbers of the batch that was sent last, if it was not written and will not be sent again. */
+  /** Reclaims the numbers of the batch that was sent last, if it was not written and will not be sent again. */
   giveBack({ producerId, producerEpoch, baseSequence }: BatchNumbers): void {
     if (producerId === this.producerId && producerEpoch === this.epoch) this.next = baseSequence
   }
 
-  /** Called when a batch is given up that may have been written. */
+  /** Called when a batch that may have been written fails permanently. */
   beginEpoch(): void {
     if (this.epoch >= LAST_EPOCH || this.ids.transactionalId !== null) return this.discardProducerId()
     this.epoch++
@@ -141,7 +141,7 @@ export class PartitionSequence {
     this.confirmed = false
   }
 
-  /** Called when another producer uses the id, or when it has no more epochs. */
+  /** Called when another producer uses the id, or when its epochs are exhausted. */
   discardProducerId(): void {
     this.restart()
     this.ids.renew()

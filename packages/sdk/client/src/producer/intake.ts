@@ -21,13 +21,13 @@ export interface IntakeParts {
   readonly chooser: { choose(record: ProducerRecord, topic: TopicMetadata): number }
 }
 
-/** A record that can't join a batch yet. */
+/** A record that cannot be added to a batch yet. */
 interface Held {
   readonly accepted: Accepted
   /** The encoded record, or an error, when its formats have loaded what they need; null if it is encoded. */
   readonly encoding: Promise<ProducerRecord | Error> | null
   readonly bytes: number
-  /** What was known of its topic when the record began to wait for room. */
+  /** The topic's metadata when the record began to wait for buffer space. */
   readonly topic: TopicMetadata | null
 }
 
@@ -44,7 +44,7 @@ export class ProducerIntake {
   /** The size of all waiting records. */
   private heldBytes = 0
   private draining: (() => void)[] = []
-  /** Set while records wait for room. */
+  /** Set while records wait for buffer space. */
   private watching: ClientTimer | null = null
 
   constructor(parts: IntakeParts) {
@@ -89,7 +89,7 @@ export class ProducerIntake {
     while (this.waitingForRoom.length > 0 && this.hasRoom) {
       const { accepted, topic } = this.release(this.waitingForRoom)
       if (accepted.track?.ended === true) continue
-      // A broker that has just started may not know the topic for a moment. If it was deleted, the sender gives the batch up.
+      // A broker that has just started may not know the topic for a moment. If it was deleted, the sender fails the batch.
       this.place(accepted, this.parts.cluster.known(accepted.record.topic) ?? (topic as TopicMetadata), now)
       this.parts.flushes.end(accepted.epoch)
     }
@@ -120,7 +120,7 @@ export class ProducerIntake {
     this.endDraining()
   }
 
-  /** The partition may have been added since the client has asked for the topic. */
+  /** The partition may have been added since the last metadata request. */
   private withPartition(record: ProducerRecord, encoding: Held['encoding']): Promise<ProducerRecord | Error> {
     const { cluster, signal } = this.parts
     return cluster.topicWith(record.partition ?? 0, record.topic, signal).then(
@@ -169,7 +169,7 @@ export class ProducerIntake {
     return held
   }
 
-  /** Waits until the records of a topic can join their batches. Never rejects: an error is passed to the records. */
+  /** Waits until the records of a topic can be added to their batches. Never rejects: an error is passed to the records. */
   private async prepare(name: string, waiting: Fifo<Held>): Promise<void> {
     const topic = await this.lookUp(name, waiting)
     if (topic === null) return
@@ -207,23 +207,23 @@ export class ProducerIntake {
     this.watching = world.after(Math.max(0, first.deadline - world.now()), expire).unref()
   }
 
-  /** Fails the first records of a list whose time is over. */
+  /** Fails the first records of a list that have expired. */
   private expire(waiting: Fifo<Held>, problem: string): void {
     while ((waiting.first?.accepted.deadline ?? Number.POSITIVE_INFINITY) <= this.parts.cluster.world.now()) {
       const { accepted } = this.release(waiting)
       if (accepted.track?.ended !== true) this.refuse(accepted, new TimeoutError(problem))
     }
-    // Programs may wait for the room.
+    // The application may be waiting for buffer space.
     this.admit()
   }
 
-  /** Resolves with the topic, or an error for all its records. Those whose time is over fail before; null when none is left. */
+  /** Resolves with the topic, or an error for all its records. Expired records fail first; null when none is left. */
   private async lookUp(name: string, waiting: Fifo<Held>): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.parts
     const looking = cluster.topic(name, signal).catch((error: Error) => error)
     for (;;) {
       const { deadline } = (waiting.first as Held).accepted
-      const problem = `topic ${name}: no broker has told within deliveryTimeoutMs where the record belongs`
+      const problem = `topic ${name}: no broker returned its metadata within deliveryTimeoutMs`
       const found = await before(looking, { world: cluster.world, deadline, signal, problem }).catch(
         (error: Error) => error,
       )
@@ -268,7 +268,7 @@ export class ProducerIntake {
   }
 }
 
-/** Resolves with an error if the record is not encoded before the end of its delivery timeout, or when the producer is closed. */
+/** Resolves with an error if the record is not encoded within its delivery timeout, or when the producer is closed. */
 function inTime(
   { record, deadline }: Accepted,
   encoding: Promise<ProducerRecord | Error>,
@@ -280,7 +280,7 @@ function inTime(
 
 const REMOVED_AT_ONCE = 1_024
 
-/** A list from which the first item is removed without moving the others each time. */
+/** A FIFO queue that removes its first item without shifting the others each time. */
 class Fifo<T> {
   private readonly items: (T | undefined)[] = []
   private from = 0

@@ -14,7 +14,7 @@ interface SendingOptions {
    * (1), or none (0), where losses are not detected. Default `all`.
    */
   readonly acks?: 'all' | 1 | 0
-  /** Whether the broker detects repeated records, so that a retry does not write them twice. Requires acks `all`, with which it is the default. */
+  /** Whether the broker detects duplicates, so that a retry does not write them twice. Requires acks `all`, with which it is the default. */
   readonly idempotent?: boolean
   /** Default `none`. */
   readonly compression?: Codec
@@ -29,15 +29,15 @@ interface SendingOptions {
   /** `send` waits while this many bytes are buffered. Each record counts with 128 additional bytes. Default 32 MiB. */
   readonly bufferBytes?: number
   /**
-   * A record fails if it is not acknowledged within this time. If a request is in flight at this
-   * moment its answer, or `requestTimeoutMs`, is still awaited. Default 120 s.
+   * A record fails if it is not acknowledged within this time. If a request is in flight at that
+   * point, the producer still waits for its response or for `requestTimeoutMs`. Default 120 s.
    */
   readonly deliveryTimeoutMs?: number
   /** How long the broker may wait for the replicas. If it has not answered 5 s later, the connection is closed. Default 30 s. */
   readonly requestTimeoutMs?: number
   /**
-   * Lets the producer write in transactions, and only so. The name must stay the same when the program starts again, and each running instance needs
-   * its own: a new producer ends the open transaction of the one before, which can write nothing more.
+   * Enables transactions; the producer can then write only in transactions. The id must be stable across restarts, and each running instance needs
+   * its own: a new producer aborts the open transaction of the previous one, and fences it.
    */
   readonly transactionalId?: string
   /** The cluster aborts a transaction that is open for longer. Default 60 s. */
@@ -46,16 +46,16 @@ interface SendingOptions {
 
 /** Options of `client.producer`. `key` and `value` are formats, such as `text` and `json<Order>()`. */
 export interface ProducerOptions<K = Data, V = Data> extends SendingOptions, RecordFormats<K, V> {
-  /** Chooses the partition of records that name none. Default `murmur2`, as in Kafka's Java client. */
+  /** Chooses the partition of records that do not specify one. Default `murmur2`, as in Kafka's Java client. */
   readonly partitioner?: Partitioner<K, V>
   /** Called with the result of each record that was passed to `write`. */
   readonly onDelivery?: (report: DeliveryReport<K, V>) => void
-  /** Is asked right before each request with records, also before a retry. If it returns false or throws, the producer closes at once, and its records fail with `ClosedError`. */
+  /** Called right before each Produce request, including retries. If it returns false or throws, the producer closes at once, and its records fail with `ClosedError`. */
   readonly mayWrite?: () => boolean
 }
 
 const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
-  'an object with options',
+  'an options object',
   {
     acks: optional(oneOf('all', 1, 0)),
     idempotent: optional(flag),
@@ -103,7 +103,7 @@ export interface SendOptions {
   readonly signal?: AbortSignal
 }
 
-export const SEND_OPTIONS = objectOf<SendOptions>('an object with options', { signal: optional(abortSignal) })
+export const SEND_OPTIONS = objectOf<SendOptions>('an options object', { signal: optional(abortSignal) })
 
 /** The options for sending with their defaults. */
 export type ProducerSettings = Required<Omit<SendingOptions, 'compressionLevel' | 'transactionalId'>> &
@@ -121,7 +121,7 @@ const DEFAULTS: Omit<ProducerSettings, 'idempotent'> = {
   transactionTimeoutMs: 60_000,
 }
 
-/** The lowest and the highest level of the codecs that have levels. */
+/** The minimum and maximum level of the codecs that have levels. */
 const LEVELS: Readonly<Partial<Record<Codec, readonly [lowest: number, highest: number]>>> = {
   gzip: [0, 9],
   zstd: [1, 22],
@@ -149,7 +149,7 @@ export function producerSettings<K, V>(options: ProducerOptions<K, V>): Producer
   const deliveryTimeoutMs = isTransactional
     ? Math.min(given.deliveryTimeoutMs, given.transactionTimeoutMs)
     : given.deliveryTimeoutMs
-  // A batch that lingers to the end of its time could not be sent any more.
+  // A batch that lingers until its delivery deadline could no longer be sent.
   const lingerMs = Math.min(given.lingerMs, deliveryTimeoutMs / 2)
   return { ...given, idempotent, lingerMs, deliveryTimeoutMs, requestTimeoutMs: timerMs(given.requestTimeoutMs) }
 }

@@ -26,7 +26,7 @@ export class OneOutcome implements Waiter {
   }
 }
 
-/** Settles the promise of a `sendAll` when all its records have ended. */
+/** Settles the promise of a `sendAll` when all its records have completed. */
 export class AllOutcomes implements Waiter {
   private readonly outcomes: (SentRecord | Error)[] = []
   private readonly resolve: (records: readonly SentRecord[]) => void
@@ -60,7 +60,7 @@ export class AllOutcomes implements Waiter {
   }
 }
 
-/** Passes the result of a `write` to the program's function. What that throws is an uncaught exception, as in any callback of Node. */
+/** Passes the result of a `write` to the application's callback. An error that it throws is an uncaught exception, as in any Node callback. */
 export class ReportedOutcome<K, V> implements Waiter {
   private readonly record: ProducerRecord<K, V>
   private readonly report: (report: DeliveryReport<K, V>) => void

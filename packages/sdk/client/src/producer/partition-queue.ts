@@ -8,13 +8,13 @@ export interface BatchRules {
   readonly maxBatchBytes: number
 }
 
-/** An open batch takes no records after this time, so that new records do not expire together with old ones. */
+/** An open batch accepts no records after this time, so that new records do not expire together with old ones. */
 const MAX_BATCH_AGE_MS = 1_000
 const FIRST_CAPACITY_BYTES = 4_096
 
-/** A broker recognises repetitions of the last five batches of an idempotent producer. */
+/** A broker detects duplicates of the last five batches of an idempotent producer. */
 const MAX_IN_FLIGHT = 5
-/** A broker forgets a producer after `producer.id.expiration.ms` without a batch, which is longer than this. */
+/** A broker expires a producer's state after `producer.id.expiration.ms` without a batch, which is longer than this. */
 const REMEMBERED_MS = 60_000
 
 /** A batch that was not written, with the answer or error of its request. */
@@ -26,7 +26,7 @@ export interface FailedBatch<Outcome> {
 /**
  * The batches of one partition, in the order of `send`. An idempotent producer can have several batches in flight, because the broker refuses batches
  * that are out of order; otherwise there is only one, so that retries do not change the order. If a batch was not written the queue sends nothing
- * until all others in flight are answered. Then it repeats the failed ones one after another, without changing them.
+ * until all others in flight have completed. Then it retries the failed ones one at a time, unchanged.
  */
 export class PartitionQueue {
   readonly topic: string
@@ -37,9 +37,9 @@ export class PartitionQueue {
   leaderless = 0
   /** The leader at the last attempt; -1 for none. */
   lastLeader = -1
-  /** `ZERO_UUID` while the cluster has given the topic none. It stays while the topic is deleted. */
+  /** `ZERO_UUID` while the topic has no id. It is kept while the topic is deleted. */
   topicId = ZERO_UUID
-  /** Since when the topic does not have this partition any more; null if it has. */
+  /** Since when the partition has been missing from the topic; null if it exists. */
   missingSince: number | null = null
   /** Null without idempotence. */
   readonly sequence: PartitionSequence | null
@@ -70,21 +70,21 @@ export class PartitionQueue {
     const { inFlight, sequence, head } = this
     if (inFlight.length === 0) return this.failed.size > 0
     if (sequence === null || !sequence.isConfirmed || this.failed.size > 0) return true
-    // Counted from the oldest one: the broker would not recognise its repetition after five newer batches.
+    // Counted from the oldest one: the broker would not detect its duplicate after five newer batches.
     if (this.sentCount - (this.sentBefore.get(inFlight[0] as ProducerBatch) as number) >= MAX_IN_FLIGHT) return true
-    // A repeated batch is sent alone: if it fails again the broker refuses everything after it.
+    // A retried batch is sent alone: if it fails again the broker refuses everything after it.
     return head === null || head.failures > 0 || (inFlight.at(-1) as ProducerBatch).failures > 0
   }
 
-  /** Called when the topic has got its first id, or was created again, while nothing is in flight. */
+  /** Called when the topic gets its first id, or was created again, while nothing is in flight. */
   beginTopic(topicId: string): void {
     if (this.topicId !== ZERO_UUID) this.sequence?.beginLog()
     this.topicId = topicId
   }
 
   /**
-   * Called before each attempt. A new leader may not know the producer, and after a pause the old one may have forgotten it. The next batch then goes
-   * alone, as a repeated one always does.
+   * Called before each attempt. A new leader may not know the producer, and after an idle period the old one may have expired it. The next batch is then sent
+   * alone, as a retry always is.
    */
   turnTo(leader: number, now: number): void {
     const mayBeUnknown = leader !== this.lastLeader || now - this.lastAttemptAt > REMEMBERED_MS
@@ -151,7 +151,7 @@ export class PartitionQueue {
     return batch
   }
 
-  /** Removes and returns the batches in doubt: a broker has written this one only after them. */
+  /** Removes and returns the in-doubt batches: the broker wrote this one, so it must have written them first. */
   written(batch: ProducerBatch): readonly ProducerBatch[] {
     if (batch.numbers !== null) this.sequence?.confirm(batch.numbers)
     this.inFlight.splice(this.inFlight.indexOf(batch), 1)
@@ -160,8 +160,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Called for a batch that was refused as out of order. It may be written all the same: after a restart Apache Kafka recognises only the last batch of a
-   * producer. So it waits while the later ones are repeated. Returns false if none of them can tell.
+   * Called for a batch that was refused as out of order. It may still have been written: after a restart Apache Kafka recognises only the last batch of a
+   * producer. So it waits while the later ones are retried. Returns false if none of them can resolve the doubt.
    */
   askLater(batch: ProducerBatch): boolean {
     if (!batch.maybeWritten || !this.hasWitness) return false
@@ -187,7 +187,7 @@ export class PartitionQueue {
     this.failed.set(batch, outcome)
   }
 
-  /** Removes and returns the failed batches when no other batch is in flight; null before, and if there are none. */
+  /** Removes and returns the failed batches when no other batch is in flight; null until then, and if there are none. */
   takeFailed<Outcome>(): readonly FailedBatch<Outcome>[] | null {
     if (this.failed.size === 0 || this.failed.size < this.inFlight.length) return null
     const all = this.inFlight.map((batch) => ({ batch, outcome: this.failed.get(batch) as Outcome }))
@@ -213,7 +213,7 @@ export class PartitionQueue {
 
   /**
    * Removes the sequence numbers of the waiting batches, so that they get new ones: all, or from one on. Those before it may be written, and the broker
-   * recognises their repetition only by the old numbers.
+   * detects their duplicates only by the old numbers.
    */
   renumber(from: ProducerBatch | null = null): void {
     const first = from === null ? 0 : this.batches.indexOf(from)
@@ -230,7 +230,7 @@ export class PartitionQueue {
     this.limit = Math.max(1, Math.min(this.limit, Math.ceil(refusedBytes / 2)))
   }
 
-  /** Removes and returns the batches whose delivery timeout is over. */
+  /** Removes and returns the batches whose delivery timeout has expired. */
   takeExpired(now: number): readonly ProducerBatch[] {
     if ((this.head?.deadline ?? Number.POSITIVE_INFINITY) > now) return []
     const expired = this.batches.filter(({ deadline }) => deadline <= now)

@@ -9,7 +9,7 @@ import { KEY_HASHES, type KeyHash } from './key-hashes.ts'
 const { oneOf } = argument
 
 /**
- * Chooses the partition of a record that names none. The names are hashes of the key; without a key, each batch goes to another partition.
+ * Chooses the partition of a record that does not specify one. The strings select a hash function for the key; without a key, each batch goes to another partition.
  * `round-robin` ignores the key. A function gets the record and the number of partitions.
  */
 export type Partitioner<K = Data, V = Data> =
@@ -35,7 +35,7 @@ export class PartitionChooser<K, V> {
   private readonly hasOpenBatch: (topic: string, partition: number) => boolean
   /** The partition of the last record without a key, by topic. */
   private readonly last = new Map<string, number>()
-  /** Holds the bytes of a text key while its hash is computed. */
+  /** Holds the bytes of a string key while its hash is computed. */
   private readonly scratch = Buffer.allocUnsafeSlow(MAX_SCRATCH_TEXT * 3)
 
   constructor(
@@ -56,7 +56,7 @@ export class PartitionChooser<K, V> {
     const { key } = record
     if (typeof partitioner === 'function') return this.call(partitioner, record, topic)
     if (partitioner === 'round-robin') return this.next(topic)
-    // librdkafka treats an empty key like none, but only with this hash.
+    // librdkafka treats an empty key as no key, but only with this hash.
     if (key === undefined || key === null || (key.length === 0 && partitioner === 'crc32')) return this.sticky(topic)
     return this.hashOf(key) % topic.partitions.length
   }
@@ -96,7 +96,7 @@ export class PartitionChooser<K, V> {
       const reason = cause instanceof Error ? cause.message : String(cause)
       throw new MillraceError('CONFIG_INVALID', `topic ${topic.name}: the partitioner failed: ${reason}`, {
         cause,
-        fix: 'Correct the function that was given as `partitioner`.',
+        fix: 'Fix the function passed as `partitioner`.',
       })
     }
   }

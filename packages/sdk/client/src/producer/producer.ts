@@ -28,13 +28,13 @@ import type { Transaction } from './transactions/transaction.ts'
 import { TransactionalId } from './transactions/transactional-id.ts'
 import { TRANSACTION_OPTIONS, type TransactionOptions, Transactions } from './transactions/transactions.ts'
 
-/** What a producer holds now. */
+/** The current state of a producer's buffer. */
 export interface ProducerStats {
   /** The memory that `bufferBytes` limits. */
   readonly bufferedBytes: number
   /** The number of records in this memory. */
   readonly bufferedRecords: number
-  /** The number of those that wait for the broker's answer. */
+  /** The number of those that are in flight. */
   readonly recordsInFlight: number
 }
 
@@ -108,7 +108,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    * Sends a record; resolves when it is acknowledged according to `acks`. While the buffer is full the call waits. Rejects
    * with `KafkaError` if the broker refuses the record, with `TimeoutError` after the delivery timeout, with `EncodingError`,
    * `AbortError` and `ClosedError`, and with `TypeError` for an invalid record. The error's `maybeWritten` (see `SendError`)
-   * tells whether the record may be in the topic all the same.
+   * indicates whether the record may still be in the topic.
    */
   send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord> {
     return this.transactions === null ? this.sendOne(record, options) : Promise.reject(outsideOfTransaction())
@@ -116,17 +116,17 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
 
   /**
    * Sends many records with one promise, which is faster. Resolves with their offsets, in the order of `records`, when all are
-   * acknowledged. If some fail it rejects with `SendAllError`, which has the result of each record, when all others have ended.
+   * acknowledged. If some fail it rejects with `SendAllError`, which has the result of each record, when all others have completed.
    */
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]> {
     return this.transactions === null ? this.sendMany(records, options) : Promise.reject(outsideOfTransaction())
   }
 
   /**
-   * Runs a function whose records and offsets become visible together, or never; needs a `transactionalId`. Commits when the function succeeds, and
-   * resolves with its result. When it fails, or a record does, the transaction is aborted and the error thrown. Transactions run one after the other.
+   * Runs a function whose records and offsets are committed atomically; requires a `transactionalId`. Commits when the function succeeds, and
+   * resolves with its result. When it fails, or a record does, the transaction is aborted and the error thrown. Transactions run sequentially.
    *
-   * Rejects with `KafkaError` PRODUCER_FENCED if a newer producer has the `transactionalId`. Only an error with `maybeCommitted` leaves open whether the
+   * Rejects with `KafkaError` PRODUCER_FENCED if a newer producer has the `transactionalId`. Only an error with `maybeCommitted` leaves it unknown whether the
    * transaction was committed, because its coordinator could not be reached for longer than `transactionTimeoutMs`, or until the producer was fenced.
    */
   async transaction<T>(
@@ -136,8 +136,8 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     check('producer.transaction', TRANSACTION_OPTIONS, options)
     check('producer.transaction', HANDLER, { handler: work })
     if (this.transactions === null)
-      throw new MillraceError('REQUEST_REFUSED', 'This producer has no transactions.', {
-        fix: "Give it a name that stays the same: client.producer({ transactionalId: 'billing-1' }).",
+      throw new MillraceError('REQUEST_REFUSED', 'This producer is not transactional.', {
+        fix: "Set a stable transactionalId: client.producer({ transactionalId: 'billing-1' }).",
       })
     return this.transactions.run(work, options)
   }
@@ -150,7 +150,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     if (this.transactions !== null) throw outsideOfTransaction()
     const { onDelivery } = this
     if (onDelivery === null)
-      throw new MillraceError('CONFIG_INVALID', 'producer.write needs a function that receives the results', {
+      throw new MillraceError('CONFIG_INVALID', 'producer.write requires an onDelivery callback', {
         fix: 'Create the producer with { onDelivery: (report) => … }, or use send.',
       })
     this.accept(record, new ReportedOutcome(record, onDelivery), 0)
@@ -167,7 +167,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     return this.intake.drained()
   }
 
-  /** What the producer holds now. */
+  /** The current state of the producer's buffer. */
   get stats(): ProducerStats {
     const { waiting, inFlight } = this.sender.records
     return {
@@ -178,7 +178,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   /**
-   * A stream in object mode that sends what is written to it: records, or text and bytes as their values. It emits `finish` when
+   * A stream in object mode that sends what is written to it: records, or strings and bytes as their values. It emits `finish` when
    * all records are acknowledged. A record that fails destroys it. Closing the producer is left to the program.
    */
   stream(options: ProducerStreamOptions = {}): Writable {
@@ -203,7 +203,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   /** Aborts an open transaction, flushes, then closes the producer's connections. Later calls of `send` fail. Never rejects. */
   close(options: CloseOptions = {}): Promise<void> {
     const { timeoutMs } = validOrDefaults('producer.close', CLOSE_OPTIONS, options)
-    // Without any time nothing more is sent.
+    // With a timeout of 0 nothing more is sent.
     if (timeoutMs === 0) this.abandon(closeTimeoutText(timeoutMs))
     this.closed ??= this.shut()
     if (timeoutMs !== undefined) this.closeLimit.add(timeoutMs)
@@ -268,7 +268,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     this.whenClosed()
   }
 
-  /** Closes the producer and throws, unless it may write. */
+  /** Closes the producer and throws, unless `mayWrite` allows writing. */
   private askToWrite(mayWrite: () => boolean): void {
     let answer = 'returned false'
     try {

@@ -19,13 +19,13 @@ export interface SentBatch {
 
 type PartitionRecords = ProduceRequest['topicData'][number]['partitionData'][number]
 
-/** The answer about one partition of a Produce request. */
+/** The response for one partition of a Produce request. */
 export type PartitionAnswer = ProduceResponse['responses'][number]['partitionResponses'][number]
 
-/** The answers after which the broker has the batch. */
+/** The result codes that mean that the broker has the batch. */
 export const WRITTEN: ReadonlySet<ErrorCode> = new Set([ErrorCode.NONE, ErrorCode.DUPLICATE_SEQUENCE_NUMBER])
 
-/** The errors that a leader may return after it has appended the batch: the replicas did not follow, or it is not the leader any more. */
+/** The errors that a leader may return after it has appended the batch: replication did not complete, or it is no longer the leader. */
 export const MAYBE_WRITTEN: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.UNKNOWN_SERVER_ERROR,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -43,9 +43,9 @@ export const WRONG_SEQUENCE: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.UNKNOWN_PRODUCER_ID,
 ])
 
-/** Later versions have only the ids of topics. */
+/** Later versions identify topics only by id. */
 const ProduceByNameApi = upTo(12, ProduceApi)
-/** The answer may come later than the broker's own timeout by this time. */
+/** How much later than the broker's own timeout the response may arrive. */
 const ANSWER_SLACK_MS = 5_000
 
 /** What the requests need from their producer. */
@@ -68,7 +68,7 @@ export class ProduceRequests {
   private readonly ids: ProducerIds | null
   private readonly signal: AbortSignal
   private readonly beforeRequest: () => void
-  /** With acks 0: the last connection to each broker. The broker shows an error only by closing it. */
+  /** With acks 0: the last connection to each broker. The broker signals an error only by closing it. */
   private readonly unanswered = new Map<number, Connection>()
   /** Resolves when the last request to a broker was passed to its connection, so that requests are sent in the order of their batches. */
   private readonly lastSent = new Map<number, Promise<void>>()
@@ -120,15 +120,15 @@ export class ProduceRequests {
     }
   }
 
-  /** Topics are named by id where each has one: a batch for a deleted topic could otherwise arrive in the next one of that name, after later batches. */
+  /** Topics are identified by id if all have one: a batch for a deleted topic could otherwise be written to the recreated one, after later batches. */
   private apiFor({ topicData }: ProduceRequest): typeof ProduceApi {
     const api = this.ids?.produceApi ?? ProduceApi
     const hasIds = topicData.every(({ topicId }) => topicId !== ZERO_UUID)
-    // The API of old transactions has names in all its versions.
+    // The old transaction protocol uses names in all its versions.
     return hasIds || api !== ProduceApi ? api : ProduceByNameApi
   }
 
-  /** An id of the producer can be hard to get. Batches whose time is over meanwhile are given up, and the others ask again. */
+  /** Getting a producer id can take long. Batches that expire meanwhile fail, and the others retry. */
   private async prepare(batches: readonly SentBatch[]): Promise<ProducerEpoch | undefined> {
     if (this.ids === null) return undefined
     const prepared = this.ids.prepare(batches.map(({ queue }) => queue))
@@ -138,7 +138,7 @@ export class ProduceRequests {
       world: this.cluster.world,
       deadline,
       signal: this.signal,
-      problem: 'the producer got no id within deliveryTimeoutMs',
+      problem: 'no producer id was assigned within deliveryTimeoutMs',
     })
   }
 
@@ -186,7 +186,7 @@ export class ProduceRequests {
 }
 
 function leftOut(): Error {
-  return new ConnectionError('the broker left a partition out of its answer')
+  return new ConnectionError('the broker omitted a partition from its response')
 }
 
 /** The answer for a batch that was sent with acks 0. */
@@ -200,7 +200,7 @@ const UNKNOWN_OFFSET = Object.freeze({
   currentLeader: NO_LEADER,
 })
 
-/** The answers have the names of topics, or their ids. */
+/** Responses identify topics by name or by id. */
 function byPartition(
   { topicData }: ProduceRequest,
   responses: ProduceResponse['responses'],

@@ -33,7 +33,7 @@ export interface SenderHooks {
 const MAX_IN_FLIGHT_PER_BROKER = 5
 const MAX_REQUEST_BYTES = 8 * 1024 * 1024
 
-/** Sends the batches of all partitions to their leaders, and repeats them until they are written or given up. */
+/** Sends the batches of all partitions to their leaders, and retries them until they are written or fail permanently. */
 export class ProducerSender {
   private readonly cluster: Cluster
   private readonly options: ProducerSettings
@@ -51,7 +51,7 @@ export class ProducerSender {
   private readonly ids: ProducerIds | null
   private readonly failed: FailedBatches
   private buffered = 0
-  /** The error for all batches, once the producer has given them up. */
+  /** The error for all batches, once the producer has abandoned them. */
   private abandoned: (() => Error) | null = null
   private immediate: ClientTimer | null = null
   private timer: ClientTimer | null = null
@@ -133,7 +133,7 @@ export class ProducerSender {
     return total
   }
 
-  /** Called before a transaction, when all batches of the one before have ended. */
+  /** Called before a transaction, when all batches of the previous one have completed. */
   beginTransaction(): void {
     for (const queue of [...this.queues.values()].flat()) queue.sequence?.restart()
   }
@@ -227,7 +227,7 @@ export class ProducerSender {
     if (this.cluster.stale(queue.topic)) this.refresher.ask(queue.topic)
     const leader = this.cluster.leader(queue.topic, queue.partition)
     const topicId = this.cluster.known(queue.topic)?.topicId ?? queue.topicId
-    // After a change of the leader the batches in flight to the old one must be answered first. The new leader could
+    // After a leader change, the batches in flight to the old leader must complete first. The new leader could
     // otherwise write a later batch before them, and would then refuse them as out of order. The same is true when the topic was created again.
     if (queue.hasInFlight && (leader !== queue.lastLeader || topicId !== queue.topicId)) return false
     queue.turnTo(leader, now)
@@ -260,7 +260,7 @@ export class ProducerSender {
     const missingForMs = queue.missingSince === null ? this.cluster.missingForMs(topic) : now - queue.missingSince
     if (missingForMs > UNKNOWN_TOPIC_TIMEOUT_MS) {
       const what = `partition ${partition} of topic ${topic}`
-      const error = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, 'it does not exist any more')
+      const error = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, 'it no longer exists')
       queue.missingSince = null
       for (const batch of queue.clear()) {
         this.report({ queue, batch }, error)
@@ -286,7 +286,7 @@ export class ProducerSender {
       this.blocked.delete(sent.queue)
       if (!sent.queue.empty) this.active.add(sent.queue)
     }
-    // Those that were to be sent again would wait for a leader, or for the end of their time.
+    // Those that were to be retried would wait for a leader, or until they expire.
     if (this.abandoned !== null) this.discard(this.abandoned)
     if (this.active.size > 0) this.schedule()
   }
@@ -330,7 +330,7 @@ export class ProducerSender {
     }
   }
 
-  /** Tells the metrics that a batch was written or given up. */
+  /** Records a written or failed batch in the metrics. */
   private report({ queue: { topic, partition }, batch }: SentBatch, error: Error | null): void {
     const { remaining: records, size: bytes } = batch
     this.cluster.options.telemetry.produced({ topic, partition, records, bytes, error })
@@ -344,7 +344,7 @@ export class ProducerSender {
     this.hooks.released()
   }
 
-  /** Ends long delays of partitions whose leader has changed. */
+  /** Cancels long backoffs of partitions whose leader has changed. */
   private refreshed(): void {
     const soon = this.cluster.world.now() + this.cluster.options.retryBackoffMs
     for (const queue of this.active)

@@ -8,12 +8,12 @@ const { objectOf, optional } = argument
 
 type RecordInStream<K, V> = Omit<ProducerRecord<K, V>, 'topic'> & { readonly topic?: string }
 
-/** What a stream writes: a record, which needs no topic if the stream has one, or only its value as text or bytes. */
+/** What a stream writes: a record, which needs no topic if the stream has one, or only its value as a string or bytes. */
 export type StreamedRecord<K = Data, V = Data> = Data | RecordInStream<K, V>
 
 /** Options of `producer.stream`. */
 export interface ProducerStreamOptions {
-  /** The topic of records that name none. */
+  /** The topic of records that do not specify one. */
   readonly topic?: string
 }
 
@@ -68,7 +68,7 @@ export class ProducerStream<K, V> extends Writable implements Waiter {
   private recordOf(chunk: StreamedRecord<K, V>): ProducerRecord<K, V> {
     const { topic } = this
     const record = (isData(chunk) ? { value: chunk } : chunk) as RecordInStream<K, V>
-    // A chunk of another type gets its error from the check of the record.
+    // A chunk of another type gets its error from record validation.
     if (topic === undefined || typeof record !== 'object') return record as ProducerRecord<K, V>
     return { ...record, topic: record.topic ?? topic }
   }

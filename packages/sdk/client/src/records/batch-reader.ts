@@ -32,9 +32,9 @@ export interface ReadRange {
 }
 
 const DAMAGED =
-  'The log of the broker is damaged: repair it (millrace log repair), or start behind this offset to read the other records.'
+  'The broker's log is corrupt: repair it (millrace log repair), or start after this offset to read the other records.'
 
-/** The largest size of a decompressed batch. */
+/** The maximum size of a decompressed batch. */
 const MAX_INFLATED_BYTES = 256 * 1024 * 1024
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
 
@@ -45,7 +45,7 @@ export interface FetchedExtent {
   readonly next: number
   /** The leader epoch of that batch. */
   readonly epoch: number
-  /** The bytes after them are not a batch of format 2. */
+  /** The bytes after them are not a batch in message format v2. */
   readonly malformed: boolean
 }
 
@@ -160,10 +160,10 @@ class AbortedFilter {
     return isTransactional(batch, 0) && this.dropping.has(producerId(batch, 0))
   }
 
-  /** Reading may begin at a marker, behind the records of its transaction. Then it still ends that transaction, and not the next one. */
+  /** Reading may start at a marker, after the records of its transaction. The marker still ends that transaction, and not the next one. */
   marker(batch: Uint8Array): void {
     this.reach(batch)
-    // Compaction may have left only the header. The first marker behind the records of an aborted transaction is the one that aborts it.
+    // Compaction may have left only the header. The first marker after the records of an aborted transaction is the one that aborts it.
     if (recordCount(batch, 0) === 0 || readControl(batch, 0).type === 'abort')
       this.dropping.delete(producerId(batch, 0))
   }
@@ -176,7 +176,7 @@ class AbortedFilter {
   }
 }
 
-/** A bundled program may lack the package of a codec, which says nothing about the batch. */
+/** A bundled application may lack a codec's package, which does not mean that the batch is corrupt. */
 function unreadable(batch: string, { message, cause }: Error): ProtocolError {
   const missing = cause as NodeJS.ErrnoException | undefined
   return missing?.code === 'MODULE_NOT_FOUND'

@@ -7,7 +7,7 @@ export interface ProducerEpoch {
   readonly producerEpoch: number
 }
 
-/** The producer id, epoch and first sequence number of a batch, by which the broker recognises a repetition. */
+/** The producer id, epoch and first sequence number of a batch, by which the broker detects duplicates. */
 export interface BatchNumbers extends ProducerEpoch {
   readonly baseSequence: number
   readonly transactional?: boolean
@@ -49,7 +49,7 @@ export class RecordBuffer {
     return this.at
   }
 
-  /** Encodes a record at the end. */
+  /** Appends a record. */
   append(record: RecordContent, timestamp: number): void {
     const { key = null, value } = record
     if (this.records === 0) {

@@ -11,7 +11,7 @@ const { optional } = argument
 export interface DecodingOptions<K, V> extends RecordFormats<K, V> {
   /**
    * Called with a record that `key` or `value` cannot decode, as bytes; it counts as handled once the promise resolves. Without it such a record
-   * ends the consumer.
+   * stops the consumer.
    */
   readonly onUndecodable?: (record: ConsumedRecord, error: DecodingError) => unknown
 }
@@ -28,7 +28,7 @@ interface Loading {
   readonly done: Promise<void>
 }
 
-/** Formats that have got an answer, with any consumer. */
+/** Formats that have received a response, in any consumer. */
 const ANSWERED = new WeakSet<object>()
 
 /** Decodes the records of one consumer, and first loads what its formats lack. */
@@ -48,12 +48,12 @@ export class RecordDecoder<K, V> {
     this.loadingParts = (['key', 'value'] as const).filter((part) => options[part]?.prepareDecode !== undefined)
   }
 
-  /** Whether a format has ever got an answer. Before, an error is probably a mistake in the program, such as a wrong address. */
+  /** Whether a format has ever received a response. Until then, an error is probably a misconfiguration, such as a wrong URL. */
   get hasLoaded(): boolean {
     return this.loadingParts.some((part) => ANSWERED.has(this.options[part] as object))
   }
 
-  /** Loads what the formats need for these records; undefined when nothing is missing. Failed attempts are repeated for `timeoutMs`. */
+  /** Loads what the formats need for these records; undefined when nothing is missing. Failed attempts are retried for `timeoutMs`. */
   prepare(records: readonly ConsumedRecord[], timeoutMs: number): Promise<void> | undefined {
     if (this.loadingParts.length === 0) return undefined
     const missing = this.missing(records)
@@ -79,7 +79,7 @@ export class RecordDecoder<K, V> {
 
   /**
    * The records of a batch that can be decoded. Where some cannot, it is a promise, which resolves once the program has handled these as bytes, or
-   * when the consumer ends.
+   * when the consumer stops.
    */
   decodeAll(records: readonly ConsumedRecord[]): Decoded<K, V> | Promise<Decoded<K, V>> {
     if (this.isPlain) return records as Decoded<K, V>
@@ -89,7 +89,7 @@ export class RecordDecoder<K, V> {
       : (decoded as Decoded<K, V>)
   }
 
-  /** Resolves when the program has handled the record as bytes. Rejects when it does not want such records. */
+  /** Resolves when the program has handled the record as bytes. Rejects if there is no `onUndecodable`. */
   async undecodable(error: DecodingError): Promise<void> {
     const { onUndecodable } = this.options
     if (onUndecodable === undefined) throw error
@@ -124,7 +124,7 @@ export class RecordDecoder<K, V> {
     }
   }
 
-  /** One after the other, because most records need the same. */
+  /** Sequentially, because most records need the same schema. */
   private async load(first: Loading, others: Iterable<Loading>, timeoutMs: number): Promise<void> {
     const rules = { ...this.rules, timeoutMs }
     await this.loaded(first, rules)
@@ -139,10 +139,10 @@ export class RecordDecoder<K, V> {
         const loading = tries === 0 ? done : this.begin(record, part)
         const deadline = world.now() + timeoutMs
         if (loading !== undefined)
-          await before(loading, { world, deadline, signal, problem: 'the format has not answered' })
+          await before(loading, { world, deadline, signal, problem: 'the format did not respond' })
       } catch (error) {
         if (!isFinal(error)) throw retriable(error)
-        // The record itself is the cause, for example because no schema has the id that it names.
+        // The record itself is the cause, for example because no schema has the id that it references.
         this.refused.set(record, new DecodingError(record, part, error))
       }
     })
@@ -150,7 +150,7 @@ export class RecordDecoder<K, V> {
   }
 }
 
-/** Errors from elsewhere, such as those of `fetch`, do not say whether a retry may succeed: it may. */
+/** Foreign errors, such as those of `fetch`, have no `retriable` flag and are assumed to be retriable. */
 function retriable(error: unknown): unknown {
   if (error instanceof Error && 'retriable' in error) return error
   const message = error instanceof Error ? error.message : String(error)

@@ -20,11 +20,11 @@ export class EncodingError extends Error {
     this.part = part
     this.retriable = isRetriable(cause)
     const { fix } = (cause ?? {}) as { readonly fix?: string | null }
-    this.fix = fix ?? `Send a ${part} that fits the format of the producer.`
+    this.fix = fix ?? `Send a ${part} that matches the producer's format.`
   }
 }
 
-/** A record whose key and value are bytes, with the one that the program has sent. */
+/** A record whose key and value are bytes, with the original record. */
 class EncodedRecord<K, V> implements ProducerRecord {
   readonly original: ProducerRecord<K, V>
   readonly topic: string
@@ -63,7 +63,7 @@ export function ownRecord<K, V>(record: ProducerRecord<K, V>): ProducerRecord<K,
   return new EncodedRecord(copyOf(original), copyOf(key), copyOf(value), copyOf(headers)) as ProducerRecord<K, V>
 }
 
-/** Copies bytes, lists and plain objects. Other values, such as text and dates, stay as they are. */
+/** Copies bytes, arrays and plain objects. Other values, such as strings and dates, are not copied. */
 function copyOf<T>(value: T): T {
   if (value instanceof Uint8Array) return (Buffer.isBuffer(value) ? Buffer.from(value) : Uint8Array.from(value)) as T
   if (Array.isArray(value)) return value.map(copyOf) as T
@@ -71,7 +71,7 @@ function copyOf<T>(value: T): T {
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, copyOf(part)])) as T
 }
 
-/** About as many bytes as a value will have when it is encoded. */
+/** The approximate encoded size of a value. */
 export function approximateBytes(value: unknown): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length
   const parts = Array.isArray(value) ? value : isPlainObject(value) ? Object.values(value) : []
@@ -162,7 +162,7 @@ function encodePart<T>(
     const bytes = format === undefined ? value : format.encode(value as T, context)
     if (isData(bytes)) return bytes
     throw new TypeError(
-      `${format === undefined ? 'it' : 'the result of the format'} must be text or bytes, not ${argument.shown(bytes)}`,
+      `${format === undefined ? 'it' : 'the result of the format'} must be a string or bytes, not ${argument.shown(bytes)}`,
     )
   } catch (error) {
     throw new EncodingError(context, error)

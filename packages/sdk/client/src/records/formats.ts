@@ -1,19 +1,19 @@
 import type { argument } from '@millrace/base'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
 
-/** The place of a key or a value: a schema registry finds its schema by it. */
+/** The context of a key or a value, from which a schema registry derives its subject. */
 export interface FormatContext {
   readonly topic: string
   readonly part: 'key' | 'value'
-  /** The headers of a record that is decoded, if it has any. One of them may name its schema. */
+  /** The headers of a record that is decoded, if it has any. One of them may identify its schema. */
   readonly headers?: readonly RecordHeader[]
 }
 
 /**
- * How a key or a value becomes bytes, and bytes become it. Null stays null: it is a tombstone, or no key. A format that has to load something
+ * Serializes and deserializes a key or a value. Null stays null: it is a tombstone, or no key. A format that has to load something
  * first, such as a schema, has `prepareEncode` and `prepareDecode`: they return a promise to wait for, or undefined when nothing is missing. A
- * consumer repeats a `prepareDecode` that rejects, unless the error's `retriable` is false: then the record cannot be decoded. The partition waits meanwhile,
- * and others go on. What has been loaded must be kept, because the record is prepared again then.
+ * consumer retries a `prepareDecode` that rejects, unless the error's `retriable` is false: then the record cannot be decoded. The partition waits meanwhile,
+ * and others continue. What was loaded must be cached, because the record is then prepared again.
  */
 export interface Format<T> {
   encode(value: T, context: FormatContext): Uint8Array
@@ -41,19 +41,19 @@ export interface PlainFormat<T> extends Format<T> {
   decode(bytes: Uint8Array): T
 }
 
-/** UTF-8. Bytes that are not make an error, where a lenient reader would change them. */
+/** UTF-8. Invalid bytes cause an error instead of being replaced. */
 export const text: PlainFormat<string> = {
   encode: (value) => Buffer.from(value),
   decode: (bytes) => new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes),
 }
 
-/** One for all types, so that a program can recognise it. */
+/** A single instance for all types, so that callers can recognise it. */
 const JSON_FORMAT: PlainFormat<unknown> = {
   encode: (value) => text.encode(JSON.stringify(value)),
   decode: (bytes) => JSON.parse(text.decode(bytes)),
 }
 
-/** JSON in UTF-8. The type is what the program expects; nothing checks it. */
+/** JSON in UTF-8. The type is what the program expects; it is not validated. */
 export function json<T = unknown>(): PlainFormat<T> {
   return JSON_FORMAT as PlainFormat<T>
 }
@@ -70,7 +70,7 @@ export class DecodingError extends Error {
   override readonly name = 'DecodingError'
   readonly retriable = false
   readonly fix =
-    'Read the record without a format to see its bytes, or give `onUndecodable` to handle such records apart.'
+    'Read the record without a format to see its bytes, or set `onUndecodable` to handle such records separately.'
   readonly record: ConsumedRecord
 
   constructor(record: ConsumedRecord, part: 'key' | 'value', cause: unknown) {

@@ -5,7 +5,7 @@ import { isData, type ProducerHeaders, type ProducerRecord, type RecordHeader } 
 
 const { listOf, objectOf, optional, orNull, text, valuesOf } = argument
 
-/** Larger than the default limit of a request. A broker closes the connection at such a request. */
+/** Larger than the default request size limit. A broker closes the connection on such a request. */
 const MAX_RECORD_BYTES = 100 * 1024 * 1024
 
 /** A fast check for every record. `recordKind` checks the same, and describes what is wrong. */
@@ -50,7 +50,7 @@ export function checkLimits({ topic, timestamp, key, value }: ProducerRecord): v
     )
 }
 
-const dataOrNull = orNull({ expected: 'text or bytes', fits: isData }, 'text, bytes or null')
+const dataOrNull = orNull({ expected: 'a string or bytes', fits: isData }, 'a string, bytes or null')
 const headers: argument.Kind = {
   expected: 'an object of names and values, or a list of { key, value }',
   fits: (value) => typeof value === 'object' && value !== null && (Array.isArray(value) || !(Symbol.iterator in value)),
@@ -80,7 +80,7 @@ export function recordKind(formats: { readonly key?: unknown; readonly value?: u
     {
       open: true,
       instead: {
-        messages: 'send takes one record; for many there is sendAll([{ topic, value }])',
+        messages: 'send takes one record; for several, use sendAll([{ topic, value }])',
         message: 'use value',
         msg: 'use value',
         payload: 'use value',

@@ -31,7 +31,7 @@ export interface ProducerRecord<K = Data, V = Data> {
 export interface SentRecord {
   readonly topic: string
   readonly partition: number
-  /** -1 with acks 0, and if the broker has written the record but no longer knows where. */
+  /** -1 with acks 0, and if the broker has written the record but no longer knows its offset. */
   readonly offset: number
   /** The record's timestamp, or the time when the broker appended it if the topic has `message.timestamp.type=LogAppendTime`. */
   readonly timestamp: number

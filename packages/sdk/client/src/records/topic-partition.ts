@@ -19,7 +19,7 @@ export function sorted<T extends TopicPartition>(partitions: readonly T[]): read
   return partitions.toSorted((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
 }
 
-/** The partitions of each topic, in their order. */
+/** The partitions of each topic, in input order. */
 export function byTopic<T extends TopicPartition>(
   partitions: readonly T[],
 ): readonly (readonly [string, readonly T[]])[] {

@@ -3,16 +3,16 @@ import { type Api, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/proto
 import { ConnectionError, isFinal, KafkaError } from '../errors.ts'
 import type { Login, SaslExchange } from './sasl.ts'
 
-/** Sends a request of a login over a connection, before all others. */
+/** Sends a SASL request over a connection, ahead of all other requests. */
 export type SendFirst = <Q, R>(api: Api<Q, R>, request: Q) => Promise<R>
 
-/** As in Kafka's Java client, so that the broker does not end the session before. */
+/** As in Kafka's Java client, so that the broker does not expire the session first. */
 const EARLIEST_RENEWAL = 0.85
 const LATEST_RENEWAL = 0.95
 
 /**
- * Logs in to a broker. Resolves with the time in milliseconds after which the connection must log in again (KIP-368); Infinity for
- * never. Rejects with `KafkaError` if the broker refuses, and passes on errors of the functions for passwords and tokens.
+ * Authenticates with a broker. Resolves with the time in milliseconds after which the connection must re-authenticate (KIP-368); Infinity for
+ * never. Rejects with `KafkaError` if the broker rejects the credentials, and propagates errors of the password and token callbacks.
  */
 export async function authenticate(
   login: Login,
@@ -37,15 +37,15 @@ export async function authenticate(
   return lifetimeMs * (EARLIEST_RENEWAL + (LATEST_RENEWAL - EARLIEST_RENEWAL) * random())
 }
 
-/** The error for a function of the program that returns something else than a secret. Unlike an error that it throws, this is not retried. */
+/** The error for a callback that does not return a string. Unlike an error that it throws, this is not retried. */
 export function noText(option: 'password' | 'token'): Error {
-  return Object.assign(new TypeError(`the function sasl.${option} did not return text`), { retriable: false })
+  return Object.assign(new TypeError(`the function sasl.${option} did not return a string`), { retriable: false })
 }
 
 function refusal(code: number, mechanisms: readonly string[]): string | null {
   if (code === ErrorCode.UNSUPPORTED_SASL_MECHANISM)
-    return `the broker does not offer this mechanism, but ${mechanisms.join(', ') || 'none'}`
-  return code === ErrorCode.ILLEGAL_SASL_STATE ? 'this listener has no SASL' : null
+    return `the broker does not enable this mechanism; enabled mechanisms: ${mechanisms.join(', ') || 'none'}`
+  return code === ErrorCode.ILLEGAL_SASL_STATE ? 'this listener does not use SASL' : null
 }
 
 async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array) {
@@ -53,14 +53,14 @@ async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array
     return await (challenge === undefined ? exchange.next() : exchange.next(challenge))
   } catch (error) {
     if (error instanceof ConnectionError) throw error
-    // After the first message the broker's answer was wrong. Before it the program's own function has failed, which may be temporary.
+    // After the first message, the broker's response was invalid. Before it, the application's callback has failed, which may be temporary.
     const message = error instanceof Error ? error.message : String(error)
     if (challenge !== undefined) throw new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, what, message)
     const failure = new ConnectionError(`${what}: ${message}`)
     throw Object.assign(failure, {
       cause: error,
       retriable: !isFinal(error),
-      fix: 'Correct the function for the password or the token in the option sasl.',
+      fix: 'Fix the password or token function in the sasl option.',
     })
   }
 }

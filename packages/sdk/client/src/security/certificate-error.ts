@@ -1,9 +1,9 @@
 import { ConnectionError } from '../errors.ts'
 
-/** What is wrong with a certificate: it is not valid now, for another host, of an unknown authority, revoked, missing, or refused by the other side. */
+/** What is wrong with a certificate: it is expired or not yet valid, for another host, from an untrusted CA, revoked, missing, or rejected by the peer. */
 export type CertificateProblem = 'expired' | 'not-yet-valid' | 'name' | 'authority' | 'revoked' | 'missing' | 'refused'
 
-/** The client refused the certificate of a broker, or the broker that of the client. */
+/** The client rejected a broker's certificate, or the broker rejected the client's. */
 export class CertificateError extends Error {
   override readonly name = 'CertificateError'
   readonly retriable = false
@@ -25,7 +25,7 @@ interface TlsFailure extends NodeJS.ErrnoException {
 export interface TlsSides {
   /** `host:port` */
   readonly broker: string
-  /** Whether the client has a certificate of its own. */
+  /** Whether a client certificate is configured. */
   readonly hasCertificate: boolean
 }
 
@@ -35,7 +35,7 @@ const REFUSED =
   /ALERT_(BAD_CERTIFICATE|UNKNOWN_CA|CERTIFICATE_UNKNOWN|CERTIFICATE_EXPIRED|CERTIFICATE_REVOKED|UNSUPPORTED_CERTIFICATE|ACCESS_DENIED)/
 const NO_COMMON_TERMS = /PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|HANDSHAKE_FAILURE|NO_SHARED_CIPHER|INSUFFICIENT_SECURITY/
 
-/** Explains an error of TLS; null if it is about something else. */
+/** Explains a TLS error; null for other errors. */
 export function explainTlsError(error: TlsFailure, { broker, hasCertificate }: TlsSides): Error | null {
   const { code = '' } = error
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return wrongName(error, broker)
@@ -50,7 +50,7 @@ export function explainTlsError(error: TlsFailure, { broker, hasCertificate }: T
     return new CertificateError(
       'not-yet-valid',
       `the certificate of ${broker} is not valid yet`,
-      'Check the clocks of this machine and of the one that made the certificate.',
+      'Check the clocks of this machine and of the one that issued the certificate.',
     )
   if (code === 'CERT_REVOKED')
     return new CertificateError(
@@ -66,39 +66,39 @@ function wrongName({ cert }: TlsFailure, broker: string): CertificateError {
   return new CertificateError(
     'name',
     `the certificate of ${broker} is for another host${names === undefined ? '' : ` (${names})`}`,
-    'Connect to a name that the certificate has, let brokers advertise it, or give it as tls.servername (ssl.endpoint.identification.algorithm= turns the check off).',
+    'Connect to a name in the certificate, have the brokers advertise it, or set it as tls.servername (ssl.endpoint.identification.algorithm= disables hostname verification).',
   )
 }
 
 function unknownAuthority(code: string, broker: string): CertificateError {
   return new CertificateError(
     'authority',
-    `the certificate of ${broker} is of an authority that this client does not trust (${code})`,
-    "Give the authority's certificate: tls.ca in createClient, ssl.truststore.location in a properties file.",
+    `the certificate of ${broker} is signed by a CA that this client does not trust (${code})`,
+    "Specify the CA certificate: tls.ca in createClient, ssl.truststore.location in a properties file.",
   )
 }
 
-/** What the broker said before it closed the connection. With TLS 1.3 it comes after the client's side of the handshake. */
+/** The TLS alert that the broker sent before it closed the connection. With TLS 1.3 it arrives after the client's side of the handshake. */
 function explainAlert(code: string, { broker, hasCertificate }: TlsSides): Error | null {
   const isRefused = REFUSED.test(code)
-  // Java's alert for a missing certificate is that for a bad one.
+  // Java sends the same alert for a missing certificate as for a bad one.
   if (code.includes('ALERT_CERTIFICATE_REQUIRED') || (isRefused && !hasCertificate))
     return new CertificateError(
       'missing',
       `${broker} requires a client certificate`,
-      'Give one with its key: tls.cert and tls.key in createClient, ssl.keystore.location in a properties file.',
+      'Specify one with its key: tls.cert and tls.key in createClient, ssl.keystore.location in a properties file.',
     )
   if (isRefused)
     return new CertificateError(
       'refused',
-      `${broker} refused the certificate of this client (${code})`,
-      'Use a certificate that is valid now and of an authority that the cluster trusts.',
+      `${broker} rejected the client certificate (${code})`,
+      'Use a certificate that is currently valid and signed by a CA that the cluster trusts.',
     )
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
-    return withFix(`${broker} does not speak TLS`, 'Connect to a listener with TLS, or remove the option tls.')
+    return withFix(`${broker} does not use TLS`, 'Connect to a listener with TLS, or remove the option tls.')
   if (NO_COMMON_TERMS.test(code))
     return withFix(
-      `${broker} and this client have no version or cipher of TLS in common (${code})`,
+      `${broker} and this client have no TLS version or cipher suite in common (${code})`,
       'Compare ssl.enabled.protocols and ssl.cipher.suites of the listener with the options of this client.',
     )
   return null

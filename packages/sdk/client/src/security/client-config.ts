@@ -7,7 +7,7 @@ import { tlsFrom } from './config-tls.ts'
 /** The options of `createClient` that a properties file can have. */
 export type ClientConfig = Pick<ClientOptions, 'clientId' | 'tls' | 'sasl'> & { readonly bootstrap?: readonly string[] }
 
-/** What a reader of settings needs. An empty value counts as none. */
+/** What a reader of settings needs. An empty value is treated as unset. */
 export interface ClientSettings {
   get(key: string): string | null
   has(key: string): boolean
@@ -17,10 +17,10 @@ export interface ClientSettings {
 
 const PROTOCOL = 'security.protocol'
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
-/** Settings of security that change nothing here: most are about Java's or Kerberos' own ways. */
+/** Security settings that have no effect here: most are specific to Java or Kerberos. */
 const WITHOUT_EFFECT =
   /^(ssl\.(protocol|provider|keymanager\.algorithm|trustmanager\.algorithm|secure\.random\.implementation)|sasl\.(kerberos|login)\..*|sasl\.oauthbearer\.(jwks\.|header\.urlencode|expected\.|clock\.skew|sub\.claim|scope\.claim).*|security\.providers)$/
-/** Settings of servers, which mean nothing for a client, in a file that both use. */
+/** Broker settings, which a client ignores in a shared file. */
 const OF_SERVERS =
   /^(ssl\.(client\.auth|principal\.mapping\.rules|allow\.(dn|san)\.changes)|sasl\.(enabled\.mechanisms|mechanism\.(inter\.broker|controller)\.protocol|server\..*)|security\.inter\.broker\.protocol)$/
 const KNOWN = new Set([
@@ -47,9 +47,9 @@ const KNOWN = new Set([
 ])
 
 /**
- * Reads the settings of Kafka's clients about addresses and security, from a properties file or an object: `bootstrap.servers`, `client.id`,
+ * Reads Kafka's client connection and security settings from a properties file or an object: `bootstrap.servers`, `client.id`,
  * `security.protocol`, `ssl.…` and `sasl.…`. Other settings are ignored. The result is for `createClient`. Rejects with `MillraceError` CONFIG_INVALID
- * for settings that cannot be honoured, so that no client connects less securely than its file says.
+ * for settings that cannot be honoured, so that no client connects less securely than its file specifies.
  */
 export async function clientConfig(source: string | Readonly<Record<string, string>>): Promise<ClientConfig> {
   const settings =
@@ -75,7 +75,7 @@ async function readSettings(path: string): Promise<Readonly<Record<string, strin
     return Object.fromEntries(parseProperties(await readFile(path)).map(({ key, value }) => [key, value]))
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `${path} cannot be read: ${(error as Error).message}`, {
-      fix: 'Give the path of a properties file, such as client.properties.',
+      fix: 'Specify the path of a properties file, such as client.properties.',
     })
   }
 }
@@ -103,10 +103,10 @@ function checkKeys(settings: AllSettings, protocol: string | null): void {
     throw settings.invalid(
       'security.protocol',
       `is missing, but ${first} is set`,
-      'Write security.protocol=SASL_SSL for encryption and a login, SSL for encryption only, or PLAINTEXT.',
+      'Set security.protocol=SASL_SSL for TLS with SASL authentication, SSL for TLS only, or PLAINTEXT.',
     )
   if (protocol !== null && !PROTOCOLS.includes(protocol))
-    throw settings.invalid('security.protocol', `cannot be ${protocol}`, `Write one of ${PROTOCOLS.join(', ')}.`)
+    throw settings.invalid('security.protocol', `cannot be ${protocol}`, `Use one of ${PROTOCOLS.join(', ')}.`)
   if (protocol === null || protocol === 'PLAINTEXT') return
   const unknown = secured.find((key) => !KNOWN.has(key) && !WITHOUT_EFFECT.test(key))
   if (unknown === undefined) return

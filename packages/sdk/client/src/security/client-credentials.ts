@@ -3,9 +3,9 @@ import { ConnectionError } from '../errors.ts'
 import { check } from '../options.ts'
 import { PROCESS } from '../process-world.ts'
 
-/** A client of an identity provider. */
+/** The OAuth 2.0 client credentials for an identity provider. */
 export interface ClientCredentials {
-  /** Where the identity provider issues tokens (RFC 6749, section 4.4). */
+  /** The token endpoint of the identity provider (RFC 6749, section 4.4). */
   readonly url: string
   readonly clientId: string
   readonly clientSecret: string
@@ -14,21 +14,21 @@ export interface ClientCredentials {
 
 interface IssuedToken {
   readonly value: string
-  /** The milliseconds since it was asked for. */
+  /** The milliseconds since it was requested. */
   readonly age: () => number
   readonly renewAge: number
   readonly lastAge: number
 }
 
 const TIMEOUT_MS = 10_000
-/** A token is renewed after this part of its lifetime. */
+/** A token is renewed after this fraction of its lifetime. */
 const USED_PART = 0.8
-/** A broker's refusal is final, so a token is not used in its last tenth, or for at most this time. */
+/** An authentication failure is not retried, so a token is not used in the last tenth of its lifetime, capped at this time. */
 const MARGIN_MS = 10_000
 
 /**
- * Returns a function for `sasl.token` that gets tokens with the grant `client_credentials`. It asks for the next one after 80 % of the
- * lifetime, and uses the present one until that arrives. Without a valid token it fails with an error whose `retriable` tells whether the provider may
+ * Returns a function for `sasl.token` that gets tokens with the `client_credentials` grant. It requests the next one after 80 % of the
+ * lifetime, and uses the current one until that arrives. Without a valid token it fails with an error whose `retriable` indicates whether the provider may
  * succeed later. Throws `MillraceError` CONFIG_INVALID for invalid options.
  */
 export function clientCredentials(options: ClientCredentials): () => Promise<string> {
@@ -48,7 +48,7 @@ export function clientCredentials(options: ClientCredentials): () => Promise<str
   }
 }
 
-/** Kafka's clients accept such an address, too. */
+/** Kafka's clients accept such a URL, too. */
 function warnOfPlainUrl(url: string): void {
   const { protocol, hostname } = new URL(url)
   if (protocol !== 'http:' || isLoopback(hostname)) return
@@ -61,7 +61,7 @@ function warnOfPlainUrl(url: string): void {
 async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
   const { url, clientId, clientSecret, scope } = options
   const [asked, askedWallMs] = [PROCESS.now(), PROCESS.wallMs()]
-  // The monotonic clock stands still while the machine is suspended.
+  // The monotonic clock stops while the machine is suspended.
   const age = (): number => Math.max(PROCESS.now() - asked, PROCESS.wallMs() - askedWallMs)
   const unreachable = (error: Error): never => {
     throw new TokenError(options, `cannot be reached: ${causeOf(error)}`, true)
@@ -99,7 +99,7 @@ function isTemporary(status: number): boolean {
 /** The identity provider issued no token. */
 class TokenError extends ConnectionError {
   override readonly retriable: boolean
-  override readonly fix = 'Check the address of the identity provider, the client id, its secret and the scope.'
+  override readonly fix = 'Check the URL of the identity provider, the client id, its secret and the scope.'
 
   constructor({ url, clientId, clientSecret }: ClientCredentials, problem: string, retriable: boolean) {
     const text = `no token for the client ${clientId}: ${new URL(url).host} ${problem}`
@@ -111,7 +111,7 @@ class TokenError extends ConnectionError {
 function refusalOf(status: number, answer: Readonly<Record<string, unknown>> | null): string {
   const { error, error_description: description } = answer ?? {}
   const reason = [error, description].filter((part) => typeof part === 'string').join(', ')
-  return `answered with status ${status}${reason === '' ? ' and no access_token' : ` (${reason})`}`
+  return `responded with status ${status}${reason === '' ? ' and no access_token' : ` (${reason})`}`
 }
 
 function causeOf(error: Error): string {
@@ -134,7 +134,7 @@ function lifetimeMs(token: string, expiresIn: unknown): number {
 const { objectOf, optional, secret, text } = argument
 
 const CLIENT_CREDENTIALS = objectOf<ClientCredentials>('an object with url, clientId and clientSecret', {
-  url: { expected: 'an address, such as https://login.example/token', fits: (value) => URL.canParse(String(value)) },
+  url: { expected: 'a URL, such as https://login.example/token', fits: (value) => URL.canParse(String(value)) },
   clientId: text,
   clientSecret: secret,
   scope: optional(text),

@@ -9,11 +9,11 @@ import type { SaslOptions } from './sasl.ts'
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
 const EXTENSION = 'extension_'
 
-/** Reads the settings `sasl.…` of a client. */
+/** Reads a client's `sasl.…` settings. */
 export function saslFrom(settings: ClientSettings): SaslOptions {
   const name = settings.get('sasl.mechanism')
   const mechanism = MECHANISMS.find((one) => one === name?.toUpperCase())
-  const choices = `Write one of ${MECHANISMS.join(', ')}.`
+  const choices = `Use one of ${MECHANISMS.join(', ')}.`
   if (mechanism === undefined)
     throw settings.invalid('sasl.mechanism', name === null ? 'is missing' : `cannot be ${name}`, choices)
   const module = readModule(settings)
@@ -58,8 +58,8 @@ function tokenSource(settings: ClientSettings, module: LoginModule | null): () =
   if (url === null || !URL.canParse(url))
     throw settings.invalid(
       'sasl.oauthbearer.token.endpoint.url',
-      url === null ? 'is missing' : 'is not an address',
-      'Write the address at which the identity provider issues tokens, or file:///… for a file with a token.',
+      url === null ? 'is missing' : 'is not a URL',
+      'Specify the token endpoint URL of the identity provider, or file:///… for a file with a token.',
     )
   // Kubernetes and other platforms renew a token in a file.
   if (url.startsWith('file:')) return async () => (await readFile(fileURLToPath(url), 'utf8')).trim()
@@ -67,6 +67,6 @@ function tokenSource(settings: ClientSettings, module: LoginModule | null): () =
   throw settings.invalid(
     `${credentials}.${clientId ? 'secret' : 'id'}`,
     'is missing',
-    'Write the id and the secret that the identity provider knows.',
+    'Specify the client id and secret registered with the identity provider.',
   )
 }

@@ -5,10 +5,10 @@ import { derCertificate, readPkcs12 } from '@millrace/certificates'
 import type { ClientSettings } from './client-config.ts'
 import { hasCertificate, NO_CERTIFICATE, type TlsOptions } from './tls.ts'
 
-/** The first bytes of Java's own format for keys. */
+/** The magic bytes of a Java keystore (JKS). */
 const JKS = Buffer.from('feedfeed', 'hex')
 
-/** Reads the settings `ssl.…` of a client. The format of a file is known by its content, so `ssl.keystore.type` is not needed. */
+/** Reads a client's `ssl.…` settings. The format of a file is detected from its content, so `ssl.keystore.type` is not needed. */
 export async function tlsFrom(settings: ClientSettings): Promise<TlsOptions> {
   const checksName = !settings.has('ssl.endpoint.identification.algorithm')
   return {
@@ -16,7 +16,7 @@ export async function tlsFrom(settings: ClientSettings): Promise<TlsOptions> {
     ...(await own(settings)),
     ...versions(settings),
     ...ciphers(settings),
-    // Only an empty value turns the check off.
+    // Only an empty value disables hostname verification.
     ...(!checksName && settings.get('ssl.endpoint.identification.algorithm') === null && { checkName: false }),
   }
 }
@@ -50,7 +50,7 @@ async function own(settings: ClientSettings): Promise<TlsOptions> {
   const store = await readStore(settings, 'keystore')
   if (store === null) return {}
   if (store.key === null)
-    throw settings.invalid('ssl.keystore.location', 'has no private key', 'Put the key into the file, too.')
+    throw settings.invalid('ssl.keystore.location', 'has no private key', 'Add the private key to the keystore.')
   return { key: store.key, cert: store.certificates, ...withPassphrase }
 }
 
@@ -95,7 +95,7 @@ function versions(settings: ClientSettings): TlsOptions {
   const enabled = VERSIONS.filter((version) => names.includes(version))
   const [minVersion, maxVersion] = [enabled[0], enabled.at(-1)]
   if (minVersion !== undefined && maxVersion !== undefined) return { minVersion, maxVersion }
-  throw settings.invalid('ssl.enabled.protocols', `has no supported version`, `Write ${VERSIONS.join(',')}.`)
+  throw settings.invalid('ssl.enabled.protocols', `has no supported version`, `Use ${VERSIONS.join(',')}.`)
 }
 
 function ciphers(settings: ClientSettings): TlsOptions {
@@ -109,7 +109,7 @@ function ciphers(settings: ClientSettings): TlsOptions {
   return found.length === 0 ? {} : { ciphers: found.join(':') }
 }
 
-/** Java has the names of IANA: TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 is ECDHE-RSA-AES256-GCM-SHA384. */
+/** Java uses IANA names: TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 is ECDHE-RSA-AES256-GCM-SHA384. */
 function openSslName(name: string): string {
   return name
     .replace(/^TLS_/, '')

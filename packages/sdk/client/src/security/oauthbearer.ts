@@ -1,12 +1,12 @@
 import { noText } from './authentication.ts'
 import type { SaslExchange } from './sasl.ts'
 
-/** A login with a token of an identity provider. */
+/** Authentication with a token from an identity provider. */
 export interface TokenOptions {
   readonly mechanism: 'OAUTHBEARER'
-  /** Called for each login, so it should keep a token for as long as that is valid. `clientCredentials` makes such a function. */
+  /** Called for each authentication, so it should cache a token while that is valid. `clientCredentials` creates such a function. */
   readonly token: () => string | Promise<string>
-  /** Further names and values for the broker (KIP-342). */
+  /** SASL extensions for the broker (KIP-342). */
   readonly extensions?: Readonly<Record<string, string>>
 }
 
@@ -19,7 +19,7 @@ export async function* oauthbearer({ token, extensions = {} }: TokenOptions): Sa
   const pairs = Object.entries({ auth: `Bearer ${value}`, ...extensions }).map((pair) => pair.join('='))
   const problem = yield Buffer.from(['n,,', ...pairs, '', ''].join(SEPARATOR))
   if (problem.length === 0) return
-  // The broker has described the problem and expects this answer before it refuses the login.
+  // The broker has sent an error challenge and expects this response before it fails the authentication.
   yield Buffer.from(SEPARATOR)
-  throw new Error(`it refused the token: ${Buffer.from(problem).toString()}`)
+  throw new Error(`it rejected the token: ${Buffer.from(problem).toString()}`)
 }

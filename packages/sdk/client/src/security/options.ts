@@ -5,20 +5,20 @@ import type { TlsOptions } from './tls.ts'
 
 const { flag, objectOf, oneOf, optional, secret, text, valuesOf } = argument
 
-/** Values with which programs turn encryption and logins off. */
+/** Values with which applications disable TLS and SASL. */
 export const NONE: ReadonlySet<unknown> = new Set([undefined, null, false, '', 'PLAINTEXT', 'plaintext'])
 
 /** Names for security options of other clients. They are refused, not ignored, because the client would otherwise connect in plain text. */
 export function refusedSecurity(name: string, value: unknown): argument.Refusal | null {
   if (!/^(ssl|tls|sasl|security|socketFactory)/i.test(name) || NONE.has(value)) return null
   return {
-    why: 'the options for encryption and logins are tls and sasl.',
-    fix: "Write tls: true and sasl: { mechanism: 'SCRAM-SHA-512', username, password }, or read a properties file with clientConfig.",
+    why: 'the options for TLS and authentication are tls and sasl.',
+    fix: "Set tls: true and sasl: { mechanism: 'SCRAM-SHA-512', username, password }, or read a properties file with clientConfig.",
   }
 }
 
 const isText = (value: unknown): boolean => typeof value === 'string' || value instanceof Uint8Array
-/** Whether it can be read is found out when it is used, because there are many forms. */
+/** Its content is validated when it is used, because there are many formats. */
 const certificate: argument.Kind = {
   expected: 'the content of a PEM file, or a list of them',
   fits: (value) => isText(value) || Array.isArray(value),
@@ -32,7 +32,7 @@ const tlsOptions = objectOf<TlsOptions>(
     ca: optional(certificate),
     cert: optional(certificate),
     key: optional(certificate),
-    pfx: optional({ ...certificate, expected: 'the content of a PKCS12 store' }),
+    pfx: optional({ ...certificate, expected: 'the content of a PKCS12 keystore' }),
     passphrase: optional(secret),
     crl: optional(certificate),
     ciphers: optional(text),
@@ -60,7 +60,7 @@ export const TLS_OPTION: argument.Kind = {
   secret: true,
 }
 
-const passwordFields = { expected: 'text that is not empty, or a function that returns it', secret: true }
+const passwordFields = { expected: 'a non-empty string, or a function that returns one', secret: true }
 const callback = (value: unknown): boolean => typeof value === 'function'
 
 const passwordOptions = objectOf<PasswordOptions>('an object', {
@@ -74,9 +74,9 @@ const tokenOptions = objectOf<TokenOptions>(
   {
     mechanism: text,
     token: { expected: 'a function that returns a token', fits: callback, secret: true },
-    extensions: optional(valuesOf(text, 'an object with texts')),
+    extensions: optional(valuesOf(text, 'an object with string values')),
   },
-  { instead: { oauthBearerProvider: 'use token, a function that returns the text of a token' } },
+  { instead: { oauthBearerProvider: 'use token, a function that returns the token as a string' } },
 )
 
 const mechanism = objectOf<{ readonly mechanism: unknown }>(

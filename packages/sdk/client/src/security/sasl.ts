@@ -2,21 +2,21 @@ import { noText } from './authentication.ts'
 import { oauthbearer, type TokenOptions } from './oauthbearer.ts'
 import { scram } from './scram.ts'
 
-/** A user with a password. */
+/** Authentication with a user name and a password. */
 export interface PasswordOptions {
   readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'
   readonly username: string
-  /** A function is called for each login, so that a changed password needs no restart. */
+  /** A function is called for each authentication, so that a changed password needs no restart. */
   readonly password: string | (() => string | Promise<string>)
 }
 
-/** How the client logs in. PLAIN and OAUTHBEARER send their secret as it is, so use them only with `tls`. */
+/** How the client authenticates. PLAIN and OAUTHBEARER send their secret in the clear, so use them only with `tls`. */
 export type SaslOptions = PasswordOptions | TokenOptions
 
-/** The messages of one login: yields those of the client and gets those of the broker. Throws if the broker's are wrong. */
+/** One SASL exchange: yields the client's messages and receives the broker's. Throws if the broker's are invalid. */
 export type SaslExchange = AsyncGenerator<Uint8Array, void, Uint8Array>
 
-/** Logs in to any number of connections. Has the secrets in closures, so that an inspected client does not show them. */
+/** Authenticates any number of connections. Keeps the secrets in closures, so that inspecting a client does not reveal them. */
 export interface Login {
   readonly mechanism: string
   /** For messages, such as `as alice with PLAIN`. */

@@ -5,7 +5,7 @@ import type { SaslExchange } from './sasl.ts'
 const DIGESTS = { 'SCRAM-SHA-256': 'sha256', 'SCRAM-SHA-512': 'sha512' } as const
 const NONCE_BYTES = 24
 const MIN_ITERATIONS = 4_096
-/** Kafka allows 16,384. More than this would let a false broker keep the client busy. */
+/** Kafka allows 16,384. More than this would let a rogue broker keep the client busy. */
 const MAX_ITERATIONS = 1_000_000
 const derive = promisify(pbkdf2)
 
@@ -42,10 +42,10 @@ function parseChallenge(text: string, nonce: string): { salt: Buffer; iterations
   const [, joined = '', salt = '', count = ''] = /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(text) ?? []
   const iterations = Number(count)
   if (joined.length <= nonce.length || !joined.startsWith(nonce))
-    throw new Error('its SCRAM challenge does not belong to this login')
+    throw new Error('its SCRAM challenge does not match the client nonce')
   if (iterations < MIN_ITERATIONS || iterations > MAX_ITERATIONS)
     throw new Error(
-      `it asks for ${iterations} iterations of SCRAM, which is not between ${MIN_ITERATIONS} and ${MAX_ITERATIONS}`,
+      `it requests ${iterations} SCRAM iterations, which is not between ${MIN_ITERATIONS} and ${MAX_ITERATIONS}`,
     )
   return { salt: Buffer.from(salt, 'base64'), iterations, joined }
 }
@@ -53,5 +53,5 @@ function parseChallenge(text: string, nonce: string): { salt: Buffer; iterations
 function checkOutcome(text: string, expected: Buffer): void {
   const signature = Buffer.from(/^v=([^,]+)/.exec(text)?.[1] ?? '', 'base64')
   if (signature.length !== expected.length || !timingSafeEqual(signature, expected))
-    throw new Error('it could not prove that it knows the password, so it may be a false broker')
+    throw new Error('it could not prove that it knows the password, so it may be an impostor')
 }

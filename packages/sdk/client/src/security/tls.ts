@@ -3,22 +3,22 @@ import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { type ConnectionOptions, createSecureContext, type SecureContextOptions } from 'node:tls'
 
-/** How the client encrypts its connections, and whom it trusts. The options are those of `tls.connect` in Node. */
+/** The client's TLS options, including the trusted CAs. They are those of `tls.connect` in Node. */
 export interface TlsOptions extends Pick<
   SecureContextOptions,
   'ca' | 'cert' | 'key' | 'pfx' | 'passphrase' | 'ciphers' | 'minVersion' | 'maxVersion' | 'crl'
 > {
   /** The name that the certificates of all brokers must have. Default: each broker's own host. */
   readonly servername?: string
-  /** False accepts every certificate of the right authority, whatever host it is for. Default true. */
+  /** False disables hostname verification: any certificate from a trusted CA is accepted. Default true. */
   readonly checkName?: boolean
-  /** False accepts every certificate, so that anybody on the way can read and change the records. Default true. */
+  /** False accepts every certificate, which allows man-in-the-middle attacks. Default true. */
   readonly rejectUnauthorized?: boolean
 }
 
-/** Makes the options of TLS connections. They have no keys, so that an inspected socket does not show them. */
+/** Creates the options of TLS connections. They contain no keys, so that inspecting a socket does not reveal them. */
 export interface TlsConnector {
-  /** Whether the client has a certificate of its own. */
+  /** Whether a client certificate is configured. */
   readonly hasCertificate: boolean
   to(address: Address): ConnectionOptions
 }
@@ -34,7 +34,7 @@ export function tlsConnector(options: TlsOptions): TlsConnector {
       return {
         secureContext,
         rejectUnauthorized,
-        // The name extension of TLS may not have an IP address.
+        // SNI does not allow an IP address.
         ...(isIP(name) === 0 ? { servername: name } : {}),
         ...(checkName ? {} : { checkServerIdentity: () => undefined }),
       }
@@ -58,12 +58,12 @@ function contextOf(options: SecureContextOptions): ReturnType<typeof createSecur
     const { code = '', message } = error as NodeJS.ErrnoException
     const known = PROBLEMS.find(([pattern]) => pattern.test(`${code} ${message}`))
     throw new MillraceError('CONFIG_INVALID', `createClient: ${known?.[1] ?? `tls is not valid: ${message}`}`, {
-      fix: known?.[2] ?? 'Give certificates and keys as the content of PEM files, or a PKCS12 store as tls.pfx.',
+      fix: known?.[2] ?? 'Pass certificates and keys as the content of PEM files, or a PKCS12 keystore as tls.pfx.',
     })
   }
 }
 
-/** Node ignores authorities without one, and what follows a damaged one, so that the client would trust nobody. */
+/** Node ignores a CA entry without a certificate, and everything after a corrupt one, so the client would trust no CA. */
 export function hasCertificate(pem: string): boolean {
   const [first] = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1?CERTIFICATE-----/.exec(pem) ?? []
   try {
@@ -74,8 +74,8 @@ export function hasCertificate(pem: string): boolean {
 }
 
 export const NO_CERTIFICATE = [
-  'has no certificate that can be read',
-  'Give the certificate of the authority, which begins with -----BEGIN CERTIFICATE-----.',
+  'has no readable certificate',
+  'Pass the CA certificate, which begins with -----BEGIN CERTIFICATE-----.',
 ] as const
 
 function readable({ ca, cert, key }: SecureContextOptions): SecureContextOptions {
@@ -90,25 +90,25 @@ function readable({ ca, cert, key }: SecureContextOptions): SecureContextOptions
 
 const NO_PEM = [
   'is not in PEM format',
-  'Give the content of the files, which begins with -----BEGIN, not their names.',
+  'Pass the content of the files, which begins with -----BEGIN, not their names.',
 ] as const
 
-/** OpenSSL's errors for certificates and keys. The original error is left out, because it may quote what it could not read. */
+/** OpenSSL's errors for certificates and keys. The original error is omitted, because it may quote what it could not read. */
 const PROBLEMS: readonly (readonly [pattern: RegExp, problem: string, fix: string])[] = [
   [
     /KEY_VALUES_MISMATCH|key values mismatch/i,
-    'tls.key does not belong to tls.cert',
-    'Give the private key with which the certificate was requested.',
+    'tls.key does not match tls.cert',
+    'Pass the private key with which the certificate was requested.',
   ],
   [
     /mac verify failure|BAD_DECRYPT|bad decrypt|BAD_PASSWORD|INTERRUPTED_OR_CANCELLED|interrupted or cancelled/i,
     'the private key cannot be decrypted with tls.passphrase',
-    'Give the password of the key, or of the PKCS12 store.',
+    'Pass the password of the key, or of the PKCS12 keystore.',
   ],
   [/NO_START_LINE|no start line|PEM|DECODER routines::unsupported/i, `tls.cert or tls.key ${NO_PEM[0]}`, NO_PEM[1]],
   [
     /CA_MD_TOO_WEAK|EE_KEY_TOO_SMALL|KEY_TOO_SMALL/i,
     'the certificate in tls.cert has a key or a signature that is too weak',
-    'Ask for a certificate with an RSA key of at least 2048 bits, or an EC key, and SHA-256.',
+    'Request a certificate with an RSA key of at least 2048 bits, or an EC key, and SHA-256.',
   ],
 ]

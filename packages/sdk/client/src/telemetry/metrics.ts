@@ -3,7 +3,7 @@ import type { TopicPartition } from '../records/topic-partition.ts'
 /** Counters of one client since it was created. */
 export interface ClientCounts {
   connectionsOpened: number
-  /** Connections that broke, or that a broker closed. */
+  /** Connections that were lost, or that a broker closed. */
   connectionsLost: number
   bytesSent: number
   bytesReceived: number
@@ -11,9 +11,9 @@ export interface ClientCounts {
   recordsProduced: number
   /** Their size before compression. */
   bytesProduced: number
-  /** Records that were given up. */
+  /** Records that failed permanently. */
   produceErrors: number
-  /** How often a batch was sent again after an error. */
+  /** The number of batch retries. */
   produceRetries: number
   /** Records that consumers have decoded. */
   recordsRead: number
@@ -21,17 +21,17 @@ export interface ClientCounts {
   bytesRead: number
   /** Records that a group's members have handled. */
   recordsHandled: number
-  /** Attempts of handlers that failed. */
+  /** Failed handler attempts. */
   handlerErrors: number
   /** Records that were put into a dead-letter topic. */
   deadLetters: number
   commits: number
   commitErrors: number
-  /** Changes of the partitions of group members. */
+  /** Assignment changes of group members. */
   rebalances: number
 }
 
-/** How long a broker took to answer the requests of one API. Those that wait for records or members, such as Fetch and JoinGroup, take long by design. */
+/** The request latency of one API. Requests that wait for records or members, such as Fetch and JoinGroup, take long by design. */
 export interface RequestMetrics {
   /** Kafka's name of the API, such as `Produce`. */
   readonly api: string
@@ -39,17 +39,17 @@ export interface RequestMetrics {
   /** Requests without a valid answer. */
   readonly errors: number
   readonly sumMs: number
-  /** For each upper bound in milliseconds the number of requests that took at most so long, as in a histogram of Prometheus. The last bound is `Infinity`. */
+  /** For each upper bound in milliseconds the number of requests that took at most that long, as in a Prometheus histogram. The last bound is `Infinity`. */
   readonly buckets: readonly { readonly le: number; readonly count: number }[]
 }
 
-/** How far a member is behind in a partition. */
+/** A member's lag in a partition. */
 export interface ConsumerLag extends TopicPartition {
   /** The offset after the records that are handled without a gap. */
   readonly handled: number
   /** The offset after the last record that can be read. */
   readonly end: number
-  /** How many offsets are between them. */
+  /** The difference between the two offsets. */
   readonly lag: number
 }
 

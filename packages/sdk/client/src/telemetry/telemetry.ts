@@ -2,7 +2,7 @@ import { channel } from 'node:diagnostics_channel'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { type ClientCounts, type MemberLag, noCounts, RequestHistogram, type RequestMetrics } from './metrics.ts'
 
-/** A request that was answered or failed. */
+/** A request that completed or failed. */
 export interface RequestEvent {
   /** `host:port` */
   readonly broker: string
@@ -10,18 +10,18 @@ export interface RequestEvent {
   readonly api: string
   readonly version: number
   readonly durationMs: number
-  /** Why there is no valid answer. An error code in an answer does not count. */
+  /** Why there is no valid response. An error code within a response is not reported here. */
   readonly error: Error | null
 }
 
-/** A connection was opened or lost. A lost one is opened again with the next request. */
+/** A connection was opened or lost. A lost one is reopened with the next request. */
 export interface ConnectionEvent {
   readonly broker: string
   readonly state: 'opened' | 'lost'
   readonly error: Error | null
 }
 
-/** A batch of a producer was acknowledged, or given up with an error. */
+/** A batch of a producer was acknowledged, or failed with an error. */
 export interface ProduceEvent {
   readonly topic: string
   readonly partition: number
@@ -31,7 +31,7 @@ export interface ProduceEvent {
   readonly error: Error | null
 }
 
-/** An attempt to handle a record ended. */
+/** An attempt to handle a record completed. */
 export interface HandleEvent {
   readonly group: string
   readonly topic: string
@@ -44,9 +44,9 @@ export interface HandleEvent {
 
 /** Why the partitions of a group member change. */
 export type RebalanceReason =
-  /** The group divided its partitions anew. */
+  /** The group rebalanced. */
   | 'rebalance'
-  /** The coordinator removed this member, because it did not hear of it in time; or `close` timed out after a standstill, before the coordinator answered. Other members may read the partitions already. */
+  /** The coordinator removed this member, because its session expired; or `close` timed out after a process pause, before the coordinator responded. Other members may already own the partitions. */
   | 'fenced'
 
 export interface RebalanceEvent {
@@ -55,9 +55,9 @@ export interface RebalanceEvent {
   /** Partitions that it no longer reads. Their handled records are committed, unless the reason is `fenced`. */
   readonly revoked: readonly TopicPartition[]
   readonly reason: RebalanceReason
-  /** Who this consumer was in the group: the lists and logs of the brokers name it so. */
+  /** This consumer's member id, as shown in group listings and broker logs. */
   readonly memberId: string
-  /** The generation of a classic group, or the member's epoch. It rises with each rebalance. */
+  /** The generation of a classic group, or the member's epoch. It increases with each rebalance. */
   readonly generation: number
 }
 
@@ -73,13 +73,13 @@ export interface CommitEvent {
   readonly error: Error | null
 }
 
-/** A partition waits, because a format cannot load what it needs for its next records, such as a schema. Other partitions go on. */
+/** A partition is blocked, because a format cannot load what it needs for its next records, such as a schema. Other partitions continue. */
 export interface FormatEvent {
   readonly topic: string
   readonly partition: number
-  /** The first record that waits. */
+  /** The offset of the first blocked record. */
   readonly offset: number
-  /** Why nothing could be loaded; null when the partition goes on. */
+  /** Why loading failed; null when the partition resumes. */
   readonly error: Error | null
 }
 
@@ -94,7 +94,7 @@ export interface DiagnosticsChannels {
   readonly 'millrace:client:format': FormatEvent
 }
 
-/** A channel that takes only messages of its type. */
+/** A channel that accepts only messages of its type. */
 interface TypedChannel<T> {
   readonly hasSubscribers: boolean
   publish(message: T): void
@@ -113,7 +113,7 @@ const FORMATS = typed('millrace:client:format')
 /** Published where records are handled, so that nothing is measured without a subscriber. */
 export const HANDLED = typed('millrace:client:handle')
 
-/** Counts what a client does, and tells it to the subscribers of the channels. */
+/** Counts what a client does, and publishes it to the subscribers of the channels. */
 export class Telemetry {
   readonly counts: ClientCounts = noCounts()
   /** The lag of each member of a group. */
@@ -137,7 +137,7 @@ export class Telemetry {
     if (CONNECTIONS.hasSubscribers) CONNECTIONS.publish(event)
   }
 
-  /** A batch has ended. */
+  /** A batch has completed. */
   produced(event: ProduceEvent): void {
     if (event.error !== null) this.counts.produceErrors += event.records
     else {

@@ -48,7 +48,7 @@ interface SpanLike {
 const CONSUMER = 4
 const ERROR = 2
 
-/** Carries the trace of a record from its producer to its handler, in the headers that OpenTelemetry's propagators define, such as `traceparent`. */
+/** Propagates the trace context of a record from its producer to its handler, in the headers that OpenTelemetry's propagators define, such as `traceparent`. */
 export class Tracing {
   private readonly api: OpenTelemetryApi
   private readonly clientId: string
@@ -58,7 +58,7 @@ export class Tracing {
     this.clientId = clientId
   }
 
-  /** The record with the active context in its headers. A record that has one already, because it is passed on, keeps it. */
+  /** The record with the active context in its headers. A record that has one already, because it is forwarded, keeps it. */
   inject<R extends { readonly headers?: ProducerHeaders }>(record: R): R {
     const { context, propagation } = this.api
     const carrier: Record<string, string> = {}

@@ -34,7 +34,7 @@ function readUtf8(tap: Tap): string | undefined {
   const end = tap.pos
   tap.pos = start
   tap.skipLong()
-  if (!isUtf8(tap.buf.subarray(tap.pos, end))) throw new Error('a string is not in UTF-8')
+  if (!isUtf8(tap.buf.subarray(tap.pos, end))) throw new Error('a string is not valid UTF-8')
   tap.pos = end
   return text
 }
@@ -52,7 +52,7 @@ function exactDecimal(avsc: Library): LogicalClass {
 }
 
 interface TimeForm {
-  /** Null for a number that is no time. */
+  /** Null for an invalid timestamp. */
   readonly value: (units: bigint) => Instant | string | null
   readonly units: (text: string) => bigint | null
 }
@@ -70,10 +70,10 @@ function instant(units: bigint, digits: number, shown: (text: string) => string 
   return text === null ? null : new Instant(units * 10n ** BigInt(9 - digits), shown(text))
 }
 
-/** Avro's times, by the end of their names, with the digits behind the second. */
+/** Avro's time types, by name suffix, with their number of fractional digits. */
 const UNITS = { millis: 3, micros: 6, nanos: 9 } as const
 
-/** Dates and timestamps are instants, times of day text. A number that is no time, such as seconds in a field for milliseconds can be, stays a number. */
+/** Dates and timestamps are instants, times of day are strings. An invalid value, as may result from a wrong unit, stays a number. */
 function timeTypes(avsc: Library): Record<string, LogicalClass> {
   const types: Record<string, LogicalClass> = { date: timeType(avsc, DATE) }
   for (const [unit, digits] of Object.entries(UNITS)) {

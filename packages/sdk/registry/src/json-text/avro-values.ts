@@ -7,7 +7,7 @@ import { hasFields, type RecordValue, valueText } from '../values/record-value.t
 import { bytesIn } from './bytes.ts'
 
 /**
- * The value of an Avro type that a JSON value stands for. The branch of a union may be named, as in Avro's own JSON, and need not be where the value tells it.
+ * Converts a JSON value to a value of an Avro type. A union branch may be named, as in Avro's JSON encoding, but need not be if the value is unambiguous.
  * Throws a `Misfit`.
  */
 export function avroValue(type: Type, json: unknown): unknown {
@@ -62,11 +62,11 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
     if (branches.length < union.types.length) return null
     throw misfit(described(union), json)
   }
-  // Text means bytes only where it cannot be text.
+  // A string is treated as bytes only where it cannot be a string.
   const isText = typeof json === 'string' && branches.some(({ typeName }) => typeName === 'string')
   const possible = isText ? branches.filter(({ typeName }) => !['bytes', 'fixed'].includes(typeName)) : branches
   const named = hasFields(json) ? branches.find((branch) => isNamed(json, branch)) : undefined
-  // What is shown for a value must mean that value again. Values of a wrapped union are shown with the name of their branch.
+  // A displayed value must round-trip. Values of a wrapped union are displayed with the name of their branch.
   const isWrapped = union.typeName === 'union:wrapped'
   const shown = isWrapped && named !== undefined ? branchValue(named, Object.values(json as object)[0]) : null
   if (shown !== null) return valueOf(union, shown.branch, shown.value)
@@ -77,13 +77,13 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
   if (first === undefined) {
     if (named !== undefined)
       return valueOf(union, named, valueAt(named, Object.values(json as object)[0], nameOf(named)))
-    // With a single branch its own problem says more.
+    // With a single branch, that branch's error is more specific.
     if (branches.length === 1) return avroValue(branches[0] as Type, json)
     throw misfit(described(union), json)
   }
   if (found.length > 1 && hasFields(json))
     throw new Misfit(
-      `fits ${found.map(({ branch }) => nameOf(branch)).join(' and ')}; name the one that you mean, as in {"${nameOf(first.branch)}": …}`,
+      `matches ${found.map(({ branch }) => nameOf(branch)).join(' and ')}; specify the branch, as in {"${nameOf(first.branch)}": …}`,
     )
   return valueOf(union, first.branch, first.value)
 }
@@ -101,7 +101,7 @@ function branchValue(branch: Type, json: unknown): { readonly branch: Type; read
   }
 }
 
-/** Where the values of branches are alike, avsc wants their names. Else it finds the branch by the value, so a time or decimal must not stay a number or text. */
+/** If branches are ambiguous, avsc requires their names. Otherwise it selects the branch by value, so a time or decimal must not stay a number or string. */
 function valueOf(union: Types.UnwrappedUnionType, branch: Type, value: unknown): unknown {
   if (union.typeName === 'union:wrapped') return { [nameOf(branch)]: value }
   return branch.typeName.startsWith('logical:') ? branch.clone(value) : value

@@ -1,10 +1,10 @@
-/** The bytes in a JSON value: `{"base64": "…"}`, or text in the encoding that the language of the schema has for them. Else the value as it is. */
+/** The bytes in a JSON value: `{"base64": "…"}`, or a string in the schema language's encoding for bytes. Other values are unchanged. */
 export function bytesIn(json: unknown, encoding: 'latin1' | 'base64'): unknown {
   const { base64 } = (json ?? {}) as { readonly base64?: unknown }
   const [text, form] = typeof base64 === 'string' ? [base64, 'base64' as const] : [json, encoding]
   if (typeof text !== 'string') return json
   const bytes = Buffer.from(text, form)
-  // Other signs would be left out or changed without notice.
+  // Other characters would be silently dropped or changed.
   const isWhole = form === 'latin1' ? bytes.toString('latin1') === text : sameBase64(bytes, text)
   return isWhole ? bytes : json
 }

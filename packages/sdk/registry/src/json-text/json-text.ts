@@ -60,7 +60,7 @@ async function exactAvro(): Promise<ExactLanguage> {
           return encode(avroValue(type, parsedForUtf8(text)) as RecordValue)
         } catch (error) {
           if (!(error instanceof Misfit)) throw error
-          const problem = `the value does not fit the Avro schema: ${error.place} ${error.message}`
+          const problem = `the value does not match the Avro schema: ${error.place} ${error.message}`
           throw new SchemaError(problem, 'Correct the value, or change the schema.', error)
         }
       }
@@ -79,7 +79,7 @@ async function exactMessages(options: ProtobufOptions): Promise<ExactLanguage> {
   }
 }
 
-/** The format of programs checks the value with doubles. The digits are taken from the text. */
+/** The regular format validates the value with doubles. The digits are taken from the text. */
 async function exactJson(): Promise<ExactLanguage> {
   const language = await loadJsonSchema<unknown>()
   return {
@@ -95,7 +95,7 @@ async function exactJson(): Promise<ExactLanguage> {
       const check = language.decoder(writer, reader)
       return (bytes) => {
         const json = bytes.subarray(PREFIX_BYTES)
-        if (!isUtf8(json)) throw new SchemaError('the JSON is not in UTF-8', 'Check the producer of this record.')
+        if (!isUtf8(json)) throw new SchemaError('the JSON is not valid UTF-8', 'Check the producer of this record.')
         check(bytes)
         return parseValue(json.toString())
       }
@@ -109,13 +109,13 @@ function parsed(text: string): RecordValue {
   } catch (error) {
     throw new SchemaError(
       `${argument.shown(text)} is not JSON: ${reason(error)}`,
-      'Write each value as JSON, text in quotation marks.',
+      'Write each value as JSON, with strings in double quotes.',
       error,
     )
   }
 }
 
-/** JSON can have half of a surrogate pair, which UTF-8 would store as U+FFFD. `valueText` escapes only such halves. */
+/** JSON can contain a lone surrogate, which UTF-8 would store as U+FFFD. `valueText` escapes only those. */
 function parsedForUtf8(text: string): RecordValue {
   const value = parsed(text)
   if (text.isWellFormed() && !/\\ud/i.test(text)) return value
@@ -124,7 +124,7 @@ function parsedForUtf8(text: string): RecordValue {
     ?.find((escape) => escape.startsWith('\\ud'))
   if (half === undefined) return value
   throw new SchemaError(
-    `the value has ${half}, half of a surrogate pair, which UTF-8 cannot hold`,
+    `the value has ${half}, half of a surrogate pair, which UTF-8 cannot encode`,
     'Add the other half, or remove it.',
   )
 }

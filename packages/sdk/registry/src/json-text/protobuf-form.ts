@@ -11,7 +11,7 @@ import { shownNamesOf, withShownNames } from '../values/shown-names.ts'
 import { instantText, instantUnits } from '../values/times.ts'
 import { bytesIn } from './bytes.ts'
 
-/** Messages as `RecordValue`. Fields have their names of Protobuf's own JSON, which can be written, too: with declared names, numbers as text, and Base64. */
+/** Messages as `RecordValue`. Fields have their ProtoJSON names. ProtoJSON is also accepted as input: declared names, numbers as strings, and Base64. */
 export const exactProtobuf: ProtobufForm = {
   exact: true,
   scalar: exactScalar,
@@ -45,7 +45,7 @@ function namesOf(field: Field): readonly [string, ...string[]] {
   return isShared ? [protoName] : [jsonName, protoName, name]
 }
 
-/** Refuses what the bytes would lose: all but one field of a `oneof`. Null is a value only for `google.protobuf.Value`. */
+/** Rejects what encoding would lose: all but one field of a `oneof`. Null is a value only for `google.protobuf.Value`. */
 function wholeMessage(type: Type, plain: Mapping): Mapping {
   const pairs = type.fieldsArray.map((field) => [field.protoName, namesOf(field)[0]] as const)
   const names = new Map(pairs.filter(([declared, shown]) => declared !== shown))
@@ -76,7 +76,7 @@ function doublesIn(json: unknown): unknown {
 
 const SECOND_NANOS = 10n ** 9n
 
-/** With the usual three digits behind the second where these are enough, else with nine. What is no time stays a message. */
+/** With three fractional digits if that is enough, otherwise nine. An invalid timestamp stays a message. */
 function timestamp(plain: Mapping): Mapping {
   return {
     read: (message) => {
@@ -88,7 +88,7 @@ function timestamp(plain: Mapping): Mapping {
     write: (value) => {
       if (hasFields(value)) return plain.write(value)
       const units = typeof value === 'string' ? instantUnits(value, 9) : null
-      if (units === null) throw misfit('a time such as 2026-01-31T12:00:00Z', value)
+      if (units === null) throw misfit('a timestamp such as 2026-01-31T12:00:00Z', value)
       const nanos = ((units % SECOND_NANOS) + SECOND_NANOS) % SECOND_NANOS
       return plain.write({ seconds: (units - nanos) / SECOND_NANOS, nanos: Number(nanos) })
     },

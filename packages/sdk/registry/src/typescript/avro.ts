@@ -43,7 +43,7 @@ export async function describeAvro(schema: Schema): Promise<Description> {
     const name = type.name ?? ''
     if (!declarations.has(name)) {
       const { doc } = type as { readonly doc?: string }
-      // Records may contain themselves.
+      // Records may be recursive.
       declarations.set(name, { words: name.split('.'), text: '', doc })
       declarations.set(name, { words: name.split('.'), text: bodyOf(type), doc })
     }

@@ -1,9 +1,9 @@
-/** A type in TypeScript. Names of other declarations stand in it as `\0KEY\0`, because how they are called is decided at the end. */
+/** A TypeScript type. Other declarations appear in it as `\0KEY\0`, because their names are chosen last. */
 export type TypeText = string
 
 /** A type that gets a name. */
 export interface Declaration {
-  /** The words of its name, the last one first needed: `['shop', 'Order']`. */
+  /** The components of its name, used from last to first as needed: `['shop', 'Order']`. */
   readonly words: readonly string[]
   readonly text: TypeText
   readonly doc?: string | undefined
@@ -53,7 +53,7 @@ export function unionType(types: readonly TypeText[]): TypeText {
   return all.length === 0 ? 'never' : all.join(' | ')
 }
 
-/** A text as a literal that also old tools read. */
+/** A string literal that older tools can also parse. */
 export function literal(text: string): string {
   return `'${JSON.stringify(text).slice(1, -1).replaceAll('\\"', '"').replaceAll("'", "\\'").replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029')}'`
 }
@@ -124,7 +124,7 @@ function identityOf(key: string, { declarations }: Description): string {
   return JSON.stringify([...texts])
 }
 
-/** Words of the language and types that the declarations themselves need. */
+/** Reserved words and types that the declarations themselves need. */
 const TAKEN = new Set(
   'Buffer Date Record Subjects any bigint boolean never null number object string symbol undefined unknown void'.split(
     ' ',
@@ -144,7 +144,7 @@ function namesOf(known: readonly Known[]): ReadonlyMap<string, string> {
       ({ name }) => !used.has(name) && wanted.filter((other) => other.name === name).length === 1,
     )
     for (const { one, name } of free) names.set(one.identity, name)
-    // A name that is not clear stays free, so that nobody takes one type for another.
+    // An ambiguous name is left unused, so that one type is not mistaken for another.
     for (const { name } of wanted) used.add(name)
     open = open.filter(({ identity }) => !names.has(identity))
   }

@@ -31,7 +31,7 @@ const PLAIN: Readonly<Record<string, TypeText>> = {
   integer: 'number | bigint',
 }
 
-/** The types that the schema allows. Where it says nothing, or something that TypeScript cannot, they are wider: `unknown` at worst. */
+/** The types that the schema allows. Where it has no constraint, or one that TypeScript cannot express, they are wider: `unknown` at worst. */
 export function describeJsonSchema(schema: Schema, subject: string): Description {
   const describer = new JsonDescriber(subject)
   const root = { path: '', root: parseJson(schema), schema }
@@ -58,7 +58,7 @@ class JsonDescriber {
       const isSame = pascalCase([around]) === pascalCase([own])
       const words = isSame || own === '' ? [around] : [around, unescaped(own)]
       const doc = typeof description === 'string' ? description : undefined
-      // Schemas may contain themselves.
+      // Schemas may be recursive.
       this.declarations.set(key, { words, text: '', doc })
       this.declarations.set(key, { words, text: this.typeOf(part, document), doc })
     }

@@ -53,7 +53,7 @@ function describer(
     if (!declarations.has(key)) {
       const words = wordsOf(type)
       const doc = type.comment ?? undefined
-      // Messages may contain themselves.
+      // Messages may be recursive.
       declarations.set(key, { words, text: '', doc })
       declarations.set(key, { words, text: body(), doc })
     }
@@ -69,7 +69,7 @@ function describer(
   const elementType = ({ type, resolvedType }: Field): TypeText => {
     if (resolvedType === null) return scalarType(type)
     if (resolvedType instanceof protobuf.Type) return messageType(resolvedType)
-    // A value that a newer schema has is its number.
+    // An enum value from a newer schema is decoded as its number.
     return declare(resolvedType, () => unionType([...Object.keys(resolvedType.values).map(literal), 'number']))
   }
   const property = (field: Field) => {
@@ -85,7 +85,7 @@ function describer(
   return { messageType }
 }
 
-/** The package as one word, and each message around this one: `OrderItem` says more than `Item`. */
+/** The package as one word, and each enclosing message: `OrderItem` is more descriptive than `Item`. */
 function wordsOf(type: Type | Enum): readonly string[] {
   const names = [type.name]
   let { parent } = type

@@ -1,7 +1,7 @@
 import { rawJson } from '../exact-json.ts'
 
 const NUMBER = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/
-/** No type of a schema has a number that needs more zeros, and `1e999999999` must not become its digits. */
+/** No schema type needs more zeros, and `1e999999999` must not be expanded. */
 const MAX_ZEROS = 20_000
 
 /** `sign` × 0.`digits` × 10^`point`. The digits neither begin nor end with a zero; zero has none. */
@@ -13,18 +13,18 @@ interface Parts {
 
 /** A decimal number with all its digits, such as `10.50`. */
 export class Decimal {
-  /** As it was written; always a valid number of JSON. */
+  /** As it was written; always a valid JSON number. */
   readonly text: string
-  /** Whether people see it in quotation marks. Decimals of Avro have them, so that programs that read the JSON do not round them. */
+  /** Whether it is displayed in quotes. Avro decimals are, so that JSON parsers do not round them. */
   readonly isQuoted: boolean
 
-  /** `text` must be a number of JSON. For other text there is `parse`. */
+  /** `text` must be a JSON number. Use `parse` for other strings. */
   constructor(text: string, { isQuoted = false }: { readonly isQuoted?: boolean } = {}) {
     this.text = text
     this.isQuoted = isQuoted
   }
 
-  /** Also reads `+1`, `007`, `.5` and `5.`. Null for text that is no number. */
+  /** Also reads `+1`, `007`, `.5` and `5.`. Null for a string that is not a number. */
   static parse(text: string): Decimal | null {
     const [, sign, whole = '', fraction = '', exponent] = NUMBER.exec(text) ?? []
     if (whole === '' && fraction === '') return null
@@ -34,13 +34,13 @@ export class Decimal {
     )
   }
 
-  /** A number counts as its shortest form, so that 0.1 is a tenth. Null for anything that is no finite number. */
+  /** A number is taken in its shortest form, so that 0.1 is exactly a tenth. Null for anything that is not a finite number. */
   static of(value: unknown): Decimal | null {
     if (value instanceof Decimal) return value
     return typeof value === 'bigint' || Number.isFinite(value) ? new Decimal(String(value)) : null
   }
 
-  /** Negative if this is the smaller one, 0 for equal values such as 1.50 and 1.5, NaN beside NaN. */
+  /** Negative if this is the smaller one, 0 for equal values such as 1.50 and 1.5, NaN if either is NaN. */
   compare(other: Decimal | number | bigint): number {
     const exact = Decimal.of(other)
     if (exact === null) return -Math.sign(other as number)
@@ -50,7 +50,7 @@ export class Decimal {
     return a.digits === b.digits ? 0 : a.digits < b.digits ? -a.sign : a.sign
   }
 
-  /** How many digits it has from the first to the last one that is not zero. */
+  /** The number of significant digits, without leading and trailing zeros. */
   get precision(): number {
     return partsOf(this).digits.length
   }
@@ -65,7 +65,7 @@ export class Decimal {
     return `${sign < 0 ? '-' : ''}${whole}${fraction === '' ? '' : `.${fraction}`}`
   }
 
-  /** Whether dividing by `step` gives a whole number: 19.99 is a multiple of 0.01. */
+  /** Whether dividing by `step` gives an integer: 19.99 is a multiple of 0.01. */
   isMultipleOf(step: Decimal): boolean {
     const [a, b] = [partsOf(this), partsOf(step)]
     if (a.sign === 0 || b.sign === 0) return a.sign === 0

@@ -2,7 +2,7 @@ import { instantUnits } from './times.ts'
 
 const TIME = /^((?:\d{4}|[+-]\d{6})-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)?(Z|[+-]\d\d:\d\d)?)?$/
 
-/** A point in time with all its digits. A date is its midnight in UTC, and a time without a zone counts as UTC. */
+/** A point in time with full precision. A date is its midnight in UTC, and a time without a zone is treated as UTC. */
 export class Instant {
   /** Since 1970. */
   readonly nanos: bigint
@@ -14,7 +14,7 @@ export class Instant {
     this.text = text
   }
 
-  /** Reads ISO 8601, also with a blank before the time, and without zone, seconds or time. Null for other text and for days such as 2026-02-30. */
+  /** Reads ISO 8601, also with a space before the time, and without zone, seconds or time. Null for other text and for days such as 2026-02-30. */
   static parse(text: string): Instant | null {
     const [, day, minute = '00:00', second = ':00', zone = 'Z'] = TIME.exec(text) ?? []
     const nanos = day === undefined ? null : instantUnits(`${day}T${minute}${second}${zone}`, 9)

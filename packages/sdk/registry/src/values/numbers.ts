@@ -1,7 +1,7 @@
 import { Misfit } from '../misfit.ts'
 import { Decimal } from './decimal.ts'
 
-/** The shortest number that stands for a float of 32 bits: 0.1 for 0.10000000149011612. */
+/** The shortest number that represents a 32-bit float: 0.1 for 0.10000000149011612. */
 export function shortestFloat(float: number): number {
   if (float === 0 || !Number.isFinite(float)) return float
   for (let digits = 1; digits < 9; digits++) {
@@ -11,21 +11,21 @@ export function shortestFloat(float: number): number {
   return Number(float.toPrecision(9))
 }
 
-/** A whole number that is written in another way, such as `1.0` or `1e3`, as number or bigint. Anything else as it is. */
+/** Converts an integer in another notation, such as `1.0` or `1e3`, to a number or bigint. Other values are unchanged. */
 export function wholeIn(json: unknown): unknown {
   const text = json instanceof Decimal ? json.plainText : null
   if (text === null || !/^-?\d{1,20}$/.test(text)) return json
   return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text)
 }
 
-/** The number for a field of a floating-point type; what is no number stays as it is. Throws a `Misfit` if one of the given digits would change. */
+/** The number for a field of a floating-point type; non-numeric values are unchanged. Throws a `Misfit` if one of the given digits would change. */
 export function floatIn(json: unknown, type: 'float' | 'double'): unknown {
   if (typeof json === 'string' && /^(?:NaN|-?Infinity)$/.test(json)) return Number(json)
   const given = Decimal.of(json)
   if (given === null) return json
   const stored = type === 'float' ? Math.fround(given.toNumber()) : given.toNumber()
   const shown = type === 'float' ? shortestFloat(stored) : stored
-  // Programs print the same float as 0.1, as 0.100000001 and as 0.10000000149011612.
+  // Languages print the same float as 0.1, as 0.100000001 and as 0.10000000149011612.
   const longer = (): Decimal => new Decimal(stored.toPrecision(Math.min(given.precision, 100)))
   // Exactly between two forms, as 2097152.25 is, JavaScript rounds up and others round to the even digit.
   const lower = (): Decimal => new Decimal(stored.toExponential(100).replace(/50*e/, '0e'))

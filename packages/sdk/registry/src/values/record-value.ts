@@ -1,7 +1,7 @@
 import { Decimal } from './decimal.ts'
 import { Instant } from './instant.ts'
 
-/** A key or value, or a part of one, without any loss, whatever its format was. Integers are bigints only where a number is not exact. */
+/** A key or value, or a part of one, represented losslessly, whatever its format was. Integers are bigints only where a number is not exact. */
 export type RecordValue =
   | null
   | boolean
@@ -14,7 +14,7 @@ export type RecordValue =
   | readonly RecordValue[]
   | RecordFields
 
-/** A record of Avro, a message of Protobuf, a map, or an object of JSON. */
+/** An Avro record, a Protobuf message, a map, or a JSON object. */
 export interface RecordFields {
   readonly [name: string]: RecordValue
 }
@@ -25,7 +25,7 @@ export function hasFields(value: unknown): value is RecordFields {
   return !(value instanceof Decimal || value instanceof Instant || value instanceof Uint8Array)
 }
 
-/** Finds every number that `JSON.parse` would change, and a few in texts. Reading the source of each number takes several times as long. */
+/** Finds every number that `JSON.parse` would change, and a few in strings. Reading the source of each number takes several times as long. */
 const CHANGED_NUMBER = /(?:^|[:,[])\s*(?:-?(?:[\d.]{16,}|\d+\.\d*0|[\d.]+[eE][+-]?\d+|0\.0{6}\d*)|-0)\s*(?:[,}\]]|$)/
 
 /**
@@ -48,7 +48,7 @@ export interface ValueTextOptions {
   readonly decimals?: 'shown' | 'number'
 }
 
-/** The JSON that people see, on one line. Bytes are `{"base64":"…"}`; NaN and the infinities, which JSON does not have, are text. */
+/** The JSON for display, on one line. Bytes are `{"base64":"…"}`; NaN and the infinities, which JSON lacks, are strings. */
 export function valueText(value: RecordValue, options: ValueTextOptions = {}): string {
   if (typeof value === 'string') return JSON.stringify(value)
   if (typeof value === 'number' && !Number.isFinite(value)) return `"${value}"`

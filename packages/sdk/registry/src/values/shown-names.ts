@@ -2,7 +2,7 @@ import type { RecordFields } from './record-value.ts'
 
 const NAMES = new WeakMap<RecordFields, ReadonlyMap<string, string>>()
 
-/** For a decoded Protobuf message: the names under which it has its fields, by their declared ones, where these differ. */
+/** For a decoded Protobuf message: the displayed name of each field by its declared name, where the two differ. */
 export function shownNamesOf(message: RecordFields): ReadonlyMap<string, string> | undefined {
   return NAMES.get(message)
 }

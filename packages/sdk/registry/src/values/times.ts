@@ -1,19 +1,19 @@
 const DAY_SECONDS = 86_400n
 const INSTANT = /^([+-]?\d{4,6}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)$/
 
-/** A time since 1970 as `2026-01-31T12:00:00.004Z`. A second has 10^`digits` units. Null for years that nobody means. */
+/** Formats an epoch timestamp as `2026-01-31T12:00:00.004Z`. A second has 10^`digits` units. Null for implausible years. */
 export function instantText(units: bigint, digits: number): string | null {
   const { seconds, fraction } = split(units, digits)
   const date = new Date(Number(seconds) * 1000)
   return Number.isNaN(date.getTime()) ? null : date.toISOString().replace(/\.000Z$/, `${fraction}Z`)
 }
 
-/** The units of such a text; null if it is no time, not in the calendar, or finer than the units. */
+/** Parses such a string into units; null if it is malformed, not a calendar date, or finer than the units. */
 export function instantUnits(text: string, digits: number): bigint | null {
   const [, start, fraction = '', zone] = INSTANT.exec(text) ?? []
   const ms = Date.parse(`${start}${zone}`)
   if (Number.isNaN(ms) || /[^0]/.test(fraction.slice(digits))) return null
-  // `Date.parse` takes February 30 for March 2, and 24:00 for the next day.
+  // `Date.parse` reads February 30 as March 2, and 24:00 as the next day.
   if (new Date(`${start}Z`).toJSON() !== `${start}.000Z`) return null
   return BigInt(ms / 1000) * 10n ** BigInt(digits) + BigInt(`0${fraction.slice(0, digits).padEnd(digits, '0')}`)
 }

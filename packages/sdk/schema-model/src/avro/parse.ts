@@ -23,7 +23,7 @@ const ORDERS = ['ascending', 'descending', 'ignore']
 /** Letters of all languages, as in Avro for Java. */
 const NAME = /^[\p{L}_][\p{L}\p{Nd}_]*$/u
 
-/** Reads a type, and adds what it names to `known`. Defaults are not checked, because Confluent's registry takes any. */
+/** Parses a type, and adds its named types to `known`. Defaults are not validated, because Confluent's registry accepts any. */
 export function parseType(schema: unknown, known: KnownTypes): AvroType {
   return new Parser(known).type(schema, '', 'the schema')
 }
@@ -35,7 +35,7 @@ class Parser {
     this.known = known
   }
 
-  /** `namespace` is that of the named type around it. `at` says for errors what is read. */
+  /** `namespace` is that of the enclosing named type. `at` is the location for error messages. */
   type(schema: unknown, namespace: string, at: string): AvroType {
     if (typeof schema === 'string') return this.reference(schema, namespace, at)
     if (Array.isArray(schema)) return this.union(schema, namespace, at)
@@ -64,7 +64,7 @@ class Parser {
     const known = this.known.get(fullName(nameOf(text, namespace))) ?? this.known.get(text)
     if (known === undefined)
       throw new InvalidSchema(
-        `${at} has the unknown type ${text}: declare it before it is used, or give its schema in "references"`,
+        `${at} has the unknown type ${text}: declare it before it is used, or pass its schema in "references"`,
       )
     return known
   }
@@ -133,7 +133,7 @@ class Parser {
     const named = this.named(schema, namespace, at)
     const { size } = schema
     if (!Number.isInteger(size) || (size as number) < 0)
-      throw new InvalidSchema(`fixed ${fullName(named)} must have a whole number as "size"`)
+      throw new InvalidSchema(`fixed ${fullName(named)} must have an integer as "size"`)
     const type = { type: 'fixed', ...named, size: size as number, extras: extrasOf(schema, OF_TYPES) } as const
     return this.same(type, this.add(type))
   }
@@ -156,7 +156,7 @@ class Parser {
     return before
   }
 
-  /** A type may be declared again, for example in a schema and in one that it refers to, if nothing about it is different. */
+  /** A type may be declared again, for example in a schema and in one that it refers to, if both declarations are identical. */
   private same(type: NamedType, before: NamedType | undefined): AvroType {
     if (before === undefined) return type
     const shallow = true
@@ -191,7 +191,7 @@ function textOf(value: unknown): string | null {
 
 function texts(value: unknown, at: string): readonly string[] {
   if (Array.isArray(value) && value.every((one) => typeof one === 'string')) return value
-  throw new InvalidSchema(`${at} must be a list of texts`)
+  throw new InvalidSchema(`${at} must be a list of strings`)
 }
 
 function extrasOf(schema: Json, known: readonly string[]): Extras {

@@ -9,7 +9,7 @@ interface Options {
   readonly sorted?: boolean
   /** Whether all named types within the outermost one are written by name. */
   readonly shallow?: boolean
-  /** Whether aliases without a namespace lose their dot, as in texts that were stored earlier. */
+  /** Whether aliases without a namespace lose their dot, as in schemas stored by earlier releases. */
   readonly plainAliases?: boolean
 }
 
@@ -87,7 +87,7 @@ class Writer {
   }
 }
 
-/** Where the namespace is clear the name is enough, unless it means a type of Avro. A name without a namespace gets a dot if it would mean one in that around it. */
+/** The short name is enough if the namespace is implied, unless it is an Avro type name. A name without a namespace gets a dot if it would resolve in the enclosing one. */
 function relative(name: Name, namespace: string, isAmbiguous: boolean): string {
   if (isAmbiguous && name.namespace === '' && namespace !== '') return `.${name.name}`
   return name.namespace === namespace && !isPrimitive(name.name) ? name.name : fullName(name)

@@ -1,7 +1,7 @@
 import type { Option, OptionValue } from './syntax.ts'
 
 /**
- * Confluent's option says what a part of a file means: clients encrypt the fields that have certain tags. Most clients register compiled files, so that it
+ * Confluent's option annotates a part of a file: clients encrypt the fields that have certain tags. Most clients register compiled files, so that it
  * must be the same there as in the text.
  */
 interface Meta {

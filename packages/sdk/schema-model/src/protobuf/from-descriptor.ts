@@ -26,7 +26,7 @@ import {
 } from './syntax.ts'
 import { textValue } from './tokens.ts'
 
-/** Reads a compiled file, which some clients register in Base64 instead of its text. Null if the text is no such file. */
+/** Reads a compiled file, which some clients register in Base64 instead of its text. Null if the text is not such a file. */
 export function fromBase64(text: string, descriptor: () => Type): ProtoFile | null {
   if (!/^[A-Za-z\d+/]+={0,2}$/.test(text)) return null
   try {
@@ -44,7 +44,7 @@ export function fromBase64(text: string, descriptor: () => Type): ProtoFile | nu
 
 function fileOf(file: IFileDescriptorProto): ProtoFile {
   const { syntax } = file
-  // `toObject` was told to return enums as names.
+  // `toObject` is configured to return enums as names.
   const edition = file.edition as unknown as string | undefined
   const publics = new Set(file.publicDependency as number[] | undefined)
   const weak = new Set(file.weakDependency as number[] | undefined)
@@ -221,7 +221,7 @@ function serviceOf({ name, options, method }: IServiceDescriptorProto): Service 
   }
 }
 
-/** Options whose values are names, not text. */
+/** Options whose values are identifiers, not strings. */
 const WITH_NAMES = new Set(['optimizeFor', 'ctype', 'jstype', 'retention', 'targets', 'idempotencyLevel', 'features'])
 
 function optionsOf(options: object | undefined | null, around = '', areNames = false): readonly Option[] {

@@ -2,7 +2,7 @@ import { withIndexes, withNeededIndexes } from './message-indexes.ts'
 import { camelCase, type Enum, type Field, type Message, optionOf, type ProtoFile } from './syntax.ts'
 
 /**
- * The file with its maps written as `map<…>`. Compiled files have a list of messages for each, and so has the text that older registries made of them. Some
+ * The file with its maps written as `map<…>`. Compiled files have a list of messages for each, and so has the text that older registries generated from them. Some
  * parsers refuse that, such as the one of Go's clients.
  */
 export function withMaps(file: ProtoFile): ProtoFile {

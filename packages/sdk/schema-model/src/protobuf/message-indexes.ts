@@ -1,11 +1,11 @@
-// A record names its message by its index in the file, and a nested one by an index on each level. In a compiled file each map and group is a nested message,
-// too, whose position the text does not tell. So the text of a compiled file notes the index of a message in a comment wherever counting may give another.
+// A record identifies its message by its index in the file, and a nested one by an index on each level. In a compiled file each map and group is a nested message,
+// too, whose position cannot be derived from the text. So the text of a compiled file notes a message's index in a comment wherever counting could give another.
 import { type Enum, fieldsOf, mapTypes, type Message, type ProtoFile } from './syntax.ts'
 
 const NOTE = /^Message index: (\d+)$/m
 const NOTE_IN_TEXT = /^ *\/\/ Message index: \d+\n/gm
 
-/** Where a message stands. Producers that count maps and groups in another way give it an index from `least` to `most`. */
+/** The position of a message. Producers that count maps and groups differently give it an index within the given range. */
 export interface MessagePlace {
   readonly name: string
   readonly index: number
@@ -46,7 +46,7 @@ export function withIndexes(types: readonly (Message | Enum)[]): readonly (Messa
   })
 }
 
-/** The message without the notes that counting makes needless. Beside maps none is, because these may be counted or not. */
+/** The message without the notes that counting makes redundant. Next to maps none is redundant, because maps may or may not be counted. */
 export function withNeededIndexes(message: Message): Message {
   if (fieldsOf(message).some(({ type }) => mapTypes(type) !== null)) return message
   let index = groupsOf(message).length
@@ -61,7 +61,7 @@ export function plainComment(comment: string): string {
   return comment.replace(NOTE, '').trim()
 }
 
-/** The text of a file as registries have stored it that wrote no notes. */
+/** The text of a file as stored by registries that wrote no notes. */
 export function withoutIndexes(text: string): string {
   return text.replaceAll(NOTE_IN_TEXT, '')
 }

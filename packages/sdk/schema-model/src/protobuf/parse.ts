@@ -17,7 +17,7 @@ import {
 import { ofBytes, Tokens } from './tokens.ts'
 
 /**
- * Reads a .proto file. Only its form must be right: as Confluent's registry does, it takes types that are unknown and numbers that are used twice.
+ * Parses a .proto file. Only the syntax is checked: like Confluent's registry, it accepts unknown types and duplicate numbers.
  */
 export function parseProto(source: string): ProtoFile {
   checkLength(source)
@@ -128,7 +128,7 @@ class Parser {
     else message.fields.push(this.field(peek, comment))
   }
 
-  /** `first` was taken already. */
+  /** `first` was already consumed. */
   private field(first: string, comment: string): Field {
     const { tokens } = this
     const label = first === 'optional' || first === 'required' || first === 'repeated' ? first : null

@@ -14,7 +14,7 @@ export interface Declared {
   readonly schema: ProtoSchema
 }
 
-/** An `extend`, and the package or message in which it stands. */
+/** An `extend`, and the package or message that contains it. */
 export interface DeclaredExtension {
   readonly extension: Extension
   readonly scope: string
@@ -35,12 +35,12 @@ export class ProtoSchema {
 
   constructor(file: ProtoFile, imported: readonly ProtoFile[]) {
     this.file = file
-    // The types of the file itself are declared last, because they count where others have the same name.
+    // The types of the file itself are declared last, because they take precedence over others with the same name.
     for (const one of imported) this.addFile(one, true)
     this.addFile(file, false)
   }
 
-  /** The type that a name means within the message `scope`: names are looked up from the inside to the outside. Null if it is unknown. */
+  /** Resolves a type name within the message `scope`, from the innermost scope outward. Null if it is unknown. */
   resolve(name: string, scope: string): Declared | null {
     if (name.startsWith('.')) return this.declared.get(name.slice(1)) ?? null
     for (const around of this.around(scope)) {

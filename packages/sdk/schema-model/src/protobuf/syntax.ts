@@ -20,7 +20,7 @@ export interface Import {
 
 interface Declared {
   readonly name: string
-  /** The comment before it, without its marks. */
+  /** The leading comment, without its delimiters. */
   readonly comment: string
   readonly options: readonly Option[]
 }
@@ -55,7 +55,7 @@ export interface Field extends Declared {
 }
 
 export interface Oneof extends Declared {
-  /** How many other fields of the message stand before it. */
+  /** How many other fields of the message precede it. */
   readonly after: number
   readonly fields: readonly Field[]
 }
@@ -94,7 +94,7 @@ export interface Option {
   readonly value: OptionValue
 }
 
-/** A number or name as written, text in quotes, a list, or a message. */
+/** A number or name as written, a string literal, a list, or a message. */
 export type OptionValue =
   | { readonly kind: 'word'; readonly text: string }
   /** `bytes` has a character for each byte, where these are not the UTF-8 of `text` or are the default of a field of bytes. */
@@ -153,9 +153,9 @@ export function camelCase(name: string): string {
   return name.replaceAll(/_+([^_])?/g, (_, next: string | undefined) => next?.toUpperCase() ?? '')
 }
 
-/** Messages within messages. Google's compiler allows 32. */
+/** The maximum nesting depth of messages. Google's compiler allows 32. */
 export const MAX_MESSAGES_INSIDE = 60
 
-/** The largest number of a field, and of a value of an enum: `max` in a range. */
+/** The maximum field number and enum value: `max` in a range. */
 export const LAST_FIELD = 536_870_911
 export const LAST_VALUE = 2_147_483_647

@@ -6,7 +6,7 @@ const TOKEN =
 
 interface Token {
   readonly kind: 'word' | 'number' | 'text' | 'symbol' | 'end'
-  /** Text in quotes still has its escapes. */
+  /** A string literal still has its escapes. */
   readonly text: string
   readonly at: number
   /** The comments before it. */
@@ -15,7 +15,7 @@ interface Token {
   readonly trailing: string
 }
 
-/** The words and symbols of a .proto file, one after the other. */
+/** The tokens of a .proto file. */
 export class Tokens {
   private readonly source: string
   private next: Token
@@ -25,7 +25,7 @@ export class Tokens {
     this.next = this.read(0)
   }
 
-  /** What comes next, without taking it. Text in quotes is never equal to a word or symbol. */
+  /** The next token, without consuming it. A string literal never equals a word or symbol. */
   get peek(): string {
     return this.next.kind === 'text' ? '"' : this.next.text
   }
@@ -42,7 +42,7 @@ export class Tokens {
     return this.next.comment
   }
 
-  /** The comment after what was taken last, in the same line. */
+  /** The trailing comment on the line of the last consumed token. */
   get trailing(): string {
     return this.next.trailing
   }
@@ -53,7 +53,7 @@ export class Tokens {
     return text
   }
 
-  /** Takes what comes next if it is `text`. */
+  /** Consumes the next token if it is `text`. */
   skip(text: string): boolean {
     if (this.peek !== text) return false
     this.advance()
@@ -75,7 +75,7 @@ export class Tokens {
     return this.word(what)
   }
 
-  /** A whole number, also in the notations of C. */
+  /** An integer, including C notations. */
   integer(what: string): number {
     const sign = this.skip('-') ? -1 : 1
     const { kind, text } = this.next
@@ -85,12 +85,12 @@ export class Tokens {
     return sign * value
   }
 
-  /** Text in quotes. Neighbouring parts are one text. */
+  /** A string literal. Adjacent literals are concatenated. */
   text(what: string): string {
     return this.parts(what).map(unescaped).join('')
   }
 
-  /** The neighbouring parts of a text in quotes, with their escapes. */
+  /** Adjacent string literals, with their escapes. */
   parts(what: string): readonly string[] {
     if (!this.isText) throw this.error(what)
     const parts: string[] = []
@@ -136,7 +136,7 @@ export class Tokens {
     const found = TOKEN.exec(this.source)
     if (found !== null) return found
     this.next = { kind: 'symbol', text: this.source[at] ?? '', at, comment: '', trailing: '' }
-    throw this.error('a name, a number, text or a symbol')
+    throw this.error('a name, a number, a string or a symbol')
   }
 }
 
@@ -157,7 +157,7 @@ function commentOf(comment: string): string {
 
 const UNESCAPED: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
 
-/** Text without the escapes of C. */
+/** Decodes C escapes. */
 export function unescaped(text: string): string {
   if (!text.includes('\\')) return text
   return text.replaceAll(
@@ -207,7 +207,7 @@ const ESCAPED: Readonly<Record<string, string>> = {
   '\\': '\\\\',
 }
 
-/** Text with the escapes of C for the characters that `pattern` finds. */
+/** Applies C escapes to the characters that match `pattern`. */
 export function escaped(text: string, pattern: RegExp): string {
   return text.replaceAll(
     pattern,

@@ -2,13 +2,13 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { Producer } from '../../producer/producer.ts'
 import type { ConsumedRecord, RecordHeader } from '../../records/record.ts'
 
-/** Kafka Connect's headers for the records that it gives up, which tools and scripts know; the values are text. */
+/** Kafka Connect's dead letter queue headers, which tools and scripts know; the values are strings. */
 const PREFIX = '__connect.errors.'
-/** More of a stack trace tells nothing new, and could make the record larger than its topic allows. */
+/** A longer stack trace adds nothing, and could make the record larger than its topic allows. */
 const MAX_STACK = 8_000
 const MAX_MESSAGE = 2_000
 
-/** Why a record was given up. */
+/** Why a record was dead-lettered. */
 export interface GivenUp {
   readonly error: unknown
   readonly attempts: number
@@ -18,13 +18,13 @@ export interface DeadLetterPlace {
   readonly cluster: Cluster
   /** Where the records go. */
   readonly topic: string
-  /** The group that gives them up. */
+  /** The group that failed to handle them. */
   readonly group: string
-  /** Ends `check`. */
+  /** Aborts `check`. */
   readonly signal: AbortSignal
 }
 
-/** Writes records that could not be handled to another topic, with their key, value and headers, and with what happened. */
+/** Writes records that could not be handled to another topic, with their key, value and headers, and the error context. */
 export class DeadLetters {
   private readonly place: DeadLetterPlace
   private readonly producer: Producer

@@ -20,13 +20,13 @@ export interface RunPlace<K, V> {
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
   readonly fail: (error: unknown) => void
-  /** Closes the consumer. Rejects with the error that ended it. */
+  /** Closes the consumer. Rejects with the error that stopped it. */
   readonly close: () => Promise<void>
 }
 
 const RETRY_DEFAULTS = { attempts: 5, delayMs: 1_000, maxDelayMs: 60_000 }
 
-/** Calls a handler for the tasks of a reading, several at a time, until the consumer ends; see `GroupConsumer.run`. */
+/** Calls a handler for the tasks of a reading, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
   place: RunPlace<K, V>,
   { concurrency = 1, orderBy = 'partition', retry = { attempts: 1 }, deadLetter: topic }: RunOptions,
@@ -48,7 +48,7 @@ export async function runHandler<K, V>(
     if (failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     if (deadLetters === null) throw error
-    // The failure may come from the shutdown. The record comes again at the next start.
+    // The failure may be caused by the shutdown. The record comes again at the next start.
     if (signal.aborted) return 0
     await deadLetters.write(records[0] as ConsumedRecord, { error, attempts: failures + 1 })
     return null
@@ -90,7 +90,7 @@ export async function runHandler<K, V>(
   }
 }
 
-/** A handler of raw records: it decodes them for the program's handler, in a span where traces are wanted, and reports each attempt. */
+/** A handler of raw records: it decodes them for the program's handler, in a span if tracing is enabled, and reports each attempt. */
 function observedHandler<K, V>(
   { cluster, group, decoder }: RunPlace<K, V>,
   handler: RecordHandler<K, V>,

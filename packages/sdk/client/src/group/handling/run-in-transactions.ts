@@ -28,12 +28,12 @@ export interface TransactionPlace<K, V> {
 }
 
 const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
-/** A transaction takes batches that wait for so long after its start. */
+/** A transaction accepts further buffered batches for this long after its start. */
 const JOIN_MS = 100
-/** After an abort, each batch has its own transaction for so long, so that one that fails again and again does not take the others with it. */
+/** After an abort, each batch gets its own transaction for this long, so that one that keeps failing does not abort the others. */
 const ALONE_MS = 10_000
 
-/** Handles batches in transactions. After a temporary error, or when the group has given partitions away, the records since the last commit come again. */
+/** Handles batches in transactions. After a temporary error, or when partitions are revoked, the records since the last commit come again. */
 export async function handleInTransactions<K, V, OutK, OutV>(
   { world, loop, batches, progress, signal }: TransactionPlace<K, V>,
   producer: Producer<OutK, OutV>,
@@ -41,7 +41,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
 ): Promise<void> {
   let failures = 0
   let failedAt = Number.NEGATIVE_INFINITY
-  // By partition, because batches of others come between two attempts.
+  // By partition, because batches of other partitions come between two attempts.
   const attempts = new WeakMap<Ownership, Map<number, number>>()
   for await (const first of batches) {
     const begun: (readonly [Ownership, number])[] = []
@@ -69,7 +69,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
         await settled(producer, error, { world, signal })
         continue
       }
-      // Also if the transaction could not begin.
+      // Even if the transaction could not begin.
       progress.aborted()
       if (!isPassing(error) && begun.every(([owner]) => owner.isHeld)) throw error
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
@@ -77,14 +77,14 @@ export async function handleInTransactions<K, V, OutK, OutV>(
   }
 }
 
-/** Whether the coordinator has not told whether it has committed the transaction. */
+/** Whether the outcome of the commit is unknown. */
 function isUndecided(error: unknown): error is Error {
   return (error as { readonly maybeCommitted?: boolean } | null)?.maybeCommitted === true
 }
 
 /**
- * Asks until the coordinator tells what has become of the last transaction. The producer passes that on to the consumer, whose records come again if it was
- * aborted. Rejects with `undecided` when nobody will know it: the consumer or the producer was closed, or another one has the transactional id.
+ * Retries until the coordinator reports the outcome of the last transaction. The producer passes it to the consumer, whose records are redelivered if it was
+ * aborted. Rejects with `undecided` if the outcome cannot be determined: the consumer or the producer was closed, or the producer was fenced.
  */
 async function settled<K, V>(
   producer: Producer<K, V>,
@@ -93,20 +93,20 @@ async function settled<K, V>(
 ): Promise<void> {
   for (let failures = 0; !signal.aborted; failures++)
     try {
-      // Each transaction settles the one before it first.
+      // Each transaction resolves the previous one first.
       return await producer.transaction(() => undefined)
     } catch (error) {
-      // The answer that the cluster has aborted the transaction is such an error, too.
+      // An abort by the cluster is also reported as such an error.
       if (!isRetriable(error) && !(error instanceof TimeoutError)) throw undecided
       await sleep(world, backoff({ ...RETRY, world }, failures), signal)
     }
   throw undecided
 }
 
-/** Whether the transaction was aborted for a reason that the next one need not have. */
+/** Whether the transaction was aborted for a reason that may not affect the next one. */
 function isPassing(error: unknown): boolean {
   if (isRetriable(error)) return true
   const reaction = error instanceof KafkaError ? reactionTo(error.code) : null
-  // The group has given partitions to other members, or will do so.
+  // The group has assigned partitions to other members, or will do so.
   return reaction === 'join' || reaction === 'rebalance'
 }

@@ -5,7 +5,7 @@ import type { AssignmentTarget, PartitionsChange } from './membership.ts'
 export interface PartitionReading {
   /** Resolves once the partitions are read from the group's committed offsets. */
   start(partitions: readonly TopicPartition[]): Promise<void>
-  /** Hands out no more records, waits for those that are being handled, and commits them. */
+  /** Stops dispatching records, waits for those in progress, and commits them. */
   stop(partitions: readonly TopicPartition[]): Promise<void>
   /** Stops at once and commits nothing. */
   drop(partitions: readonly TopicPartition[]): void
@@ -16,20 +16,20 @@ export interface ReconcilerPlace {
   readonly signal: AbortSignal
   /** Never throws. */
   readonly onRebalance: (change: PartitionsChange) => void
-  /** The owned partitions have changed; `isSettled` when they are what the group gave. */
+  /** The owned partitions have changed; `isSettled` when they match the group's assignment. */
   readonly changed: (isSettled: boolean) => void
   readonly fail: (error: Error) => void
 }
 
 /**
- * Brings the partitions that a member reads in line with those that the group gives it: it gives partitions up before it begins others. A newer
+ * Reconciles the partitions that a member owns with its assignment: it revokes partitions before it starts new ones. A newer
  * assignment that arrives meanwhile replaces the target.
  */
 export class AssignmentReconciler implements AssignmentTarget {
   private readonly place: ReconcilerPlace
   private readonly held = new Map<string, TopicPartition>()
   private target: ReadonlyMap<string, TopicPartition> = new Map()
-  /** Raised when everything is lost: what began before no longer counts. */
+  /** Incremented when all partitions are lost, which invalidates the steps in progress. */
   private life = 0
   private running = false
   /** An assignment has arrived since the last step began. */
@@ -43,7 +43,7 @@ export class AssignmentReconciler implements AssignmentTarget {
     return [...this.held.values()]
   }
 
-  /** Returns a function that is true until everything is lost. */
+  /** Returns a function that is true until all partitions are lost. */
   lease(): () => boolean {
     const { life } = this
     return () => life === this.life

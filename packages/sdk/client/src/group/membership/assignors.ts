@@ -3,20 +3,20 @@ import type { Subscription } from './subscription-messages.ts'
 
 export interface AssignorMember extends Subscription {
   readonly memberId: string
-  /** Static members keep their place when they restart. */
+  /** Static members keep their position when they restart. */
   readonly instanceId: string | null
 }
 
 /** Partitions by member id. */
 export type Assignments = Map<string, TopicPartition[]>
 export type AssignorName = 'cooperative-sticky' | 'range'
-/** What it costs a member to take over a partition. From 1 on it gets the partition only if nobody has it. */
+/** The cost for a member to take over a partition. At 1 or more it gets the partition only if it is unowned. */
 export type CostOf = (partition: TopicPartition, member: AssignorMember, all: readonly AssignorMember[]) => number
 /** The partitions of a topic, in order. */
 type PartitionsOf = (topic: string) => readonly number[]
 type Assignor = (members: readonly AssignorMember[], partitionsOf: PartitionsOf, costOf?: CostOf) => Assignments
 
-/** How the leader of a classic group divides the partitions. */
+/** How the leader of a classic group assigns the partitions. */
 export const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = {
   range: assignRange,
   'cooperative-sticky': assignCooperatively,
@@ -24,7 +24,7 @@ export const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = {
 
 /**
  * Gives each member of a topic a range of consecutive partitions; the first members get one more where the number does not divide evenly. Topics
- * with the same members and numbers of partitions are divided alike.
+ * with the same members and numbers of partitions are assigned identically.
  */
 function assignRange(members: readonly AssignorMember[], partitionsOf: PartitionsOf): Assignments {
   const assignments: Assignments = new Map(members.map(({ memberId }) => [memberId, []]))
@@ -42,8 +42,8 @@ function assignRange(members: readonly AssignorMember[], partitionsOf: Partition
 }
 
 /**
- * Balances the numbers of partitions and moves as few as possible. A partition that another member still owns is given to nobody yet: its owner
- * gives it up first, and the group assigns it in the next generation.
+ * Balances the partition counts and moves as few partitions as possible. A partition that another member still owns is not assigned yet: its owner
+ * revokes it first, and the group assigns it in the next generation.
  */
 function assignCooperatively(
   members: readonly AssignorMember[],
@@ -94,7 +94,7 @@ function assignSticky(
 
 /** A member that can read a partition. */
 interface Taker {
-  /** Those that it has. */
+  /** The partitions that it has. */
   readonly partitions: TopicPartition[]
   readonly cost: number
 }
@@ -116,8 +116,8 @@ function moveOne(assignments: Assignments, takersOf: (partition: TopicPartition)
 }
 
 /**
- * Who owns which partition now, also if the member no longer subscribes to the topic: it has yet to give the partition up. Of two members that claim one, the
- * one of the later generation has it.
+ * The current owner of each partition, even if the member no longer subscribes to the topic: it has yet to revoke the partition. If two members claim one, the
+ * one with the later generation wins.
  */
 function ownersOf(members: readonly AssignorMember[]): ReadonlyMap<string, string> {
   const owners = new Map<string, string>()
@@ -133,7 +133,7 @@ function leastLoaded(takers: readonly Taker[]): Taker | undefined {
   return least
 }
 
-/** The members that read each topic. Topics and members are in order. */
+/** The members that read each topic. Topics and members are sorted. */
 function subscribersOf(members: readonly AssignorMember[]): ReadonlyMap<string, readonly AssignorMember[]> {
   const topics = new Set(members.flatMap((member) => member.topics))
   const subscribers = new Map<string, AssignorMember[]>([...topics].toSorted().map((topic) => [topic, []]))

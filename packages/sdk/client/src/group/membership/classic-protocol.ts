@@ -28,29 +28,29 @@ const NO_GENERATION = -1
 const RETRY_MS = 500
 
 export interface ClassicPlace extends MembershipPlace {
-  /** For requests that wait for other members: what is sent behind them on a connection waits, too. */
+  /** For requests that wait for other members, and so block later requests on their connection. */
   readonly waiting: Pick<Coordinators, 'send'>
   /** Default: the partitions of topics. */
   readonly work?: SharedWork
 }
 
-/** What the members of a group divide among themselves: something with a name that has numbered parts, as topics have partitions. */
+/** What a group assigns to its members: named resources with numbered parts, like topics with partitions. */
 export interface SharedWork {
   readonly protocolType: string
-  /** Learns which parts there are. `owned` are those that members have now. */
+  /** Refreshes the list of parts. `owned` are those that members currently own. */
   refresh(names: readonly string[], owned?: readonly TopicPartition[]): Promise<void>
-  /** Whether the parts are unknown, or were learned long ago. */
+  /** Whether the list of parts is unknown or stale. */
   isOld(name: string): boolean
-  /** In order. */
+  /** Sorted. */
   partsOf(name: string): readonly number[]
   readonly costOf: CostOf
-  /** What this member tells the leader. */
+  /** The user data that this member sends to the leader. */
   memberData(): Uint8Array | null
-  /** What the leader tells all members. */
+  /** The user data that the leader sends to all members. */
   groupData(members: readonly AssignorMember[], assignments: Assignments): Uint8Array | null
-  /** Called with what the leader has told, before the new parts are taken. */
+  /** Called with the leader's user data, before the new parts are started. */
   assigned(groupData: Uint8Array | null): void
-  /** The group did not know this member any more. */
+  /** The group no longer knows this member. */
   lost(): void
 }
 
@@ -66,30 +66,30 @@ export type ClassicRules = Pick<
 >
 
 /**
- * A member of a classic group, in which a member, the leader, assigns the partitions. With the cooperative assignor a member goes on reading while
- * the group rebalances, and joins again after it has given partitions up.
+ * A member of a classic group, in which a member, the leader, assigns the partitions. With the cooperative assignor a member keeps consuming while
+ * the group rebalances, and rejoins after it has revoked partitions.
  */
 export class ClassicMember implements Membership {
   private readonly place: ClassicPlace
   private readonly rules: ClassicRules
   private readonly work: SharedWork
   private readonly wakeUp: WakeUp
-  /** For so long the group keeps a silent member, also if it rebalances. */
+  /** How long the group keeps a member that sends no heartbeats, even during a rebalance. */
   private readonly sessionMs: number
   private readonly heartbeatMs: number
   private topics: readonly string[]
   private memberId = ''
   private generation = NO_GENERATION
   private mustJoin = true
-  /** Whether the group has ever accepted this member. Before, an error is probably a mistake in the program, and ends the consumer. */
+  /** Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the consumer. */
   private hasJoined = false
-  /** Why this member joins again, for the logs of the brokers (KIP-800); null when the group asked for it. */
+  /** Why this member rejoins, for the broker logs (KIP-800); null if the group requested it. */
   private reason: string | null = null
-  /** What this member has divided as the leader: the group rebalances when the numbers of partitions change. Null for the other members. */
+  /** What this member assigned as the leader: the group rebalances when partition counts change. Null for the other members. */
   private divided: DividedTopics | null = null
   private readonly subscriptions: Subscriptions
   private loop: Promise<void> = Promise.resolve()
-  /** Settles when the group has answered to a request for an id. */
+  /** Settles when the group has responded to the request for a member id. */
   private idRequest: Promise<unknown> = Promise.resolve()
 
   constructor(place: ClassicPlace, rules: ClassicRules, topics: readonly string[]) {
@@ -113,12 +113,12 @@ export class ClassicMember implements Membership {
 
   subscribe(topics: readonly string[]): void {
     this.topics = topics
-    this.joinAgain('the member subscribed to other topics')
+    this.joinAgain('the subscription changed')
   }
 
-  /** Partitions that were given up can be assigned only in another generation. */
+  /** Revoked partitions can be assigned only in the next generation. */
   changed(isSettled: boolean): void {
-    if (!isSettled) this.joinAgain('the member gave partitions up')
+    if (!isSettled) this.joinAgain('the member revoked partitions')
   }
 
   fenced(): void {
@@ -126,7 +126,7 @@ export class ClassicMember implements Membership {
     this.work.lost()
     this.memberId = ''
     this.generation = NO_GENERATION
-    this.joinAgain('the group did not know the member any more')
+    this.joinAgain('the group no longer knew the member')
   }
 
   leave(): Promise<void> {
@@ -136,7 +136,7 @@ export class ClassicMember implements Membership {
   private async leaveGroup(signal: AbortSignal): Promise<void> {
     await this.loop
     await this.idRequest
-    // A static member keeps its partitions until its session ends.
+    // A static member keeps its partitions until its session expires.
     if (this.memberId === '' || this.rules.instanceId !== null) return
     const { group: groupId } = this.rules
     const { memberId } = this
@@ -190,7 +190,7 @@ export class ClassicMember implements Membership {
     return { errorCode, sentMs }
   }
 
-  /** A member reads on while it waits for the others, so it has to know that the group still has it. Never rejects. */
+  /** A member keeps consuming while it waits for the others, so it must confirm that it is still in the group. Never rejects. */
   private async beatUntil(joined: AbortSignal): Promise<void> {
     const { cluster, target, session } = this.place
     for (;;) {
@@ -201,7 +201,7 @@ export class ClassicMember implements Membership {
     }
   }
 
-  /** The leader finds new partitions, and topics that did not exist before. What it learns now counts at the next heartbeat. */
+  /** The leader discovers new partitions and topics. The result takes effect at the next heartbeat. */
   private lookForPartitions({ topics, partitions }: DividedTopics): void {
     if (partitions !== this.partitionsOf(topics))
       return this.joinAgain('the number of partitions of a topic has changed')
@@ -213,9 +213,9 @@ export class ClassicMember implements Membership {
     this.mustJoin = false
     const { target } = this.place
     const { assignor } = this.rules
-    // The range assignor does not know who owns what, so everybody gives up everything first.
+    // The range assignor is eager: every member revokes all its partitions first.
     if (assignor === 'range' && target.owned.length > 0) return target.assign([])
-    // The leader may give others at once what this member does not name as its own.
+    // The leader may immediately reassign what this member does not list as owned.
     target.beginNoMore()
     const waiting = new AbortController()
     void this.beatUntil(waiting.signal)
@@ -239,7 +239,7 @@ export class ClassicMember implements Membership {
     }
   }
 
-  /** Whether an error means that this member has to join again, which it then does. Throws the other errors. */
+  /** Whether an error requires this member to rejoin, which it then does. Throws other errors. */
   private joinsAgainAfter(errorCode: number): boolean {
     if (reactionTo(errorCode) === 'join') this.fenced()
     else if (JOINS_AGAIN.has(errorCode)) this.mustJoin = true
@@ -269,7 +269,7 @@ export class ClassicMember implements Membership {
     const rules = { timeoutMs: rebalanceTimeoutMs + answerMs(this.place.cluster), signal }
     const isNew = this.memberId === '' && instanceId === null
     if (!isNew) return waiting.send(groupId, JoinGroupApi, request, rules)
-    // A new member first gets its id, at once. It needs the id to leave, also if it closes before the answer: the group would wait for it.
+    // A new member gets its id first. It needs the id to leave, even if it closes before the response: otherwise the group would wait for it.
     const sent = (answer: Promise<JoinGroupResponse>): void => {
       const learn = ({ memberId }: JoinGroupResponse): void => void (this.memberId = memberId)
       this.idRequest = answer.then(learn, () => undefined)
@@ -300,7 +300,7 @@ export class ClassicMember implements Membership {
     })
   }
 
-  /** What the leader does: it gives the partitions of all topics to the members. One that has restarted as a static member keeps the present assignment. */
+  /** The leader assigns the partitions of all topics to the members. A leader that has restarted as a static member keeps the current assignment. */
   private async divide({
     members,
     skipAssignment,
@@ -323,7 +323,7 @@ export class ClassicMember implements Membership {
   }
 
   /**
-   * A text that changes with the partitions of these topics. The number and the last one of each are enough: partitions are numbered from 0 on without gaps, apart
+   * A fingerprint of the partitions of these topics. The count and the last one of each are enough: partitions are numbered from 0 on without gaps, apart
    * from some that only their members know.
    */
   private partitionsOf(topics: readonly string[]): string {

@@ -16,13 +16,13 @@ import { answerMs, type AssignmentTarget, type MemberIdentity, type Membership }
 import type { Session } from './session.ts'
 import { WakeUp } from './wake-up.ts'
 
-/** Member epochs with a meaning of their own. */
+/** Special member epochs. */
 const JOIN = 0
 const LEAVE = -1
 const LEAVE_FOR_A_WHILE = -2
-/** The broker does not tell the length of a session, which is at least this, and several heartbeats. */
+/** The broker does not report the session timeout, which is at least this long, and at least several heartbeat intervals. */
 const SHORTEST_SESSION_MS = 6_000
-/** Before the first answer tells the interval. */
+/** Used until the first response reports the interval. */
 const FIRST_INTERVAL_MS = 1_000
 
 type AssignedById = readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
@@ -35,24 +35,24 @@ export interface MembershipPlace {
   readonly session: Pick<Session, 'look' | 'confirmed'>
 }
 
-/** A member of a group in which the coordinator assigns the partitions (KIP-848). Everything travels in heartbeats. */
+/** A member of a group in which the coordinator assigns the partitions (KIP-848). It uses only heartbeat requests. */
 export class ConsumerProtocolMember implements Membership {
   private readonly place: MembershipPlace
   private readonly rules: GroupRules
   private readonly memberId: string
   private readonly wakeUp: WakeUp
   private epoch = JOIN
-  /** Whether the group has ever accepted this member. Before, an error is probably a mistake in the program, and ends the consumer. */
+  /** Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the consumer. */
   private hasJoined = false
   private topics: readonly string[]
-  /** What the last heartbeat told the coordinator, as text. */
+  /** The content of the last heartbeat, as a string. */
   private told = { topics: '', owned: '' }
   private isAnswered = false
-  /** Requests to join after which the group may have this member, although no answer says so. */
+  /** Join requests that may have added this member to the group, although no response confirms it. */
   private openJoins = 0
-  /** The code of the last warning that told the program why this member cannot join. */
+  /** The code of the last warning about why this member cannot join. */
   private warned = ''
-  /** An assignment that names a topic which this client does not know yet: the coordinator tells it only once. */
+  /** An assignment that names a topic which this client does not know yet: the coordinator sends it only once. */
   private unnamed: AssignedById | null = null
   /** Of the topics that were assigned, which may have been deleted since. */
   private readonly topicIds = new Map<string, string>()
@@ -79,7 +79,7 @@ export class ConsumerProtocolMember implements Membership {
     this.wakeUp.ring()
   }
 
-  /** The owned partitions have changed. The coordinator waits to hear it before it gives them to others. */
+  /** The owned partitions have changed. The coordinator waits for this acknowledgement before it reassigns them. */
   changed(): void {
     this.wakeUp.ring()
   }
@@ -137,15 +137,15 @@ export class ConsumerProtocolMember implements Membership {
     return this.unnamed === null ? heartbeatIntervalMs : Math.min(FIRST_INTERVAL_MS, heartbeatIntervalMs)
   }
 
-  /** The session of a process that was killed ends soon. But if another member has the same id, this one waits for as long as that one runs. */
+  /** The session of a killed process expires soon. But if a running member has the same id, this one waits for as long as that one runs. */
   private waitForInstanceId(): number {
-    const problem = `another member with the instanceId "${this.rules.instanceId}" has not left. This consumer gets no partitions until that one leaves or its session ends. Give each running consumer its own instanceId.`
+    const problem = `another member with the instanceId "${this.rules.instanceId}" has not left. This consumer gets no partitions until that one leaves or its session expires. Give each running consumer its own instanceId.`
     return this.waitWithWarning('MILLRACE_INSTANCE_ID_IN_USE', problem)
   }
 
-  /** A classic group that the coordinator cannot convert takes this member when its others have left. */
+  /** A classic group that the coordinator cannot convert accepts this member when its other members have left. */
   private waitForGroup({ errorMessage }: ConsumerGroupHeartbeatResponse): number {
-    const problem = `it takes no member with the protocol of KIP-848 now (${errorMessage ?? 'it is of another type'}). This consumer gets no partitions until the other members have left. Use protocol: 'classic', or another group.`
+    const problem = `it does not currently accept members with the KIP-848 protocol (${errorMessage ?? 'it is of another type'}). This consumer gets no partitions until the other members have left. Use protocol: 'classic', or another group.`
     return this.waitWithWarning('MILLRACE_GROUP_REFUSES', problem)
   }
 
@@ -171,13 +171,13 @@ export class ConsumerProtocolMember implements Membership {
   private async joining(answer: Promise<ConsumerGroupHeartbeatResponse>): Promise<void> {
     this.openJoins++
     const errorCode = await answer.then((response) => response.errorCode).catch(() => null)
-    // The other errors of a coordinator can come after it has written the new member.
+    // The coordinator can return its other errors after it has persisted the new member.
     if (errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) this.openJoins--
   }
 
   /**
-   * Has only what has changed, but everything where the last answer is missing: it may have told an assignment, which the coordinator repeats only for
-   * a complete request.
+   * Contains only what has changed, but everything if the last response was lost: it may have carried an assignment, which the coordinator resends only for
+   * a full request.
    */
   private request(epoch: number): ConsumerGroupHeartbeatRequest {
     const { group: groupId, instanceId, rebalanceTimeoutMs } = this.rules
@@ -209,14 +209,14 @@ export class ConsumerProtocolMember implements Membership {
   }
 
   /**
-   * Assignments name topics by id. The coordinator may know a topic, or its successor of the same name, before this client does: its partitions follow, and
+   * Assignments identify topics by id. The coordinator may know a new or recreated topic before this client does: its partitions are added later, and
    * the others are read meanwhile.
    */
   private async take(assigned: AssignedById): Promise<void> {
     const { cluster, target } = this.place
     let names = this.namesById()
     if (assigned.some(({ topicId }) => !names.has(topicId))) {
-      // A topic that this client may not see is not an error of the others.
+      // An authorization failure for one topic does not affect the others.
       await cluster.update(this.topics)
       if (this.epoch === JOIN) return
       names = this.namesById()
@@ -230,7 +230,7 @@ export class ConsumerProtocolMember implements Membership {
     this.unnamed = known.length < assigned.length ? assigned : null
   }
 
-  /** Also of topics that a broker does not know for a moment. */
+  /** Includes topics that are temporarily unknown to a broker. */
   private namesById(): ReadonlyMap<string, string> {
     const { cluster } = this.place
     const present = this.topics.map((topic) => [cluster.known(topic)?.topicId ?? '', topic] as const)

@@ -1,31 +1,31 @@
 import type { ClientTimer, ClientWorld } from '../../world.ts'
 
-/** The part of the session after which a silent member gives up, so that it has ended when others begin. */
+/** The fraction of the session timeout after which an unconfirmed member gives up, so that it has stopped before others take over. */
 const PATIENCE = 0.6
 const LOOKS = 20
-/** So many in a session that an answer may come late, or not at all. */
+/** Enough heartbeats per session that a response may be late or lost. */
 const HEARTBEATS = 10
-/** Heartbeats without an answer. More of them would tell nothing new. */
+/** The limit of heartbeats in flight. More would add no information. */
 const MAX_OPEN = 5
 
 export interface WatchedMember {
   readonly sessionTimeoutMs: number
   /** Sends a heartbeat, and calls `confirmed` when the coordinator knows the member. */
   readonly heartbeat: () => Promise<unknown>
-  /** The coordinator has been silent for too long: the member has to give up what it has. */
+  /** The coordinator has been unresponsive for too long: the member must drop its assignment. */
   readonly expired: () => void
-  /** Its wall clock is used, because others stop while the machine is suspended. */
+  /** Its wall clock is used, because monotonic clocks stop while the machine is suspended. */
   readonly world: Pick<ClientWorld, 'wallMs' | 'every' | 'afterReading'>
 }
 
 /**
- * Notices that the coordinator has not answered for long, also when this machine was suspended. Its heartbeats do not wait for each other, nor for the member,
+ * Detects that the coordinator has not responded for too long, even if this machine was suspended. Its heartbeats do not wait for each other, nor for the member,
  * whose own requests may wait for other members: on a busy machine an answer can take seconds.
  */
 export class HeartbeatWatch {
   private readonly member: WatchedMember
   private readonly timers: readonly ClientTimer[]
-  /** When the last request was sent that the coordinator has answered. Null before the first one, and when the member has given up. */
+  /** The send time of the last request that the coordinator responded to. Null before the first one, and after the member has given up. */
   private confirmedMs: number | null = null
   private open = 0
 
@@ -38,29 +38,29 @@ export class HeartbeatWatch {
     ]
   }
 
-  /** Returns the present time, for `confirmed`. */
+  /** Returns the current time, for `confirmed`. */
   look(): number {
     return this.member.world.wallMs()
   }
 
-  /** The coordinator knows this member, as it answered to a request of this time. */
+  /** The coordinator has confirmed this member in response to a request sent at this time. */
   confirmed(sentMs: number): void {
     this.confirmedMs = Math.max(this.confirmedMs ?? sentMs, sentMs)
   }
 
-  /** The member has lost its parts, and begins anew. */
+  /** The member has lost its parts, and starts over. */
   forget(): void {
     this.confirmedMs = null
   }
 
-  /** Ends the member if it was not confirmed for too long. */
+  /** Expires the member if it was not confirmed for too long. */
   check(): void {
     if (this.silentMs <= this.member.sessionTimeoutMs * PATIENCE) return
     this.forget()
     this.member.expired()
   }
 
-  /** Ends the member if others may have its work already. After a standstill other code runs before the timers of the watch. */
+  /** Expires the member if others may already own its work. After a process pause, other code runs before the watch's timers. */
   checkSession(): void {
     if (this.silentMs >= this.member.sessionTimeoutMs) this.check()
   }
@@ -78,7 +78,7 @@ export class HeartbeatWatch {
     return nowMs - this.confirmedMs
   }
 
-  /** After a busy stretch the timers come first, so what has arrived meanwhile is read before the member gives up. Later than that others may have its work. */
+  /** After a busy period timers fire first, so pending input is read before the member gives up. Any later, others may own its work. */
   private watch(): void {
     this.checkSession()
     this.member.world.afterReading(() => this.check())
@@ -87,7 +87,7 @@ export class HeartbeatWatch {
   private async ask(): Promise<void> {
     if (this.open === MAX_OPEN) return
     this.open++
-    // An error tells as little as no answer.
+    // An error is treated like a missing response.
     await this.member.heartbeat().catch(() => undefined)
     this.open--
   }

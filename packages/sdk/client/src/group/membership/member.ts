@@ -26,7 +26,7 @@ export interface MemberPlace {
   readonly fail: (error: Error) => void
 }
 
-/** This consumer as a member of its group, in the protocol that the broker serves. */
+/** This consumer as a member of its group, in the protocol that the broker supports. */
 export class Member {
   private readonly place: MemberPlace
   private readonly rules: GroupRules
@@ -48,7 +48,7 @@ export class Member {
     })
   }
 
-  /** How a commit names this member now. */
+  /** The member's current identity for commits. */
   get committer(): Committer {
     const { instanceId } = this.rules
     return { memberId: '', epoch: -1, ...this.membership?.identity, instanceId }
@@ -58,7 +58,7 @@ export class Member {
     return this.reconciler.owned
   }
 
-  /** Null while the session lasts, otherwise a promise of the time when the coordinator has answered again. */
+  /** Null while the session is known to be valid, otherwise a promise that resolves when the coordinator has responded. */
   doubtAt(wallMs: number): Promise<void> | null {
     return this.session === null ? null : this.session.doubtAt(wallMs)
   }
@@ -66,7 +66,7 @@ export class Member {
   async join(topics: readonly string[]): Promise<void> {
     this.topics = topics
     const { protocol, group } = this.rules
-    // Asked also if `protocol` is given: a consumer that cannot reach its coordinator at the start fails, whereas a running member waits.
+    // Queried even if `protocol` is set: a consumer that cannot reach its coordinator at the start fails, whereas a running member waits.
     const isServed = await this.place.coordinators.askOne(group, async (connection) =>
       connection.supports(ConsumerGroupHeartbeatApi),
     )
@@ -83,7 +83,7 @@ export class Member {
     this.membership?.fenced()
   }
 
-  /** The program has given up all partitions, so that there is nothing left to lose. */
+  /** The program has released all partitions, so that there is nothing left to lose. */
   handedOver(): void {
     this.hasHandedOver = true
   }
@@ -105,7 +105,7 @@ export class Member {
   }
 
   private failed(error: Error): void {
-    // Older brokers know the request of the newer protocol, but serve it only where an operator has switched it on.
+    // Older brokers advertise the newer protocol's API, but serve it only if an operator has enabled it.
     const isUnsupported = error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
     if (isUnsupported && this.rules.protocol === 'auto' && this.membership instanceof ConsumerProtocolMember)
       return this.begin(true)

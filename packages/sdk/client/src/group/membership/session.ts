@@ -3,20 +3,20 @@ import type { ClientTimer, ClientWorld } from '../../world.ts'
 const LOOK_MS = 500
 
 /**
- * The time for which a member certainly has its partitions. After it, the group may have given them to others: this process stood still, or it does not reach
- * the coordinator. It uses the wall clock, because others stop while the machine is suspended.
+ * The period in which a member is certain to own its partitions. After it, the group may have reassigned them: this process was paused, or it cannot reach
+ * the coordinator. It uses the wall clock, because monotonic clocks stop while the machine is suspended.
  */
 export class Session {
   private readonly world: Pick<ClientWorld, 'wallMs' | 'every'>
   private readonly looking: ClientTimer
-  /** When the last request was sent that the coordinator has answered. */
+  /** The send time of the last request that the coordinator responded to. */
   private confirmedMs = Number.NEGATIVE_INFINITY
-  /** Endless before the first answer and after the end, because there is nothing to lose. */
+  /** Infinite before the first response and after the session has ended, because there is nothing to lose. */
   private lengthMs = Number.POSITIVE_INFINITY
   private current: PromiseWithResolvers<void> | null = null
   private isClosed = false
 
-  /** `closedInDoubt` is called if the signal is aborted while there is doubt, before that resolves. */
+  /** `closedInDoubt` is called if the signal is aborted while the session is in doubt, before `doubt` resolves. */
   constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>, closedInDoubt: () => void) {
     this.world = world
     this.looking = world.every(LOOK_MS, () => this.look()).unref()
@@ -30,14 +30,14 @@ export class Session {
     else signal.addEventListener('abort', close, { once: true })
   }
 
-  /** Null while the session lasts, otherwise a promise of the time when the coordinator has answered again. */
+  /** Null while the session is known to be valid, otherwise a promise that resolves when the coordinator has responded. */
   doubtAt(wallMs: number): Promise<void> | null {
     if (this.isClosed || (this.current === null && wallMs - this.confirmedMs <= this.lengthMs)) return null
     this.current ??= Promise.withResolvers()
     return this.current.promise
   }
 
-  /** Returns the present time, for `confirmed`. */
+  /** Returns the current time, for `confirmed`. */
   look(): number {
     const nowMs = this.world.wallMs()
     // The clock was set back.
@@ -45,7 +45,7 @@ export class Session {
     return nowMs
   }
 
-  /** The coordinator has answered a request of this time, and keeps a silent member for `lengthMs`. */
+  /** The coordinator has responded to a request sent at this time; the session timeout is `lengthMs`. */
   confirmed(sentMs: number, lengthMs: number): void {
     this.confirmedMs = Math.max(this.confirmedMs, sentMs)
     this.lengthMs = lengthMs

@@ -1,18 +1,18 @@
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
 import { sleep } from '../../world.ts'
 
-/** New topics are looked for so often, because people wait for the first records of a topic that they have just created. */
+/** The interval of topic discovery. It is short, because users wait for the first records of a topic that they have just created. */
 const LOOK_MS = 2_000
-/** Where there are so many topics that their list takes long, it is asked for less often. */
+/** If there are so many topics that listing them is slow, they are listed less often. */
 const SHARE_OF_TIME = 50
 
 /** The names of the topics that a group reads: those that were given, and those that match a pattern now. */
 export class SubscribedTopics {
   private readonly cluster: Cluster
   private readonly given: readonly (string | RegExp)[]
-  /** The topics that match a pattern, and since when the brokers do not list them any more; null while they do. */
+  /** The topics that match a pattern, and since when the brokers have stopped listing them; null while they do. */
   private readonly matching = new Map<string, number | null>()
-  /** How long the last list has taken. */
+  /** How long the last listing took. */
   private lastMs = 0
 
   constructor(cluster: Cluster, given: readonly (string | RegExp)[]) {
@@ -25,21 +25,21 @@ export class SubscribedTopics {
     return this.given.some((topic) => topic instanceof RegExp)
   }
 
-  /** When to look for new topics again, after a list has taken this long. A single one that was slow has waited for a broker. */
+  /** When to look for new topics again after a listing took this long. A single slow one was just waiting for a broker. */
   pauseAfter(tookMs: number): number {
     const usualMs = Math.min(tookMs, this.lastMs)
     this.lastMs = tookMs
     return Math.min(this.cluster.options.metadataMaxAgeMs, Math.max(LOOK_MS, SHARE_OF_TIME * usualMs))
   }
 
-  /** Sorted. Internal topics are read only by their names. Rejects when no broker answers. */
+  /** Sorted. Internal topics never match a pattern. Rejects when no broker answers. */
   async names(): Promise<readonly string[]> {
     const names = this.given.filter((topic) => typeof topic === 'string')
     if (this.hasPattern) await this.updateMatching()
     return [...new Set([...names, ...this.matching.keys()])].toSorted()
   }
 
-  /** Looks for new topics until the signal is aborted, and tells when the names are others than before. */
+  /** Looks for new topics until the signal is aborted, and reports when the names change. */
   async follow(
     first: readonly string[],
     signal: AbortSignal,
@@ -58,7 +58,7 @@ export class SubscribedTopics {
     }
   }
 
-  /** The broker that answers may not have heard of a topic that others know, so one that is missing stays for a while. */
+  /** The responding broker may have stale metadata, so a missing topic is kept for a while. */
   private async updateMatching(): Promise<void> {
     const now = this.cluster.world.now()
     const listed = new Set<string>()

@@ -18,7 +18,7 @@ export const CONSUMER_PROTOCOL = 'consumer'
 
 const ofTopic = struct({ topic: string, partitions: array(int32) })
 
-/** What a classic member tells the leader of its group. Version 1 has the owned partitions, 2 their generation. */
+/** The subscription that a classic member sends to the leader of its group. Version 1 has the owned partitions, 2 their generation. */
 const SubscriptionMessage = message({
   name: 'ConsumerProtocolSubscription',
   versions: [0, 2],
@@ -41,7 +41,7 @@ export interface Subscription {
   readonly owned: readonly TopicPartition[]
   /** The generation in which the partitions were assigned; -1 when unknown. */
   readonly generation: number
-  /** What a program adds for the leader. */
+  /** User data for the leader. */
   readonly userData?: Uint8Array | null
 }
 
@@ -57,7 +57,7 @@ export function decodeSubscription(bytes: Uint8Array): Subscription {
 
 export interface Assignment {
   readonly partitions: readonly TopicPartition[]
-  /** What the program of the leader adds. */
+  /** User data from the leader. */
   readonly userData: Uint8Array | null
 }
 

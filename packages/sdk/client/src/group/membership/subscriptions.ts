@@ -3,14 +3,14 @@ import type { ClientWorld } from '../../world.ts'
 import type { AssignorMember } from './assignors.ts'
 import { decodeSubscription, type Subscription } from './subscription-messages.ts'
 
-/** What a member subscribes to whose subscription cannot be read. */
+/** The substitute for a subscription that cannot be decoded. */
 const NOTHING: Subscription = { topics: [], owned: [], generation: -1 }
 
-/** Reads what the members of a classic group have told their leader. A member that nobody understands gets nothing, and does not stop the others. */
+/** Decodes the subscriptions of a classic group's members. A member with an invalid one gets nothing, and does not block the others. */
 export class Subscriptions {
   private readonly world: Pick<ClientWorld, 'warn'>
   private readonly group: string
-  /** The members of the last generation whose subscriptions could not be read: the program was told of them. */
+  /** The members of the last generation whose subscriptions could not be decoded: a warning was already emitted for them. */
   private unreadable: ReadonlySet<string> = new Set()
 
   constructor(world: Pick<ClientWorld, 'warn'>, group: string) {
@@ -36,7 +36,7 @@ export class Subscriptions {
   private warn(memberId: string, { message }: Error): void {
     this.world.warn(
       'MILLRACE_UNREADABLE_SUBSCRIPTION',
-      `group ${this.group}: the subscription of the member ${memberId} cannot be read (${message}), so it gets no partitions. Check the program that runs this member.`,
+      `group ${this.group}: the subscription of member ${memberId} cannot be decoded (${message}), so it gets no partitions. Check the application that runs this member.`,
     )
   }
 }

@@ -4,19 +4,19 @@ import type { SharedWork } from './classic-protocol.ts'
 import { CONSUMER_PROTOCOL } from './subscription-messages.ts'
 
 interface Topic {
-  /** How many partitions the brokers have told of. */
+  /** The partition count that the brokers report. */
   known: number
-  /** Others that members read, or that the brokers have told of before. In order. */
+  /** Other partitions that members own, or that the brokers reported before. Sorted. */
   missing: readonly number[]
-  /** Since when there are any. */
+  /** Since when there have been such partitions. */
   missingSince: number | null
   /** Those that the brokers did not confirm in time. That members still own them no longer proves that they exist. */
   refuted: ReadonlySet<number>
 }
 
 /**
- * The partitions of topics, as the leader of a classic group divides them. A broker may not have heard of a topic, or of its last partitions, that members read
- * already: these keep them until the brokers have not known them for a while. What a member claims proves nothing about any other partition.
+ * The partitions of topics, as the leader of a classic group assigns them. A broker with stale metadata may not know a topic, or its last partitions, that members already
+ * read: they keep these until the brokers have not known them for a while. A member's claim proves nothing about any other partition.
  */
 export class TopicPartitions implements SharedWork {
   readonly protocolType = CONSUMER_PROTOCOL
@@ -35,7 +35,7 @@ export class TopicPartitions implements SharedWork {
       topic.refuted = new Set(claimed.filter((partition) => topic.refuted.has(partition)))
       topic.missing = [...new Set([...topic.missing, ...missing])].toSorted((a, b) => a - b)
     }
-    // A topic that this client may not see, but another member reads, gets no partitions from it.
+    // This client assigns no partitions of a topic that another member reads but that it is not authorized to describe.
     await this.cluster.update(topics)
   }
 

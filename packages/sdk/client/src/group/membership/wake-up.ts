@@ -10,7 +10,7 @@ export class WakeUp {
     this.world = world
   }
 
-  /** Ends the wait, or the next one where nobody waits. */
+  /** Interrupts the wait, or the next one if none is in progress. */
   ring(): void {
     if (this.waiting === null) this.isPending = true
     this.waiting?.abort()

@@ -9,7 +9,7 @@ import type { Member } from '../membership/member.ts'
 import type { GroupBeginning } from './group-beginning.ts'
 import type { GroupOffsets, OffsetInTopic } from './group-offsets.ts'
 
-/** The topic was deleted, or a broker has not heard of it yet. The offset stays open, in case the topic is still there. */
+/** The topic was deleted, or a broker does not know it yet. The offset stays pending, in case the topic still exists. */
 const IS_GONE: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
 const RETRY_MS = 100
 
@@ -27,9 +27,9 @@ export interface OpenOffset extends OffsetInTopic {
   readonly owner: Ownership
 }
 
-/** Commits offsets, one request after the other, so that an older one never overwrites a newer one. Each attempt derives them anew from the live leases. */
+/** Commits offsets, one request at a time, so that an older one never overwrites a newer one. Each attempt recomputes them from the live leases. */
 export class Committer {
-  /** Resolves when the commits that were begun have ended. */
+  /** Resolves when all started commits have completed. */
   ended: Promise<void> = Promise.resolve()
   private readonly parts: CommitterParts
 
@@ -37,7 +37,7 @@ export class Committer {
     this.parts = parts
   }
 
-  /** What is handled in these partitions and not committed. Where nothing is handled yet, that is the start position. */
+  /** The handled but uncommitted offsets of these partitions. If nothing is handled yet, that is the start position. */
   handledIn(owners: readonly Ownership[]): readonly OpenOffset[] {
     return owners
       .filter(({ lease, committed }) => lease.terms.search === null && lease.queue.handled !== committed)
@@ -49,18 +49,18 @@ export class Committer {
 
   /**
    * Resolves when all that was handled before the call is committed. Rejects with `KafkaError` when the group no longer knows this member: its
-   * partitions are read by others, from the last commit on.
+   * partitions are read by other members, starting at the last commit.
    */
   commit(owners: readonly Ownership[]): Promise<void> {
     return this.inOrder(() => this.handledIn(owners))
   }
 
-  /** Commits where the group begins, unless another commit comes first: what is handled after that may belong to a transaction. */
+  /** Commits the group's start offsets, unless another commit comes first: what is handled after that may belong to a transaction. */
   commitStarts(owners: readonly Ownership[]): Promise<void> {
     return this.inOrder(() => this.handledIn(owners.filter(({ mustCommitStart }) => mustCommitStart)))
   }
 
-  /** Commits these offsets, whatever was handled, unless their topics are created again meanwhile. */
+  /** Commits these offsets, regardless of what was handled, unless their topics are created again meanwhile. */
   commitOffsets(given: readonly (readonly [Ownership, NewOffset])[]): Promise<void> {
     const offsets = given.map(([owner, { offset, metadata }]) => ({
       open: { ...this.placeOf(owner), offset, ...(metadata === undefined ? {} : { metadata }) },
@@ -71,7 +71,7 @@ export class Committer {
     )
   }
 
-  /** Notes that the group has committed an offset. */
+  /** Records that the group has committed an offset. */
   committed(open: OpenOffset): void {
     if (!isOfPresentTopic(open)) return
     open.owner.committed = open.offset
@@ -95,7 +95,7 @@ export class Committer {
       let sent: readonly OpenOffset[] = []
       const attempt = (): readonly OffsetInTopic[] => {
         sent = derive()
-        // Until the answer has come.
+        // Until the response arrives.
         for (const { owner } of sent) owner.committed = UNCERTAIN
         return sent.map(withoutOwner)
       }
@@ -107,7 +107,7 @@ export class Committer {
         if (code === ErrorCode.NONE) this.committed(open)
         if (code === ErrorCode.NONE || IS_GONE.has(code)) continue
         const error = new KafkaError(code, whatOf(open))
-        // The group may have begun a generation of which this member hears in a moment. If it no longer knows the member, the next heartbeat tells that.
+        // The group may have started a generation that this member is about to learn of. If the member was removed, the next heartbeat reports that.
         const reaction = code === ErrorCode.ILLEGAL_GENERATION ? 'rebalance' : reactionTo(code)
         if (reaction === 'join' && open.owner.isHeld) member().fenced()
         if (reaction === 'rebalance') passing = error
@@ -121,7 +121,7 @@ export class Committer {
   }
 }
 
-/** An offset as programs may see it. */
+/** An offset in its public form. */
 export function withoutOwner(open: OpenOffset): OffsetInTopic {
   const { owner: _, ...offset } = open
   return offset
@@ -131,10 +131,10 @@ function isOfPresentTopic({ owner, topicId }: OpenOffset): boolean {
   return owner.lease.topicId === topicId
 }
 
-/** Others read on in a partition that is not held any more. The member may be in the group again, so that the coordinator would accept the old offset. */
+/** Other members consume a partition that is no longer owned. This member may have rejoined, in which case the coordinator would accept the stale offset. */
 function isAllowed(open: OpenOffset): boolean {
   if (open.owner.state !== 'lost') return open.owner.isHeld
-  throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, whatOf(open), 'the group has given the partition to another member')
+  throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, whatOf(open), 'the group has assigned the partition to another member')
 }
 
 function whatOf({ topic, partition }: OpenOffset): string {

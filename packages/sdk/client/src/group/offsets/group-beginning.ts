@@ -19,9 +19,9 @@ interface Beginning {
 }
 
 /**
- * Where a group begins in partitions for which it has committed nothing. With `latest` it begins at the end of those that were there when it began to read their
- * topic. The others are new, and are read from their first record: producers find new partitions sooner than a group does. Kafka's own consumers skip what is
- * written until then (KIP-1327).
+ * Where a group starts in partitions without a committed offset. With `latest` it starts at the end of those that existed when it began to read their
+ * topic. The others are new, and are read from their first record: producers discover new partitions sooner than a group does. Kafka's own consumers skip what is
+ * written in between (KIP-1327).
  */
 export class GroupBeginning {
   private readonly cluster: Cluster
@@ -29,9 +29,9 @@ export class GroupBeginning {
   private readonly rules: Pick<GroupRules, 'from' | 'topics'>
   /** By topic. Those that are missing were created after this member had begun. */
   private readonly beginnings = new Map<string, Beginning>()
-  /** When this member and the group began, in milliseconds since 1970. Noted only where topics can be added. */
+  /** When this member and the group began, in milliseconds since 1970. Recorded only if topics can be added. */
   private since = { member: Number.POSITIVE_INFINITY, group: Number.POSITIVE_INFINITY }
-  /** A checksum of the names and patterns. The group's time counts only for these: a topic that the program adds later is not a new one. */
+  /** A checksum of the names and patterns. The group's start time applies only to these: a topic that the program adds later is not a new one. */
   private readonly subscription: string
 
   constructor(cluster: Cluster, offsets: GroupOffsets, rules: GroupBeginning['rules']) {
@@ -41,14 +41,14 @@ export class GroupBeginning {
     this.subscription = crc32c(Buffer.from(rules.topics.map(String).toSorted().join())).toString(16)
   }
 
-  /** Notes which partitions there are. Called before the member joins its group. */
+  /** Records which partitions exist. Called before the member joins its group. */
   async look(topics: readonly string[], signal: AbortSignal): Promise<void> {
     if (this.rules.from !== 'latest') return
     const beganMs = Math.floor(this.cluster.world.wallMs())
     const errors = await retrying('topics', this.cluster.retryRules(signal), () => this.cluster.update(topics))
     for (const topic of topics) {
       const { topicId = ZERO_UUID, partitions = null } = this.cluster.known(topic) ?? {}
-      // A topic that this client may not see yet can be an old one.
+      // A topic that this client is not yet authorized to describe can be an old one.
       const unknown = errors.has(topic) ? Number.POSITIVE_INFINITY : 0
       this.beginnings.set(topic, { topicId, partitions: partitions?.length ?? unknown })
     }
@@ -56,7 +56,7 @@ export class GroupBeginning {
       this.since.member = beganMs
   }
 
-  /** Learns what members that began earlier have noted. Called before `startIn`. */
+  /** Loads what earlier members have recorded. Called before `startIn`. */
   async ask(): Promise<void> {
     const places = [...this.beginnings.keys()].flatMap((topic) => {
       const { topicId = ZERO_UUID, partitions = [] } = this.cluster.known(topic) ?? {}
@@ -80,7 +80,7 @@ export class GroupBeginning {
     return hasLeader ? 'latest' : { timestamp: Math.floor(this.cluster.world.wallMs()) }
   }
 
-  /** Learns from a committed offset what members that began earlier have noted. */
+  /** Reads what earlier members have recorded from a committed offset. */
   learn(place: IdentifiedPartition, { metadata }: Pick<CommittedOffset, 'metadata'>): void {
     const { topic, topicId } = place
     const [, partitions = 'Infinity', since, subscription] = MARK.exec(metadata) ?? []
@@ -90,7 +90,7 @@ export class GroupBeginning {
   }
 
   /**
-   * What to commit with an offset, so that members that begin later know it, too. A program's own metadata replaces it, but one offset of the topic that has it is
+   * The metadata to commit with an offset, for members that start later. An application's own metadata replaces it, but one offset per topic that has it is
    * enough.
    */
   mark(place: IdentifiedPartition): { readonly metadata?: string } {
@@ -101,7 +101,7 @@ export class GroupBeginning {
     return { metadata: `partitions=${partitions}${time}` }
   }
 
-  /** A topic that was created again has none of the partitions of the one before. */
+  /** A recreated topic has none of the partitions of the previous one. */
   private countOf({ topic, topicId }: IdentifiedPartition): number {
     const known = this.beginnings.get(topic)
     if (known === undefined) return 0

@@ -16,7 +16,7 @@ import { COORDINATOR_ERRORS, type Coordinators } from '../../cluster/coordinator
 import { KafkaError } from '../../errors.ts'
 import { nameOf } from '../../records/topic-partition.ts'
 
-/** An offset in a certain topic. */
+/** An offset in a specific topic. */
 export type OffsetInTopic = ReadOffset & IdentifiedPartition
 
 type Refused = Map<string, ErrorCode>
@@ -34,8 +34,8 @@ export class GroupOffsets {
   }
 
   /**
-   * The committed offset of each partition, by name; -1 for none, or why it is not known now, for example because a transaction is about to commit
-   * another one. Without `requireStable` the one before counts in this case.
+   * The committed offset of each partition, by name; -1 for none, or the reason why it is unavailable, for example because a transaction is about to commit
+   * another one. Without `requireStable` the previous one is returned in this case.
    */
   async fetch(
     partitions: readonly IdentifiedPartition[],

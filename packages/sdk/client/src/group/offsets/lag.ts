@@ -3,10 +3,10 @@ import { LATEST, listOffsets, type OffsetRules } from '../../cluster/list-offset
 import type { Ownership } from '../../consumer/lease.ts'
 import type { ConsumerLag } from '../../telemetry/metrics.ts'
 
-/** Answers to fetches tell the end of the log. Where none has come for so long, because nothing is fetched, the broker is asked. */
+/** Fetch responses report the end offset. If none has arrived for this long, because nothing is fetched, the broker is queried. */
 const MAX_AGE_MS = 5_000
 
-/** What the last answers say. Partitions without one are left out. */
+/** The lag according to the last responses. Partitions without one are omitted. */
 export function knownLag(owners: readonly Ownership[]): readonly ConsumerLag[] {
   return owners
     .filter(({ lease }) => lease.logEnd >= 0)
@@ -15,7 +15,7 @@ export function knownLag(owners: readonly Ownership[]): readonly ConsumerLag[] {
     })
 }
 
-/** Rejects with `KafkaError` or `TimeoutError` when a broker has to be asked and does not answer. */
+/** Rejects with `KafkaError` or `TimeoutError` when a broker has to be queried and does not answer. */
 export async function currentLag(
   cluster: Cluster,
   owners: readonly Ownership[],

@@ -17,7 +17,7 @@ export interface ProgressParts {
   readonly partitions: Pick<GroupPartitions, 'hasLostProgress'>
   readonly committer: Committer
   readonly member: Pick<Member, 'committer'>
-  /** Counts what the loop is handling now as handled. */
+  /** Marks the loop's current record as handled. */
   readonly passCurrent: () => void
 }
 
@@ -42,7 +42,7 @@ export class TransactionProgress implements GroupProgress {
     this.covered = reading.all.map((owner) => ({ owner, from: owner.unsettled, to: owner.lease.queue.position }))
     return {
       group,
-      // The request has only names, and an offset must count neither for another topic nor for another member.
+      // The request carries only names, and an offset must not apply to another topic or another member.
       get offsets() {
         named = sent.filter((open) => open.owner.isHeld && !cluster.isReplaced(open))
         return named.map(withoutOwner)
@@ -73,20 +73,20 @@ export class TransactionProgress implements GroupProgress {
     reading.changed()
   }
 
-  /** If a topic was created again before the request arrived, the coordinator has taken the offset for one of the new topic. */
+  /** If a topic was created again before the request arrived, the coordinator has applied the offset to the new topic. */
   private async checkTopics(offsets: readonly OpenOffset[]): Promise<void> {
     const { cluster } = this.parts
     await cluster.update([...new Set(offsets.map(({ topic }) => topic))])
     const replaced = offsets.find((open) => cluster.isReplaced(open))
     if (replaced === undefined) return
-    const why = 'it was deleted and created again before the transaction was committed'
+    const why = 'it was deleted and recreated before the transaction was committed'
     throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${replaced.topic}`, why)
   }
 
   /** Another member handles the records of a lost partition again. Their results must not be committed here. */
   private checkKept(): void {
     if (!this.parts.partitions.hasLostProgress) return
-    const why = 'it gave partitions to another member before the transaction was committed'
+    const why = 'partitions were assigned to another member before the transaction was committed'
     throw new KafkaError(ErrorCode.REBALANCE_IN_PROGRESS, `group ${this.parts.group}`, why)
   }
 }

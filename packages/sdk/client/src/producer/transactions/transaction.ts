@@ -7,9 +7,9 @@ import type { TransactionOffsets } from './transactional-id.ts'
 
 const { objectOf } = argument
 
-/** What a consumer of a group tells a transaction that commits its offsets. */
+/** The interface between a group consumer and a transaction that commits its offsets. */
 export interface GroupProgress {
-  /** The offsets after the records that were handled since the last transaction. Throws if the group has given their partitions to another member. */
+  /** The offsets after the records that were handled since the last transaction. Throws if the group has assigned their partitions to another member. */
   offsets(): TransactionOffsets
   /** The offsets are committed. */
   committed(): void
@@ -17,13 +17,13 @@ export interface GroupProgress {
   aborted(): void
 }
 
-/** What `commitOffsets` commits: the progress of a group's consumer, or offsets that the program keeps itself. */
+/** What `commitOffsets` commits: the progress of a group consumer, or offsets that the program tracks itself. */
 export type OffsetSource =
   | { readonly progress: GroupProgress }
   | { readonly group: string; readonly offsets: readonly NewOffset[] }
 
 const TRANSACTION_OFFSETS: argument.Kind = {
-  expected: 'a consumer of a group, or { group, offsets }',
+  expected: 'a group consumer, or { group, offsets }',
   fits: (value) => typeof value === 'object' && value !== null && ('progress' in value || 'group' in value),
   parts: (value, at) => {
     if (!('progress' in value)) groupOffsets.parts?.(value, at)
@@ -34,17 +34,17 @@ const groupOffsets = objectOf<{ readonly group: string; readonly offsets: readon
   offsets: NEW_OFFSETS,
 })
 
-/** An open transaction. Its records and offsets become visible together, or never. */
+/** An open transaction. Its records and offsets are committed atomically. */
 export interface Transaction<K = Data, V = Data> {
   /** Aborted as soon as the transaction cannot be committed any more, for example because a record failed. */
   readonly signal: AbortSignal
-  /** As `producer.send`. The commit waits for the record, so that nobody else has to. If the record fails, the transaction is aborted. */
+  /** Like `producer.send`. The commit waits for the record, so awaiting it is optional. If the record fails, the transaction is aborted. */
   send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord>
-  /** As `producer.sendAll`, in the transaction. */
+  /** Like `producer.sendAll`, in the transaction. */
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]>
   /**
-   * Commits what a consumer of a group has handled, with the record or batch that its loop is handling now. If the transaction is aborted, the consumer
-   * returns all of them again. The consumer needs `commit: 'manual'`. For offsets that the program keeps itself there is `{ group, offsets }`.
+   * Commits what a group consumer has handled, including the record or batch that its loop is handling now. If the transaction is aborted, the consumer
+   * redelivers all of them. The consumer needs `commit: 'manual'`. For offsets that the program keeps itself there is `{ group, offsets }`.
    */
   commitOffsets(from: OffsetSource): void
 }
@@ -54,7 +54,7 @@ export type TransactionRecords<K, V> = Pick<Transaction<K, V>, 'send' | 'sendAll
 
 export class OpenTransaction<K, V> implements Transaction<K, V> {
   readonly consumers = new Set<GroupProgress>()
-  /** Rejects when the transaction must end without waiting for its function. */
+  /** Rejects when the transaction must abort without waiting for its function. */
   readonly broken: Promise<never>
   private readonly records: TransactionRecords<K, V>
   private readonly ending = new AbortController()
@@ -98,7 +98,7 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
     this.consumers.add('progress' in from ? from.progress : progressOf(from))
   }
 
-  /** Takes no more records. */
+  /** Accepts no more records. */
   seal(): void {
     this.sealed = true
   }
@@ -114,7 +114,7 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
     this.rejectBroken(error)
   }
 
-  /** The returned promise is the one that is followed, so that a program may ignore it. */
+  /** The returned promise is the tracked one, so the application may ignore it. */
   private follow<T>(send: () => Promise<T>): Promise<T> {
     if (this.failedWith === null && this.sealed) return Promise.reject(hasEnded())
     const sent = this.failedWith === null ? send() : Promise.reject(this.failedWith)
@@ -132,7 +132,7 @@ function progressOf({
   readonly group: string
   readonly offsets: readonly NewOffset[]
 }): GroupProgress {
-  // The program may use its list again before the transaction commits.
+  // The program may reuse its array before the transaction commits.
   const own = offsets.map((offset) => ({ ...offset }))
   return {
     offsets: () => ({ group, offsets: own, member: () => NO_MEMBER }),
@@ -142,7 +142,7 @@ function progressOf({
 }
 
 function hasEnded(): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', 'The transaction has ended.', {
+  return new MillraceError('REQUEST_REFUSED', 'The transaction is no longer open.', {
     fix: 'Await everything that uses the transaction before its function returns.',
   })
 }

@@ -37,7 +37,7 @@ const PRESENT: TransactionProtocol = {
   endTxn: EndTxnApi,
   txnOffsetCommit: TxnOffsetCommitApi,
 }
-/** A broker tells by the versions of the requests which protocol a client uses. */
+/** A broker infers the client's transaction protocol from the request versions. */
 const OLD: TransactionProtocol = {
   raisesEpoch: false,
   produce: upTo(11, ProduceApi),
@@ -47,10 +47,10 @@ const OLD: TransactionProtocol = {
 const AddPartitionsApi = upTo(3, AddPartitionsToTxnApi)
 
 const NO_PRODUCER: ProducerEpoch = { producerId: -1, producerEpoch: -1 }
-/** The end of the transaction before takes the coordinator a few milliseconds. */
+/** The coordinator takes a few milliseconds to complete the previous transaction. */
 const FIRST_BACKOFF_MS = 10
 
-/** The epoch is not the present one: another producer has the id, or the cluster has aborted the transaction. */
+/** The epoch is stale: another producer has the id, or the cluster has aborted the transaction. */
 const OUTDATED: ReadonlySet<number> = new Set([ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH])
 /** Errors that mean that the cluster has no such transaction, or not any more. */
 const NOT_OPEN: ReadonlySet<number> = new Set([
@@ -59,7 +59,7 @@ const NOT_OPEN: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_PRODUCER_ID_MAPPING,
   ErrorCode.TRANSACTION_ABORTABLE,
 ])
-/** Errors of a commit that names an earlier epoch of the member. */
+/** Errors of an offset commit with a stale member epoch. */
 const STALE: ReadonlySet<number> = new Set([ErrorCode.ILLEGAL_GENERATION, ErrorCode.STALE_MEMBER_EPOCH])
 
 export interface TransactionalIdPlace {
@@ -75,15 +75,15 @@ export interface TransactionOffsets {
   readonly group: string
   /** Read for each attempt, because partitions may have gone to other members meanwhile. */
   readonly offsets: readonly NewOffset[]
-  /** The member that commits them now. Throws if the group has given some of the partitions away. */
+  /** The member that commits them now. Throws if some of the partitions were revoked. */
   readonly member: () => Committer
   /** Called when the coordinator has the offsets. If it rejects, the transaction is aborted. */
   readonly confirm?: () => Promise<void>
 }
 
 /**
- * A transactional id at its coordinator. Every transaction has an epoch of its own, so that a request of an earlier one that arrives late is refused.
- * New clusters raise the epoch at the end of a transaction. With older ones the producer asks for it before the next transaction.
+ * A transactional id at its coordinator. Every transaction has its own epoch, so that a request of an earlier one that arrives late is refused.
+ * New clusters bump the epoch at the end of a transaction. With older ones the producer requests a bump before the next transaction.
  */
 export class TransactionalId implements ProducerIds {
   readonly transactionalId: string
@@ -101,13 +101,13 @@ export class TransactionalId implements ProducerIds {
   private isBroken = false
   /** Partitions and groups that were added to the open transaction. */
   private readonly added = new Set<string>()
-  /** Requests that have to be answered before the transaction ends. */
+  /** Requests that must complete before the transaction ends. */
   private readonly asked = new Set<Promise<void>>()
-  /** The end that was asked for last, if its answer is missing. */
+  /** The last requested commit or abort, if its response is missing. */
   private unanswered: 'commit' | 'abort' | null = null
-  /** How often the commit of the last transaction was sent. If more than once, a refusal does not prove that none was carried out. */
+  /** How many times the last transaction's commit was sent. If more than once, a rejection does not prove that none succeeded. */
   private commitsSent = 0
-  /** Whether the commit without an answer was carried out, until `begin` has told it. */
+  /** Whether the unacknowledged commit succeeded; kept until `begin` reports it. */
   private settled: boolean | null = null
   private fenced: KafkaError | null = null
   private readonly first: Promise<unknown>
@@ -118,7 +118,7 @@ export class TransactionalId implements ProducerIds {
     this.pool = new ConnectionPool(place.cluster.options)
     this.coordinators = new Coordinators(place.cluster, this.pool, 'transactional id')
     this.groups = new Coordinators(place.cluster, this.pool)
-    // At once, because an open transaction of an earlier instance keeps consumers waiting. `begin` repeats it after an error.
+    // Immediately, because an open transaction of an earlier instance blocks consumers. `begin` retries it after an error.
     this.first = this.init().catch(() => undefined)
   }
 
@@ -132,7 +132,7 @@ export class TransactionalId implements ProducerIds {
   }
 
   /**
-   * Begins a transaction. The cluster learns of it with the first records or offsets. Resolves with whether the one before was committed, if that was
+   * Begins a transaction. The cluster learns of it with the first records or offsets. Resolves with whether the previous one was committed, if that was
    * undecided; otherwise with null.
    */
   async begin(): Promise<boolean | null> {
@@ -153,7 +153,7 @@ export class TransactionalId implements ProducerIds {
 
   async prepare(partitions: readonly TopicPartition[]): Promise<ProducerEpoch> {
     if (this.isBroken)
-      throw new KafkaError(ErrorCode.TRANSACTION_ABORTABLE, this.name, 'an earlier error has ended the transaction')
+      throw new KafkaError(ErrorCode.TRANSACTION_ABORTABLE, this.name, 'an earlier error has failed the transaction')
     this.isBegun = true
     if (!this.protocol.raisesEpoch) await this.addPartitions(partitions)
     return this.producer
@@ -173,7 +173,7 @@ export class TransactionalId implements ProducerIds {
 
   /**
    * Resolves with false if the cluster had aborted the transaction that was to be committed. Rejects with PRODUCER_FENCED when another producer has the
-   * transactional id, and with other errors if the outcome is unknown: `begin` then asks again.
+   * transactional id, and with other errors if the outcome is unknown: `begin` then retries.
    */
   async end(outcome: 'commit' | 'abort'): Promise<boolean> {
     this.isBroken = true
@@ -189,16 +189,16 @@ export class TransactionalId implements ProducerIds {
     if (outcome === 'commit') {
       await this.end('abort').catch(() => undefined)
       if (this.fenced === null) return false
-      // The coordinator tells a fenced producer nothing about its transactions.
+      // The coordinator does not report transaction outcomes to a fenced producer.
       if (this.commitsSent > 1) this.unanswered = 'commit'
       throw this.fencedError()
     }
-    // Only the coordinator knows whether a timeout has raised the epoch, or another producer.
+    // Only the coordinator knows whether a timeout or another producer has bumped the epoch.
     if (OUTDATED.has(errorCode)) await this.init()
     return true
   }
 
-  /** The error for a transaction that the cluster aborted by itself. */
+  /** The error for a transaction that the cluster aborted on its own. */
   timedOut(cause?: unknown): TimeoutError {
     const { timeoutMs } = this.place
     const why = `the cluster has aborted the transaction, which was open for longer than transactionTimeoutMs (${timeoutMs} ms)`
@@ -240,19 +240,19 @@ export class TransactionalId implements ProducerIds {
   }
 
   private fencedError(): KafkaError {
-    const why = 'another producer with the same transactionalId has started, so this one can write nothing more'
+    const why = 'another producer with the same transactionalId has started, so this one is fenced'
     return new KafkaError(ErrorCode.PRODUCER_FENCED, this.name, why)
   }
 
   private askToEnd(committed: boolean): Promise<EndTxnResponse> {
     const { transactionalId, protocol, producer } = this
     const { retryTimeoutMs } = this.place.cluster.options
-    // After the transaction timeout the cluster decides by itself.
+    // After the transaction timeout the cluster decides on its own.
     const timeoutMs = committed ? Math.max(retryTimeoutMs, this.place.timeoutMs) : retryTimeoutMs
     return this.ask(async (connection) => {
       if (committed) this.commitsSent++
       const answer = await connection.send(protocol.endTxn, { transactionalId, ...producer, committed })
-      // It may have been carried out, which only a repetition can tell.
+      // It may have been executed, which only a retry can reveal.
       if (committed && answer.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR)
         throw Object.assign(new KafkaError(answer.errorCode, this.name), { retriable: true })
       if (isRetriableCode(answer.errorCode)) checkAnswer(answer, this.name)
@@ -275,7 +275,7 @@ export class TransactionalId implements ProducerIds {
       const errors = topics.flatMap(({ name, resultsByPartition }) =>
         resultsByPartition.map((one) => ({ ...one, name, errorCode: one.partitionErrorCode })),
       )
-      // The partitions that could be added have this error if one could not.
+      // If one partition fails, those that could have been added get this error.
       const failed = errors.filter(({ errorCode }) => errorCode !== ErrorCode.OPERATION_NOT_ATTEMPTED)
       for (const one of failed) checkAnswer(one, `${this.name}: topic ${one.name} partition ${one.partitionIndex}`)
     })

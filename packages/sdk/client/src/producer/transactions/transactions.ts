@@ -13,11 +13,11 @@ const { objectOf, optional, wholeFrom } = argument
 export interface TransactionOptions {
   /** Aborts the transaction, unless its commit has begun. */
   readonly signal?: AbortSignal
-  /** How often the function is run again if the transaction was aborted because of a temporary error (`retriable`). Default 0. */
+  /** How many times the function is retried if the transaction was aborted because of a `retriable` error. Default 0. */
   readonly retries?: number
 }
 
-export const TRANSACTION_OPTIONS = objectOf<TransactionOptions>('an object with options', {
+export const TRANSACTION_OPTIONS = objectOf<TransactionOptions>('an options object', {
   signal: optional(abortSignal),
   retries: optional(wholeFrom(0)),
 })
@@ -35,13 +35,13 @@ export interface TransactionParts<K, V> {
   readonly flush: () => Promise<void>
 }
 
-/** Errors of records that say that the transaction is not open any more. */
+/** Record errors that indicate that the transaction is no longer open. */
 const IS_OVER: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_PRODUCER_EPOCH,
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_TXN_STATE,
 ])
-/** Errors that another transaction need not have. */
+/** Errors that may not affect the next transaction. */
 const IS_PASSING: ReadonlySet<number> = new Set([
   ErrorCode.TRANSACTION_ABORTABLE,
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
@@ -52,10 +52,10 @@ const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
 
 type Work<K, V, T> = (transaction: Transaction<K, V>) => T | Promise<T>
 
-/** The transactions of a producer, one after the other. */
+/** Runs the transactions of a producer sequentially. */
 export class Transactions<K, V> {
   private readonly parts: TransactionParts<K, V>
-  /** Resolves when the last transaction has ended. */
+  /** Resolves when the last transaction has completed. */
   private last: Promise<void> = Promise.resolve()
   private readonly inside = new AsyncLocalStorage<OpenTransaction<K, V>>()
   private current: OpenTransaction<K, V> | null = null
@@ -70,8 +70,8 @@ export class Transactions<K, V> {
   /** See `producer.transaction`. */
   async run<T>(work: Work<K, V, T>, { signal, retries = 0 }: TransactionOptions): Promise<T> {
     if (this.inside.getStore()?.isOpen === true)
-      throw new MillraceError('REQUEST_REFUSED', 'A transaction cannot contain another one of the same producer.', {
-        fix: 'Use the open transaction, or another producer with a transactionalId of its own.',
+      throw new MillraceError('REQUEST_REFUSED', 'Transactions of the same producer cannot be nested.', {
+        fix: 'Use the open transaction, or another producer with its own transactionalId.',
       })
     const before = this.last
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -138,7 +138,7 @@ export class Transactions<K, V> {
     }
   }
 
-  /** Tells the consumers what has become of the transaction before; see `TransactionalId.begin`. */
+  /** Notifies the consumers of the previous transaction's outcome; see `TransactionalId.begin`. */
   private settle(isCommitted: boolean | null): void {
     if (isCommitted === null) return
     const consumers = this.undecided
@@ -146,7 +146,7 @@ export class Transactions<K, V> {
     if (isCommitted) for (const consumer of consumers) consumer.committed()
     else if (consumers.length > 0) {
       for (const consumer of consumers) consumer.aborted()
-      // The records of this transaction come again, too, behind those of the one before.
+      // The records of this transaction are redelivered, too, after those of the previous one.
       throw Object.assign(this.parts.id.timedOut(), { retriable: false })
     }
   }
@@ -170,13 +170,13 @@ export class Transactions<K, V> {
       if (await id.end('commit')) return
     } catch (error) {
       if (!id.isUndecided) throw error
-      // Who runs the function again could write everything twice.
+      // Running the function again could write everything twice.
       throw Object.defineProperties(error as Error, { maybeCommitted: { value: true }, retriable: { value: false } })
     }
     throw id.timedOut()
   }
 
-  /** Resolves with the error to report. An abort that could not be delivered is repeated before the next transaction. */
+  /** Resolves with the error to report. An abort that could not be delivered is retried before the next transaction. */
   private async abort(transaction: OpenTransaction<K, V>, cause: unknown): Promise<unknown> {
     const { id, discard, flush } = this.parts
     transaction.seal()
@@ -205,7 +205,7 @@ function codeOf(error: unknown): number {
   return first instanceof KafkaError ? first.code : -1
 }
 
-/** Follows the promise, but rejects at once when the signal is aborted. */
+/** Awaits the promise, but rejects at once when the signal is aborted. */
 async function unlessAborted(promise: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
   if (signal === undefined) return promise
   const { promise: aborted, reject } = Promise.withResolvers<never>()
