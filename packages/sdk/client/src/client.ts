@@ -34,7 +34,7 @@ export interface ClientOptions {
   readonly connectTimeoutMs?: number
   /** The timeout of a request. `maxWaitMs` is added for a fetch. Default 30 s. */
   readonly requestTimeoutMs?: number
-  /** How long admin calls and metadata requests are retried after temporary errors. Default 30 s. */
+  /** How long admin calls and metadata requests are retried after retriable errors. Default 30 s. */
   readonly retryTimeoutMs?: number
   /** The metadata of topics in use is refreshed after this time, to find new partitions. Default 5 minutes. */
   readonly metadataMaxAgeMs?: number

@@ -18,7 +18,7 @@ export function closingSignal(own: AbortController, ...others: readonly AbortSig
   return signal
 }
 
-/** Calls `close` when the program aborts its signal. Returns a function that stops listening. */
+/** Calls `close` when the application aborts its signal. Returns a function that stops listening. */
 export function closeOnAbort(signal: AbortSignal | undefined, close: () => void): () => void {
   if (signal === undefined) return () => undefined
   // The caller may still be in its constructor.

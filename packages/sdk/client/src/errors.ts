@@ -125,10 +125,10 @@ export function isFinal(error: unknown): boolean {
 /** Whether background work, such as fetching, continues after an error. */
 export function mayGoOn(error: unknown): boolean {
   if (isRetriable(error)) return true
-  return error instanceof KafkaError && GOES_ON.has(reactionTo(error.code))
+  return error instanceof KafkaError && CONTINUING.has(reactionTo(error.code))
 }
 
-const GOES_ON: ReadonlySet<Reaction> = new Set<Reaction>(['go on', 'rebalance', 'join'])
+const CONTINUING: ReadonlySet<Reaction> = new Set<Reaction>(['continue', 'rebalance', 'join'])
 
 function explanation(code: ErrorCode): string {
   return errorName(code)

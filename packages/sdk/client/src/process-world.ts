@@ -67,7 +67,7 @@ class ProcessSocket implements ClientSocket {
       },
     }
     this.socket = tls === null ? connect(options) : connectTls({ ...options, ...tls.to({ host, port }) })
-    // Before it is connected, an option that the system refuses would fail the connection, as under Wine.
+    // Before it is connected, an option that the system rejects would fail the connection, as under Wine.
     this.socket.once('connect', () => this.socket.setKeepAlive(true, KEEP_ALIVE_MS))
     this.socket.once(tls === null ? 'connect' : 'secureConnect', () => handler.opened())
     this.socket.on('error', (error) => handler.failed(error))

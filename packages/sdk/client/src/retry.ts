@@ -26,7 +26,7 @@ export function backoff(rules: BackoffRules, tries: number): number {
 
 /**
  * Retries `attempt` with exponential backoff while it fails with retriable errors. After the timeout it rejects with the last
- * `KafkaError`, or with `TimeoutError` if no broker answered. Rejects immediately on a non-retriable error.
+ * `KafkaError`, or with `TimeoutError` if no broker responded. Rejects immediately on a non-retriable error.
  */
 export async function retrying<T>(what: string, rules: RetryRules, attempt: (tries: number) => Promise<T>): Promise<T> {
   const { world } = rules
@@ -66,7 +66,7 @@ export async function before<T>(promise: Promise<T>, { world, deadline, signal, 
   }
 }
 
-/** Awaits the promise, but rejects at once when the signal is aborted. */
+/** Awaits the promise, but rejects immediately when the signal is aborted. */
 function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const aborted = (): void => reject(new ClosedError('the client was closed'))
@@ -78,7 +78,9 @@ function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
 
 function timeoutError(what: string, { timeoutMs, setting = 'retryTimeoutMs' }: RetryRules, last: Error): Error {
   if (last instanceof KafkaError) return last
-  const error = new TimeoutError(`${what}: did not succeed within ${timeoutMs} ms (${setting}); last error: ${last.message}`)
+  const error = new TimeoutError(
+    `${what}: did not succeed within ${timeoutMs} ms (${setting}); last error: ${last.message}`,
+  )
   const { fix = error.fix } = last as { readonly fix?: string }
   return Object.assign(error, { cause: last, fix })
 }

@@ -8,7 +8,7 @@ import type { TlsConnector } from './security/tls.ts'
 export interface ClientWorld {
   /** Milliseconds of a monotonic clock. */
   now(): number
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch. */
   wallMs(): number
   /** At least 0 and below 1. */
   random(): number

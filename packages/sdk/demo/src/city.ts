@@ -26,7 +26,7 @@ export interface RideRequest {
   readonly district: string
 }
 
-/** The answer to a request. Without a free driver the rider asks again. */
+/** The response to a request. Without a free driver the rider asks again. */
 export interface Answer {
   readonly ride: string
   readonly driver: string | null
@@ -66,7 +66,7 @@ const RUSH_TICKS = 30 * TICKS
 const FARTHEST_BLOCKS = 5
 const MAX_WAITS = 200
 
-/** A city with drivers and riders. It has no clock and no I/O: the same seed and the same answers give the same city. */
+/** A city with drivers and riders. It has no clock and no I/O: the same seed and the same responses give the same city. */
 export class City {
   /** How long the last riders waited until a driver was there, in seconds. */
   readonly waits: number[] = []

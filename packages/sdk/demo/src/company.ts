@@ -55,7 +55,7 @@ export interface Totals {
     readonly unanswered: number
     readonly repeatedAnswers: number
   }
-  /** Whether each group has read all positions, and each rider has received one answer. */
+  /** Whether each group has read all positions, and each rider has received one response. */
   readonly isComplete: boolean
 }
 

@@ -5,7 +5,7 @@ import { POSITIONS, type ProgramOptions, REQUESTS, RIDES } from './topics.ts'
 
 export interface DriversOptions extends Omit<ProgramOptions, 'onRead'> {
   readonly city: City
-  /** Called when the cluster has acknowledged a position, or has refused it. */
+  /** Called when the cluster has acknowledged a position, or has rejected it. */
   readonly onDelivery: (report: DeliveryReport<string, Position>) => void
 }
 

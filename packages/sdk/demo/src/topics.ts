@@ -4,7 +4,7 @@ import type { Position } from './city.ts'
 export const POSITIONS = 'city.positions'
 /** What riders ask for. */
 export const REQUESTS = 'city.requests'
-/** The answers to riders and drivers, by ride. */
+/** The responses to riders and drivers, by ride. */
 export const RIDES = 'city.rides'
 /** When drivers and riders arrive, by ride. */
 export const ARRIVALS = 'city.arrivals'

@@ -136,7 +136,7 @@ function readingLongs(type: Type): Type {
   return Object.create(type, { _update: { value: update } }) as Type
 }
 
-/** Some programs write the digits of a decimal as a string. */
+/** Some applications write the digits of a decimal as a string. */
 function wholeOf(json: unknown): number | undefined {
   const value = integerOf(json)
   return ['number', 'string'].includes(typeof value) && /^-?\d+$/.test(String(value)) ? Number(value) : undefined

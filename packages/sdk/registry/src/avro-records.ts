@@ -87,7 +87,10 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
       parts,
       each((at) => `t${at}._skip(tap);`),
     ),
-    _write: compiled(parts, `if (typeof value !== 'object') throw new Error('a record must be an object');${each(written)}`),
+    _write: compiled(
+      parts,
+      `if (typeof value !== 'object') throw new Error('a record must be an object');${each(written)}`,
+    ),
     _check: checker(record, fields),
     _update: (resolver: { _read: unknown }, writer: Type, options: ResolverOptions): void => {
       try {

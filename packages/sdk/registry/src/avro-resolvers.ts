@@ -1,4 +1,4 @@
-// As Avro specifies, a symbol or branch that the reader lacks is an error only for the records that use it. avsc refuses the whole schema.
+// As Avro specifies, a symbol or branch that the reader lacks is an error only for the records that use it. avsc rejects the whole schema.
 import type { Type, types as Types } from 'avsc'
 import { reason, SchemaError } from './errors.ts'
 

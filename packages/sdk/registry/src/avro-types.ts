@@ -213,7 +213,7 @@ function readLong(bytes: Buffer): number | bigint {
 export type LogicalClass = new (schema: Avsc.Schema, options?: object) => Avsc.types.LogicalType
 
 function dateTypes(avsc: Library): Record<string, LogicalClass> {
-  /** A `Date`, stored as a number of units since 1970. */
+  /** A `Date`, stored as a number of units since the Unix epoch. */
   const dateType = (unitMs: number): LogicalClass =>
     class extends avsc.types.LogicalType {
       protected override _fromValue(value: number | bigint): Date {

@@ -66,7 +66,7 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
   }
 }
 
-/** Patterns are written for many languages, most of which allow escapes such as `\_` that JavaScript refuses with the flag `u`. */
+/** Patterns are written for many languages, most of which allow escapes such as `\_` that JavaScript rejects with the flag `u`. */
 function regExp(pattern: string, flags: string): RegExp {
   try {
     return new RegExp(pattern, flags)

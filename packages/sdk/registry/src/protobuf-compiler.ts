@@ -94,7 +94,7 @@ export class ProtobufCompiler {
       ...inOneofs(message.fields.length),
     ]
     for (const field of inOrder) type.add(this.field(field, nameOf(field), declared.fullName))
-    // After the fields, because protobufjs would refuse one with a reserved number.
+    // After the fields, because protobufjs would reject one with a reserved number.
     type.reserved = numbersOf(message.reserved, LAST_FIELD).map(({ start, end }) => [start, end])
     const optional = message.fields.filter(({ label }) => label === 'optional' && declared.file.syntax === 'proto3')
     for (const field of optional) type.fields[nameOf(field)]?.setOption('proto3_optional', true)

@@ -4,7 +4,7 @@ import { misfit, writeAt } from './misfit.ts'
 import type { Library } from './protobuf-files.ts'
 import { hasFields } from './values/record-value.ts'
 
-/** Turns what protobufjs reads into the value of the program, and back. `write` throws a `Misfit`. */
+/** Turns what protobufjs reads into the value of the application, and back. `write` throws a `Misfit`. */
 export interface Mapping {
   read(value: unknown): unknown
   write(value: unknown): unknown
@@ -113,7 +113,7 @@ export function keysOf({ util }: Library, type: string): Keys {
   return {
     read: (key) => (key === '0' ? key : String(read(util.longFromHash(key, unsigned)))),
     write: (key) => {
-      if (!/^-?\d+$/.test(key)) throw misfit('a whole number', key)
+      if (!/^-?\d+$/.test(key)) throw misfit('an integer', key)
       write(BigInt(key))
       return String(BigInt(key))
     },

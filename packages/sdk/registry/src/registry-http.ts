@@ -46,7 +46,7 @@ export class RegistryHttp {
 
   /**
    * `what` is the prefix of an error message, such as `cannot read schema 7`. With `member`, only a response from the registry itself is trusted, not one from a proxy:
-   * an answer with this member, or a 404 with an error code.
+   * a response with this member, or a 404 with an error code.
    */
   async request<T>(what: string, method: string, path: string, body?: unknown, member?: 'id' | 'schema'): Promise<T> {
     const rounds = 1 + (this.options.retries ?? 3)

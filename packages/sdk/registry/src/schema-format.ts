@@ -40,7 +40,7 @@ export interface SchemaLanguage<T> {
   /** The full name of what the schema describes, for the name of its subject. */
   recordName(schema: Schema): string | null
   encoder(schema: Schema, id: number): Encoder<T>
-  /** `reader` is the schema that the program expects, if it specified one. */
+  /** `reader` is the schema that the application expects, if it specified one. */
   decoder(writer: Schema, reader: Schema | null): Decoder<T>
 }
 
@@ -50,7 +50,7 @@ const NAMES: Readonly<Record<SchemaType, string>> = {
   JSON: 'JSON Schema, registry.json()',
 }
 
-/** For programs that decode bytes without a context. */
+/** For applications that decode bytes without a context. */
 const NO_HEADERS: FormatContext = { topic: '', part: 'value' }
 
 /** A format of the client. Encoders and decoders are compiled once for each schema. */
@@ -199,8 +199,5 @@ function settled(loading: Promise<unknown>): Promise<void> {
 }
 
 function notLoaded(what: string, method: string): SchemaError {
-  return new SchemaError(
-    `${what} is not loaded`,
-    `Await ${method}() first; the client's producers and consumers do.`,
-  )
+  return new SchemaError(`${what} is not loaded`, `Await ${method}() first; the client's producers and consumers do.`)
 }

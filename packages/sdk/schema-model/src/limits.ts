@@ -10,7 +10,7 @@ export class InvalidSchema extends Error {
   override readonly name = 'InvalidSchema'
 }
 
-// Any client may send a schema, so these limits keep one request from blocking the node. They are far above what programs use.
+// Any client may send a schema, so these limits keep one request from blocking the node. They are far above what applications use.
 
 /** The brokers' default maximum record size: larger schemas could not be stored. */
 const MAX_CHARACTERS = 1_048_576
@@ -19,7 +19,7 @@ const MAX_NESTING = 500
 const MAX_REFERENCES = 1000
 const MAX_IN_REFERENCES = 4 * MAX_CHARACTERS
 
-/** With its package or namespace. The registry writes this name wherever the type is used, so that long ones could make its answers very large. */
+/** With its package or namespace. The registry writes this name wherever the type is used, so that long ones could make its responses very large. */
 const MAX_IN_NAME = 1000
 
 export function checkNameLength(fullName: string): void {

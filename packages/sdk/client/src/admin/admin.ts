@@ -143,7 +143,7 @@ export class Admin {
     }
   }
 
-  /** The current metadata of a topic. Rejects at once with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if it does not exist. */
+  /** The current metadata of a topic. Rejects immediately with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if it does not exist. */
   async describeTopic(topic: TopicRef, options: CallOptions = {}): Promise<TopicMetadata> {
     check('admin.describeTopic', ADMIN.describeTopic, { topic, options })
     return only(await this.calls.run(options, (call) => describeTopics(call, [topic])))
@@ -269,7 +269,7 @@ export class Admin {
     return this.calls.run(options, (call) => firstRecords(call, places))
   }
 
-  /** The first record at or after a timestamp (milliseconds since 1970) in each partition of a topic; null if there is none. */
+  /** The first record at or after a timestamp (milliseconds since the Unix epoch) in each partition of a topic; null if there is none. */
   async offsetsAt(
     topic: string,
     timestamp: number,

@@ -9,7 +9,7 @@ import { type AdminCall, offsetRules } from './calls.ts'
 
 /** The maximum number of requests to each leader in one call. */
 const MAX_ROUNDS = 8
-/** Enough for a few markers. A broker returns one larger batch in each answer. */
+/** Enough for a few markers. A broker returns one larger batch in each response. */
 const FIRST_BYTES = 1024
 /** The size limit of a response. */
 const MAX_BYTES = 1024 * 1024

@@ -27,7 +27,7 @@ export interface GroupLag {
 
 /** The target of an offset reset, and the topics that it applies to. */
 export interface OffsetReset {
-  /** The timestamp is in milliseconds since 1970. */
+  /** The timestamp is in milliseconds since the Unix epoch. */
   readonly to: 'earliest' | 'latest' | { readonly timestamp: number }
   /** Default: the partitions for which the group has committed an offset. */
   readonly topics?: readonly string[]

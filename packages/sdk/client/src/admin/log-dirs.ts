@@ -55,7 +55,7 @@ export class LogDirAdmin {
   }
 
   /**
-   * The log directories of these brokers, or of all that are running. Rejects with `BatchError` if a broker does not answer; its outcomes are lists, one
+   * The log directories of these brokers, or of all that are running. Rejects with `BatchError` if a broker does not respond; its outcomes are lists, one
    * for each broker.
    */
   async describe(brokers?: readonly number[], options: LogDirOptions = {}): Promise<readonly LogDir[]> {

@@ -115,7 +115,7 @@ export function textOf({ topic, partition }: TopicPartition): string {
   return `topic ${topic} partition ${partition}`
 }
 
-/** The results of an answer by partition. */
+/** The results of a response by partition. */
 export function resultsOf<P>(
   topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
   indexOf: (partition: P) => number,

@@ -14,9 +14,9 @@ export interface QuorumReplica {
   /** The id of its metadata log directory; the zero UUID (22 `A` characters) if it has none. */
   readonly directoryId: string
   readonly logEndOffset: number
-  /** When it last fetched from the leader, in milliseconds since 1970; -1 if unknown. */
+  /** When it last fetched from the leader, in milliseconds since the Unix epoch; -1 if unknown. */
   readonly lastFetch: number
-  /** When it was last caught up with the leader, in milliseconds since 1970; -1 if unknown. */
+  /** When it was last caught up with the leader, in milliseconds since the Unix epoch; -1 if unknown. */
   readonly lastCaughtUp: number
 }
 

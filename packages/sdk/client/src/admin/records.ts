@@ -35,7 +35,7 @@ export interface PartitionProducer {
   readonly producerId: number
   readonly producerEpoch: number
   readonly lastSequence: number
-  /** In milliseconds since 1970; -1 if unknown. */
+  /** In milliseconds since the Unix epoch; -1 if unknown. */
   readonly lastTimestamp: number
   readonly coordinatorEpoch: number
   /** The first offset of its open transaction in this partition; null if there is none. */

@@ -184,7 +184,7 @@ async function waitForPropagation(call: AdminCall, wanted: ReadonlyMap<string, n
   await retrying('new topics', { ...call.rules, timeoutMs: PROPAGATION_TIMEOUT_MS }, async () => {
     await cluster.refreshBrokers()
     // A metadata request may be queued behind a slow request.
-    const limit = { ...call.rules, deadline: cluster.world.now() + PROPAGATION_TIMEOUT_MS, problem: 'no answer' }
+    const limit = { ...call.rules, deadline: cluster.world.now() + PROPAGATION_TIMEOUT_MS, problem: 'no response' }
     const answers = await Promise.all(
       cluster.brokerIds.map((id) => before(topicsAt(call, id, names), limit).catch(() => [])),
     )

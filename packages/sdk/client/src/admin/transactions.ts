@@ -26,7 +26,7 @@ export interface TransactionListing {
 export interface TransactionDescription extends TransactionListing {
   readonly producerEpoch: number
   readonly timeoutMs: number
-  /** In milliseconds since 1970; null if no transaction is open. */
+  /** In milliseconds since the Unix epoch; null if no transaction is open. */
   readonly startedAt: number | null
   /** The partitions of the open transaction. */
   readonly partitions: readonly TopicPartition[]
@@ -44,7 +44,7 @@ export interface PartitionTransaction extends OpenTransaction {
   /** Null for a hanging transaction: no coordinator knows it, so it stays open until `abort` is called. */
   readonly transactionalId: string | null
   readonly firstOffset: number
-  /** The timestamp of the producer's last record here, in milliseconds since 1970; -1 if unknown. */
+  /** The timestamp of the producer's last record here, in milliseconds since the Unix epoch; -1 if unknown. */
   readonly lastTimestamp: number
 }
 

@@ -48,7 +48,7 @@ const WITHHELD =
   'the broker has throttled all fetches for two minutes: raise the consumer_byte_rate quota of this client'
 
 interface Wish extends FetchPlace {
-  /** When a broker first withheld the answer because of a quota. */
+  /** When a broker first withheld the response because of a quota. */
   withheldAtMs?: number
   /** The epoch of the leader that was queried last. */
   leaderEpoch?: number
@@ -94,7 +94,7 @@ export class BatchReader {
 
   /**
    * Waits up to half a second for batches, but only briefly at the first call and after one that had some. Waits longer while throttled, and rejects with
-   * THROTTLING_QUOTA_EXCEEDED after two minutes of that. Rejects with `KafkaError` if the partition has an error, and with other errors if its leader does not answer.
+   * THROTTLING_QUOTA_EXCEEDED after two minutes of that. Rejects with `KafkaError` if the partition has an error, and with other errors if its leader does not respond.
    */
   read({ topic, topicId, partition, offset: next }: BatchPlace): Promise<StoredBatches> {
     return new Promise((resolve, reject) => {

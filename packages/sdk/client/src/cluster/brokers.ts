@@ -22,7 +22,7 @@ export interface Reply<R> {
 const HEAD_START_MS = 1_000
 /** A failed broker is skipped for this time, which is too short for a topic to be considered missing. */
 const SHUNNED_MS = 2_000
-/** Longer than the usual time between two look-ups of a subject. */
+/** Longer than the usual time between two lookups of a subject. */
 const IDLE_MS = 3_600_000
 
 /**
@@ -34,7 +34,7 @@ export class Brokers {
   private running: ReadonlyMap<number, Address> = new Map()
   /** By address, until it responds again. */
   private readonly failedAt = new Map<string, number>()
-  /** For each subject, such as a topic: the address that served its last look-up, and the number of that look-up. */
+  /** For each subject, such as a topic: the address that served its last lookup, and the number of that lookup. */
   private readonly turns = new Map<string, { readonly address: string; readonly number: number }>()
   private readonly idle = new IdleNames(IDLE_MS, (subject) => this.turns.delete(subject))
   private lookUps = 0

@@ -1,13 +1,13 @@
 import { ErrorCode } from '@millrace/base'
 import { KafkaError } from '../errors.ts'
 
-/** The error fields of an answer. */
+/** The error fields of a response. */
 export interface Answered {
   readonly errorCode: number
   readonly errorMessage?: string | null
 }
 
-/** Throws `KafkaError` if the answer has an error, or if the broker omitted it. */
+/** Throws `KafkaError` if the response has an error, or if the broker omitted it. */
 export function checkAnswer(answer: Answered | undefined, what: string): void {
   if (answer === undefined)
     throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
@@ -20,7 +20,7 @@ export function checkTopicAnswer(answer: Answered | undefined, what: string): vo
   checkExisting(answer, what, 'the topic does not exist')
 }
 
-/** The same for partitions. The answer does not indicate whether the whole topic is unknown. */
+/** The same for partitions. The response does not indicate whether the whole topic is unknown. */
 export function checkPartitionAnswer(answer: Answered | undefined, what: string): void {
   checkExisting(answer, what, 'the topic or the partition does not exist')
 }

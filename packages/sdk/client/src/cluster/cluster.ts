@@ -16,7 +16,7 @@ export interface ClusterOptions extends ConnectionOptions {
   readonly metadataMaxAgeMs: number
   readonly retryBackoffMs: number
   readonly retryBackoffMaxMs: number
-  /** How long a call is retried after temporary errors. */
+  /** How long a call is retried after retriable errors. */
   readonly retryTimeoutMs: number
   /** Null without OpenTelemetry. */
   readonly tracing: Tracing | null
@@ -61,7 +61,7 @@ export class Cluster {
 
   /**
    * The metadata of a topic, requested if it is missing or stale. Rejects with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if the brokers do
-   * not know the topic for three seconds, and with `TimeoutError` if no broker answers within the retry timeout.
+   * not know the topic for three seconds, and with `TimeoutError` if no broker responds within the retry timeout.
    */
   async topic(name: string, signal = this.signal): Promise<TopicMetadata> {
     const known = this.topics.get(name)
@@ -189,7 +189,7 @@ export class Cluster {
     return pool.to(this.addressOf(id))
   }
 
-  /** Sends a request to one broker after another until one answers, so several may get it. Brokers that failed recently are tried last. */
+  /** Sends a request to one broker after another until one responds, so several may get it. Brokers that failed recently are tried last. */
   async sendToAny<Q, R>(
     api: Api<Q, R>,
     request: Versioned<Q>,
@@ -223,7 +223,7 @@ export function areOfDifferentTopics(one: string, other: string): boolean {
   return one !== ZERO_UUID && other !== ZERO_UUID && one !== other
 }
 
-/** For the constructors of exported classes: throws a `MillraceError` if a program calls them directly, and names the right function. */
+/** For the constructors of exported classes: throws a `MillraceError` if an application calls them directly, and names the right function. */
 export function needsCluster(cluster: unknown, maker: string): void {
   if (cluster instanceof Cluster) return
   throw new MillraceError('CONFIG_INVALID', `Do not create this class with "new": use ${maker}.`)

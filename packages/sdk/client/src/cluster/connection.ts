@@ -36,7 +36,7 @@ interface Waiting {
 /** A request that is ready to be sent. */
 interface Outgoing {
   readonly parts: readonly Uint8Array[]
-  /** Null if the broker sends no answer. */
+  /** Null if the broker sends no response. */
   readonly waiting: Waiting | null
   /** Called when the operating system has the bytes. */
   readonly written?: (error?: Error | null) => void
@@ -89,7 +89,7 @@ export class Connection {
   private connected = false
   /** Settles when the socket is connected, or closed. */
   private readonly connecting = Promise.withResolvers<void>()
-  /** When the broker refused the client, in milliseconds of the client's clock: another attempt would have the same result. */
+  /** When the broker rejected the client, in milliseconds of the client's clock: another attempt would have the same result. */
   refusedAt = Number.NEGATIVE_INFINITY
   /** The number of responses received. */
   private answers = 0
@@ -153,7 +153,7 @@ export class Connection {
   }
 
   /**
-   * Rejects with `TimeoutError` if there is no answer in time. The connection is then closed, because later answers would have to wait for this one.
+   * Rejects with `TimeoutError` if there is no response in time. The connection is then closed, because later responses would have to wait for this one.
    */
   async send<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs = this.options.requestTimeoutMs): Promise<R> {
     const version = this.version(api)
@@ -166,7 +166,7 @@ export class Connection {
     return this.send(api, request, this.isIdle ? timeoutMs : undefined)
   }
 
-  /** For requests without an answer (acks 0). Resolves when the bytes are passed to the operating system, which a broker that reads nothing prevents. */
+  /** For requests without a response (acks 0). Resolves when the bytes are passed to the operating system, which a broker that reads nothing prevents. */
   async sendOnly<Q>(api: Api<Q>, request: Q, timeoutMs = this.options.requestTimeoutMs): Promise<void> {
     this.check()
     const parts = encodeRequest(api as Api, this.version(api as Api), this.nextId(), this.options.clientId, request)
@@ -245,7 +245,7 @@ export class Connection {
       (await this.sendAs(api, this.version(api), request, { isLogin: true })) as R
     const { requestTimeoutMs } = this.options
     const loggedIn = authenticate(login, this.name, send, () => this.options.world.random())
-    const problem = `authentication with ${this.name} took longer than requestTimeoutMs (${requestTimeoutMs} ms)`
+    const problem = `authentication to ${this.name} took longer than requestTimeoutMs (${requestTimeoutMs} ms)`
     // The application's password or token callback may never return.
     const lifetimeMs = await this.within(requestTimeoutMs, problem, Promise.race([loggedIn, this.broken.promise]))
     this.loginDueAt = this.options.world.now() + lifetimeMs

@@ -52,7 +52,7 @@ export const COORDINATOR_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.NOT_COORDINATOR,
 ])
 
-/** Finds the coordinators of groups, or of transactional ids. A known coordinator is used until it refuses a request, cannot be reached or leaves the cluster. */
+/** Finds the coordinators of groups, or of transactional ids. A known coordinator is used until it rejects a request, cannot be reached or leaves the cluster. */
 export class Coordinators {
   private readonly cluster: Cluster
   private readonly pool: ConnectionPool
@@ -74,7 +74,7 @@ export class Coordinators {
 
   /**
    * Sends the request to the coordinators of all groups, once to each broker. Failed requests are retried within the
-   * client's retry timeout, after a new look-up. Rejects with the first non-retriable error.
+   * client's retry timeout, after a new lookup. Rejects with the first non-retriable error.
    */
   async ask<T>(
     what: string,

@@ -3,7 +3,7 @@ import { type ClientTimer, type ClientWorld, judgeAfter } from '../world.ts'
 /** How one request is sent to several candidates. */
 export interface Search<C, R> {
   readonly world: ClientWorld
-  /** `isOver` indicates that the answer is no longer needed. */
+  /** `isOver` indicates that the response is no longer needed. */
   readonly ask: (candidate: C, isOver: () => boolean) => Promise<R>
   /** How long the current candidate has before the next one is tried in parallel. */
   readonly headStartMs: () => number

@@ -20,7 +20,7 @@ export interface PartitionMetadata {
 /** The metadata of a topic. */
 export interface TopicMetadata {
   readonly name: string
-  /** Changes when the topic is deleted and created again. */
+  /** Changes when the topic is deleted and recreated. */
   readonly topicId: string
   readonly internal: boolean
   /** By partition number. */
@@ -53,9 +53,9 @@ export class KnownTopics {
   private readonly ids = new Map<string, readonly string[]>()
   /** The broker that last reported the id for a topic name, or that the topic does not exist. */
   private readonly sources = new Map<string, number>()
-  /** Topics whose last answers had a former id: since when. */
+  /** Topics whose last responses had a former id: since when. */
   private readonly formerSince = new Map<string, number>()
-  /** Topics whose last answers had older leaders or fewer partitions than were cached: since when. */
+  /** Topics whose last responses had older leaders or fewer partitions than were cached: since when. */
   private readonly olderSince = new Map<string, number>()
   private readonly idle = new IdleNames(IDLE_MS, (name) => {
     for (const byName of [this.topics, this.missing, this.ids, this.sources, this.formerSince, this.olderSince])
@@ -138,7 +138,7 @@ export class KnownTopics {
     return true
   }
 
-  /** Returns false if the answer is about a previous incarnation of the topic. */
+  /** Returns false if the response is about a previous incarnation of the topic. */
   private update(name: string, fresh: TopicMetadata): boolean {
     const ids = this.ids.get(name) ?? []
     const present = ids.at(-1) ?? ZERO_UUID

@@ -22,7 +22,7 @@ const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [-5, 9],
 ])
 
-/** Where to start: the earliest, the latest or a specific offset, or the first record at or after a timestamp (milliseconds since 1970). */
+/** Where to start: the earliest, the latest or a specific offset, or the first record at or after a timestamp (milliseconds since the Unix epoch). */
 export type StartPosition = 'earliest' | 'latest' | { readonly offset: number } | { readonly timestamp: number }
 
 export const START_POSITION: argument.Kind = {
@@ -44,7 +44,7 @@ const startPlace = objectOf<{ readonly offset?: number; readonly timestamp?: num
 export interface OffsetQuery {
   readonly topic: string
   readonly partition: number
-  /** Milliseconds since 1970, EARLIEST or LATEST. */
+  /** Milliseconds since the Unix epoch, EARLIEST or LATEST. */
   readonly timestamp: number
 }
 
@@ -69,7 +69,7 @@ export interface OffsetRules {
   /** Whether the end is that of the leader's log, which may be above the high watermark. */
   readonly isLogEnd?: boolean
   readonly signal: AbortSignal
-  /** How long temporary errors are retried. Default: the client's retry timeout. */
+  /** How long retriable errors are retried. Default: the client's retry timeout. */
   readonly timeoutMs?: number
 }
 
@@ -124,7 +124,7 @@ export async function startOffsets(
   await look(asked)
   const late = asked.filter((query) => !found.has(query))
   await look(late, LATEST)
-  // A record that was written between the two answers is before that end.
+  // A record that was written between the two responses is before that end.
   await look(late)
   return starts.map(
     ({ from }, at) => found.get(queries[at] as OffsetQuery) ?? (from as { offset?: number }).offset ?? -1,
@@ -176,7 +176,7 @@ interface OffsetRequest {
 }
 
 /**
- * Groups the queries into requests by leader. A broker refuses a request with the same
+ * Groups the queries into requests by leader. A broker rejects a request with the same
  * partition twice, so a second query for a partition is sent in another one.
  */
 function requestsOf(cluster: Cluster, queries: readonly OffsetQuery[]): readonly OffsetRequest[] {

@@ -23,7 +23,7 @@ export interface MetadataParts {
 
 type Metadata = Reply<MetadataResponse>
 
-/** The subject of look-ups without topics. No topic has this name. */
+/** The subject of lookups without topics. No topic has this name. */
 const BROKERS = ''
 
 /** Sends Metadata requests, and decides which responses the client trusts. */
@@ -31,7 +31,7 @@ export class MetadataRequests {
   controllerId = -1
   private readonly parts: MetadataParts
   private clusterId: string | null = null
-  /** Set once a broker has answered. */
+  /** Set once a broker has responded. */
   private looking: ClientTimer | null = null
 
   constructor(parts: MetadataParts) {
@@ -139,7 +139,7 @@ function nameOf({ name }: MetadataTopic): string {
   return name ?? ''
 }
 
-/** The broker that has answered; -1 if it was reached at an address other than its own, such as that of a load balancer. */
+/** The broker that has responded; -1 if it was reached at an address other than its own, such as that of a load balancer. */
 function sourceOf({ answer, from }: Metadata): number {
   const isAsked = (broker: Address): boolean => addressText(broker) === addressText(from)
   return answer.brokers.find(isAsked)?.nodeId ?? -1

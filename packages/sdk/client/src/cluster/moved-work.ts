@@ -52,7 +52,7 @@ export interface LeaderRequest {
   readonly holdsMs?: number
 }
 
-/** `unlessMoved` for a leader. Once the answer is overdue, the client refreshes the partition leaders. Rejects as `Cluster.broker` does. */
+/** `unlessMoved` for a leader. Once the response is overdue, the client refreshes the partition leaders. Rejects as `Cluster.broker` does. */
 export async function askLeader<R>(
   cluster: Cluster,
   { pool, leader, partitions, holdsMs = 0 }: LeaderRequest,

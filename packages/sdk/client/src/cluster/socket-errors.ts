@@ -20,7 +20,10 @@ export function socketError(
 
 /** The error for a broker that closed the connection before it responded to anything but ApiVersions. */
 export function closedEarly(broker: string): ConnectionError {
-  return Object.assign(new ConnectionError(`the connection to ${broker} was closed by the broker during the handshake`), {
-    fix: 'Check that the client matches the listener: tls if it uses TLS, and sasl if it requires authentication (security.protocol in a properties file). Otherwise see the broker log.',
-  })
+  return Object.assign(
+    new ConnectionError(`the connection to ${broker} was closed by the broker during the handshake`),
+    {
+      fix: 'Check that the client matches the listener: tls if it uses TLS, and sasl if it requires authentication (security.protocol in a properties file). Otherwise see the broker log.',
+    },
+  )
 }

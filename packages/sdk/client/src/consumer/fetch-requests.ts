@@ -32,7 +32,7 @@ export interface FetchPlace extends IdentifiedPartition {
 /** The content of one Fetch request to a leader. */
 export interface FetchQuestion {
   readonly leader: number
-  /** The broker fills its answer in this order. */
+  /** The broker fills its response in this order. */
   readonly positions: readonly FetchPlace[]
   readonly maxBytes: number
 }

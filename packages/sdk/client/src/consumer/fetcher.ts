@@ -175,7 +175,7 @@ export class Fetcher {
     return false
   }
 
-  /** The position is not in the log: the topic was created again, the log was truncated to `truncatedTo`, or the offset was deleted or never existed. */
+  /** The position is not in the log: the topic was recreated, the log was truncated to `truncatedTo`, or the offset was deleted or never existed. */
   private leaveLog(lease: Lease, truncatedTo: number | null): void {
     const { offset } = lease.queue.fetched
     if (this.rules.onOutOfRange !== 'fail')

@@ -82,7 +82,7 @@ export class Ownership implements TopicPartition {
   seeking: Promise<unknown> | null = null
   /** Nothing is dispatched until the group has committed its start offset. */
   mustCommitStart = false
-  /** Tasks that the program is handling, including those of earlier leases, and their keys. */
+  /** Tasks that the application is handling, including those of earlier leases, and their keys. */
   running = 0
   readonly runningKeys = new Set<string>()
   /** Increases when the partition is served, so that other partitions come first. */

@@ -32,10 +32,10 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
   readonly prefetchBytes?: number
   /** Skip records of aborted transactions, and wait for open ones to complete (`read_committed`). Default true. */
   readonly committedOnly?: boolean
-  /** What to do if the position is out of range, or the topic was deleted and created again. Default `fail`. */
+  /** What to do if the position is out of range, or the topic was deleted and recreated. Default `fail`. */
   readonly onOutOfRange?: 'earliest' | 'latest' | 'fail'
   /**
-   * The iteration fails if temporary errors prevent reading a partition for longer than this. Default: the client's retry timeout
+   * The iteration fails if retriable errors prevent reading a partition for longer than this. Default: the client's retry timeout
    * with `until: 'end'`, otherwise no limit. For a deleted topic the limit is always the retry timeout.
    */
   readonly giveUpAfterMs?: number

@@ -17,7 +17,7 @@ export interface Budget {
   entryBytes: number
 }
 
-/** Records that are handed out together: a single one, or those of a batch. */
+/** Records that are dispatched together: a single one, or those of a batch. */
 export interface Entry {
   /** Empty for control records and gaps, and when they are done. */
   records: ConsumedRecord[]
@@ -47,7 +47,7 @@ export class RecordQueue {
   fetched: Position
   /** Everything before this offset is done. */
   handled: number
-  /** The offset after the last record that was handed out; 0 if there is none. */
+  /** The offset after the last record that was dispatched; 0 if there is none. */
   begun = 0
   /** Whether that was a retry. */
   wasRetry = false

@@ -25,7 +25,7 @@ export interface ReadingPlace {
   readonly group: {
     /** Null while the session is known to be valid, otherwise a promise that resolves when it is confirmed. */
     doubtAt(wallMs: number): Promise<void> | null
-    /** The topic was created again, and the owner has a lease for the new one. */
+    /** The topic was recreated, and the owner has a lease for the new one. */
     recreated(owner: Ownership): void
   } | null
 }
@@ -47,7 +47,7 @@ export class Reading {
   private readonly owners = new Map<string, Ownership>()
   private listeners: (() => void)[] = []
   private timer: ClientTimer | null = null
-  /** The next turn of the event loop, and whether the scheduler and the program must check again then. */
+  /** The next turn of the event loop, and whether the scheduler and the application must check again then. */
   private turn: { readonly timer: ClientTimer; readonly sinceMs: number; plans: boolean; tells: boolean } | null = null
   private doubt: Promise<void> | null = null
   private plannedMs = 0
@@ -169,7 +169,7 @@ export class Reading {
     while (!this.isClosed && !holds()) await this.change()
   }
 
-  /** Called after anything that can change what is fetched or handed out. */
+  /** Called after anything that can change what is fetched or dispatched. */
   changed(): void {
     if (this.isClosed) return
     this.nextTurn().plans = true

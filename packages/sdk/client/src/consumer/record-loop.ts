@@ -24,7 +24,7 @@ const DONE = { value: undefined, done: true } as const
 
 /** Passes the tasks of a reading to an application that handles them sequentially. */
 export class RecordLoop<K, V> {
-  /** What the program is handling. */
+  /** What the application is handling. */
   current: Task | null = null
   private readonly place: LoopPlace<K, V>
   /** Earlier tasks that were merged with the current one. */

@@ -2,23 +2,23 @@ import type { ConsumedRecord } from '../records/record.ts'
 import type { Lease, Ownership } from './lease.ts'
 import type { Budget, Entry } from './queue.ts'
 
-/** An entry that the program is handling. */
+/** An entry that the application is handling. */
 export interface Task {
   readonly lease: Lease
   readonly entry: Entry
 }
 
-/** How a program consumes its records. */
+/** How an application consumes its records. */
 export interface Manner {
   /** 1, or `Infinity` for whole batches. */
   readonly records: number
-  /** The ordering guarantee. `loop` is for programs that handle tasks sequentially in their own loop. */
+  /** The ordering guarantee. `loop` is for applications that handle tasks sequentially in their own loop. */
   readonly order: 'loop' | 'partition' | 'key'
 }
 
 /** What may be fetched now. */
 export interface FetchPlan {
-  /** Those that have waited longest come first, because a broker fills its answer in this order. */
+  /** Those that have waited longest come first, because a broker fills its response in this order. */
   readonly leases: readonly Lease[]
   /** For all requests together, and for each partition. */
   readonly bytes: number
@@ -33,7 +33,7 @@ const AHEAD = 10_000
 const STALL_MS = 2_000
 
 /**
- * Decides what is handed out and what is fetched. It has no clock and sends nothing.
+ * Decides what is dispatched and what is fetched. It has no clock and sends nothing.
  *
  * Half of `prefetchBytes` is for buffered records, the other half for requests in flight. Above half, only partitions without records are fetched, and only
  * if the application is idle. Above three quarters, slow or stalled partitions release their records.
@@ -41,7 +41,7 @@ const STALL_MS = 2_000
 export class Scheduler {
   readonly budget: Budget = { bytes: 0, openBytes: 0, entryBytes: 0 }
   manner: Manner = { records: 1, order: 'loop' }
-  /** The program has requested a task, and there was none. */
+  /** The application has requested a task, and there was none. */
   isStarving = false
   private readonly half: number
   /** Called with each batch that is opened. Its records wait if it sets `isLoading`. */
@@ -91,7 +91,7 @@ export class Scheduler {
     return true
   }
 
-  /** Finishes a task. If its entry is not done, it is handed out again at `dueMs`, or never. */
+  /** Finishes a task. If its entry is not done, it is dispatched again at `dueMs`, or never. */
   end({ lease, entry }: Task, dueMs: number | null): void {
     const { owner } = lease
     owner.running--
@@ -248,7 +248,7 @@ export class Scheduler {
   }
 }
 
-/** Whether the program may get records of this partition now. */
+/** Whether the application may get records of this partition now. */
 export function mayHandOut({ state, isPaused, seeking, mustCommitStart }: Ownership): boolean {
   return (state === 'reading' || state === 'draining') && !isPaused && seeking === null && !mustCommitStart
 }

@@ -16,7 +16,7 @@ interface Start {
 /** How offsets are looked up, and whether reading stops after the records that are there at the start. */
 type StartRules = OffsetRules & { readonly untilEnd: boolean }
 
-/** How long partitions with a leader wait for those whose leader does not answer. */
+/** How long partitions with a leader wait for those whose leader does not respond. */
 const OTHERS_WAIT_MS = 3_000
 
 /** Finds the start position of each assigned partition. The fetcher later resolves those that are not known yet. */

@@ -17,7 +17,7 @@ export interface EndingSteps {
 
 /** The shutdown of a group consumer, triggered by the application, a signal or an error. */
 export class Ending {
-  /** Aborted when no more records are handed out. The member stays in its group until its records are committed. */
+  /** Aborted when no more records are dispatched. The member stays in its group until its records are committed. */
   readonly stopped: AbortSignal
   private readonly steps: EndingSteps
   private readonly stopping = new AbortController()
@@ -38,7 +38,7 @@ export class Ending {
     })
   }
 
-  /** Closes the consumer when the program aborts this signal. */
+  /** Closes the consumer when the application aborts this signal. */
   follow(signal: AbortSignal | undefined): void {
     this.forgetSignals.push(closeOnAbort(signal, () => void this.close()))
   }

@@ -184,7 +184,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /**
    * Reads, processes and writes exactly once: calls the handler for each batch in a transaction of the producer, which also commits the batch's
-   * offsets. Buffered batches share a transaction. When a transaction is aborted because of a temporary error or a rebalance, its records come again. When the handler fails, the
+   * offsets. Buffered batches share a transaction. When a transaction is aborted because of a retriable error or a rebalance, its records are redelivered. When the handler fails, the
    * transaction is aborted, the consumer closes, and the error is thrown.
    */
   async runInTransactions<OutK, OutV>(
@@ -201,9 +201,13 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   /** For `commitOffsets` of a transaction. */
   get progress(): GroupProgress {
     if (this.rules.commit === 'manual') return this.handledInTransaction
-    throw new MillraceError('REQUEST_REFUSED', 'This consumer commits its offsets automatically, not in transactions.', {
-      fix: "Create it with commit: 'manual', or use consumer.runInTransactions.",
-    })
+    throw new MillraceError(
+      'REQUEST_REFUSED',
+      'This consumer commits its offsets automatically, not in transactions.',
+      {
+        fix: "Create it with commit: 'manual', or use consumer.runInTransactions.",
+      },
+    )
   }
 
   /**

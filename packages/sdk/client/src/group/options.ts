@@ -45,15 +45,15 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   readonly onRebalance?: (event: RebalanceEvent) => unknown
   /**
    * Called before partitions are revoked, including at close, once none of their records is being handled. The group waits for the returned promise, so
-   * that a program with `commit: 'manual'` can store and commit its buffered records. Not called when the group has removed this member.
+   * that an application with `commit: 'manual'` can store and commit its buffered records. Not called when the group has removed this member.
    */
   readonly onRevoke?: (partitions: readonly TopicPartition[]) => unknown
   /**
-   * Called when the topic of a partition was deleted and created again under its name, before the first record of the new topic. Offsets of the old one are
-   * invalid there, so a program with `commit: 'manual'` must not commit them any more.
+   * Called when the topic of a partition was deleted and recreated under its name, before the first record of the new topic. Offsets of the old one are
+   * invalid there, so an application with `commit: 'manual'` must not commit them any more.
    */
   readonly onRecreated?: (partition: TopicPartition) => void
-  /** Closes the consumer when it is aborted: it finishes and commits the records under way, and leaves the group. */
+  /** Closes the consumer when it is aborted: it finishes and commits the in-progress records, and leaves the group. */
   readonly signal?: AbortSignal
 }
 

@@ -20,7 +20,7 @@ export interface WorkGroupMember {
 
 export interface WorkGroupOptions {
   readonly group: string
-  /** The protocol type, shown in group listings. A group refuses members of another type. Default `work`. */
+  /** The protocol type, shown in group listings. A group rejects members of another type. Default `work`. */
   readonly protocolType?: string
   /** The number of parts of a work. Called on the group leader. */
   readonly countOf: (work: string) => number

@@ -16,7 +16,7 @@ export interface Accepted {
   readonly record: ProducerRecord
   readonly waiter: Waiter
   readonly place: number
-  /** When it was accepted, in milliseconds since 1970. */
+  /** When it was accepted, in milliseconds since the Unix epoch. */
   readonly date: number
   readonly deadline: number
   /** See `Flushes`. */

@@ -90,7 +90,7 @@ export class FailedBatches {
     this.replace(queue, batch, batch.regrouped([indices.slice(0, half), indices.slice(half)]))
   }
 
-  /** The broker refused the whole batch because of some records: these fail, and the others are sent again without them. */
+  /** The broker rejected the whole batch because of some records: these fail, and the others are sent again without them. */
   private removeRefusedRecords(
     { queue, batch }: SentBatch,
     refused: PartitionAnswer['recordErrors'],

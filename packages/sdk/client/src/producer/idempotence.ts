@@ -79,7 +79,7 @@ function explained(error: Error): Error {
 
 /**
  * Assigns sequence numbers to the batches of one partition, in the order in which they are first sent. A retried batch keeps its numbers. If a batch
- * fails but may have been written, the next one starts a new epoch, so that the broker refuses the old batch if it arrives later.
+ * fails but may have been written, the next one starts a new epoch, so that the broker rejects the old batch if it arrives later.
  */
 export class PartitionSequence {
   private readonly ids: ProducerIds
@@ -111,7 +111,7 @@ export class PartitionSequence {
     this.confirmed = false
   }
 
-  /** Called when the leader may not know the producer, for example because the topic was created again. */
+  /** Called when the leader may not know the producer, for example because the topic was recreated. */
   beginLog(): void {
     this.confirmed = false
   }

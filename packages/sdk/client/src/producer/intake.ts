@@ -194,7 +194,7 @@ export class ProducerIntake {
     this.admit()
   }
 
-  /** The buffer may be full for longer than a record can wait, for example while a broker does not answer. */
+  /** The buffer may be full for longer than a record can wait, for example while a broker does not respond. */
   private watch(): void {
     const first = this.waitingForRoom.first?.accepted
     if (first === undefined || this.watching !== null) return

@@ -33,7 +33,7 @@ export function partitionOfKey(key: Uint8Array, partitions: number): number {
 
 /**
  * The hash of kafkajs 1 and of the LegacyPartitioner of kafkajs 2. It is murmur2 with products that lose their low bits, because they are
- * floating-point numbers, and the bytes after the last whole word are added twice. Programs rely on its partitions, so both must stay.
+ * floating-point numbers, and the bytes after the last whole word are added twice. Applications rely on its partitions, so both must stay.
  */
 function legacyMurmur2(bytes: Uint8Array, length: number): number {
   const byte = (at: number): number => (at < length ? (bytes[at] as number) : 0)

@@ -22,7 +22,7 @@ interface SendingOptions {
   readonly compressionLevel?: number
   /** How long a batch waits for more records, but at most half of `deliveryTimeoutMs`, and not while the buffer is full. Default 5 ms. */
   readonly lingerMs?: number
-  /** A batch of this size is sent at once. Default 64 KiB. */
+  /** A batch of this size is sent immediately. Default 64 KiB. */
   readonly batchBytes?: number
   /** The maximum size of a batch before compression. Default 900,000 bytes, which is below the default of `max.message.bytes` on the broker. */
   readonly maxBatchBytes?: number
@@ -33,7 +33,7 @@ interface SendingOptions {
    * point, the producer still waits for its response or for `requestTimeoutMs`. Default 120 s.
    */
   readonly deliveryTimeoutMs?: number
-  /** How long the broker may wait for the replicas. If it has not answered 5 s later, the connection is closed. Default 30 s. */
+  /** How long the broker may wait for the replicas. If it has not responded 5 s later, the connection is closed. Default 30 s. */
   readonly requestTimeoutMs?: number
   /**
    * Enables transactions; the producer can then write only in transactions. The id must be stable across restarts, and each running instance needs
@@ -50,7 +50,7 @@ export interface ProducerOptions<K = Data, V = Data> extends SendingOptions, Rec
   readonly partitioner?: Partitioner<K, V>
   /** Called with the result of each record that was passed to `write`. */
   readonly onDelivery?: (report: DeliveryReport<K, V>) => void
-  /** Called right before each Produce request, including retries. If it returns false or throws, the producer closes at once, and its records fail with `ClosedError`. */
+  /** Called right before each Produce request, including retries. If it returns false or throws, the producer closes immediately, and its records fail with `ClosedError`. */
   readonly mayWrite?: () => boolean
 }
 

@@ -75,7 +75,7 @@ export class ReportedOutcome<K, V> implements Waiter {
   }
 
   failed(_place: number, error: Error): void {
-    // `write` may still be running: the program does not expect a call before it returns.
+    // `write` may still be running: the application does not expect a call before it returns.
     void Promise.resolve().then(() => this.deliver({ record: this.record, sent: null, error: error as SendError }))
   }
 

@@ -17,14 +17,14 @@ const MAX_IN_FLIGHT = 5
 /** A broker expires a producer's state after `producer.id.expiration.ms` without a batch, which is longer than this. */
 const REMEMBERED_MS = 60_000
 
-/** A batch that was not written, with the answer or error of its request. */
+/** A batch that was not written, with the response or error of its request. */
 export interface FailedBatch<Outcome> {
   readonly batch: ProducerBatch
   readonly outcome: Outcome
 }
 
 /**
- * The batches of one partition, in the order of `send`. An idempotent producer can have several batches in flight, because the broker refuses batches
+ * The batches of one partition, in the order of `send`. An idempotent producer can have several batches in flight, because the broker rejects batches
  * that are out of order; otherwise there is only one, so that retries do not change the order. If a batch was not written the queue sends nothing
  * until all others in flight have completed. Then it retries the failed ones one at a time, unchanged.
  */
@@ -53,7 +53,7 @@ export class PartitionQueue {
   private lastAttemptAt = Number.NEGATIVE_INFINITY
   private readonly failed = new Map<ProducerBatch, unknown>()
   private capacity = FIRST_CAPACITY_BYTES
-  /** The size limit of a batch. Reduced when the broker refuses a batch as too large. */
+  /** The size limit of a batch. Reduced when the broker rejects a batch as too large. */
   private limit: number
 
   // oxlint-disable-next-line max-params -- called only by `ProducerSender`
@@ -72,11 +72,11 @@ export class PartitionQueue {
     if (sequence === null || !sequence.isConfirmed || this.failed.size > 0) return true
     // Counted from the oldest one: the broker would not detect its duplicate after five newer batches.
     if (this.sentCount - (this.sentBefore.get(inFlight[0] as ProducerBatch) as number) >= MAX_IN_FLIGHT) return true
-    // A retried batch is sent alone: if it fails again the broker refuses everything after it.
+    // A retried batch is sent alone: if it fails again the broker rejects everything after it.
     return head === null || head.failures > 0 || (inFlight.at(-1) as ProducerBatch).failures > 0
   }
 
-  /** Called when the topic gets its first id, or was created again, while nothing is in flight. */
+  /** Called when the topic gets its first id, or was recreated, while nothing is in flight. */
   beginTopic(topicId: string): void {
     if (this.topicId !== ZERO_UUID) this.sequence?.beginLog()
     this.topicId = topicId
@@ -160,7 +160,7 @@ export class PartitionQueue {
   }
 
   /**
-   * Called for a batch that was refused as out of order. It may still have been written: after a restart Apache Kafka recognises only the last batch of a
+   * Called for a batch that was rejected as out of order. It may still have been written: after a restart Apache Kafka recognises only the last batch of a
    * producer. So it waits while the later ones are retried. Returns false if none of them can resolve the doubt.
    */
   askLater(batch: ProducerBatch): boolean {
@@ -225,7 +225,7 @@ export class PartitionQueue {
     this.batches.splice(this.inDoubt, 0, ...batches)
   }
 
-  /** Called when the broker refused a batch of this size as too large: later ones have at most half of it. */
+  /** Called when the broker rejected a batch of this size as too large: later ones have at most half of it. */
   reduceLimit(refusedBytes: number): void {
     this.limit = Math.max(1, Math.min(this.limit, Math.ceil(refusedBytes / 2)))
   }
@@ -238,7 +238,7 @@ export class PartitionQueue {
     return expired
   }
 
-  /** As `takeExpired`, but for a queue that waits for an answer: only batches that were never sent, because the others may be written. */
+  /** As `takeExpired`, but for a queue that waits for a response: only batches that were never sent, because the others may be written. */
   takeExpiredUnsent(now: number): readonly ProducerBatch[] {
     const isOver = (batch: ProducerBatch): boolean => isUnsent(batch) && batch.deadline <= now
     const expired = this.batches.filter(isOver)

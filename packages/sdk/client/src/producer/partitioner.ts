@@ -50,7 +50,7 @@ export class PartitionChooser<K, V> {
       typeof partitioner === 'string' && partitioner !== 'round-robin' ? KEY_HASHES[partitioner] : KEY_HASHES.murmur2
   }
 
-  /** Throws `MillraceError` if the program's own function throws. */
+  /** Throws `MillraceError` if the application's own function throws. */
   choose(record: ProducerRecord, topic: TopicMetadata): number {
     const { partitioner } = this
     const { key } = record

@@ -66,7 +66,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private closed: Promise<void> | null = null
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   private ended = false
-  /** Property names are checked only for the first record, because a program uses the same names for all. */
+  /** Property names are checked only for the first record, because an application uses the same names for all. */
   private namesChecked = false
   /** The time of the `sendAll` that is adding its records. Reading both clocks for each record would take a tenth of its time. */
   private moment: { readonly now: number; readonly date: number } | null = null
@@ -106,7 +106,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
 
   /**
    * Sends a record; resolves when it is acknowledged according to `acks`. While the buffer is full the call waits. Rejects
-   * with `KafkaError` if the broker refuses the record, with `TimeoutError` after the delivery timeout, with `EncodingError`,
+   * with `KafkaError` if the broker rejects the record, with `TimeoutError` after the delivery timeout, with `EncodingError`,
    * `AbortError` and `ClosedError`, and with `TypeError` for an invalid record. The error's `maybeWritten` (see `SendError`)
    * indicates whether the record may still be in the topic.
    */
@@ -179,7 +179,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
 
   /**
    * A stream in object mode that sends what is written to it: records, or strings and bytes as their values. It emits `finish` when
-   * all records are acknowledged. A record that fails destroys it. Closing the producer is left to the program.
+   * all records are acknowledged. A record that fails destroys it. Closing the producer is left to the application.
    */
   stream(options: ProducerStreamOptions = {}): Writable {
     check('producer.stream', STREAM_OPTIONS, options)
@@ -193,7 +193,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     })
   }
 
-  /** Sends all waiting batches at once. Resolves when all records that were sent before this call are acknowledged or have failed. */
+  /** Sends all waiting batches immediately. Resolves when all records that were sent before this call are acknowledged or have failed. */
   flush(): Promise<void> {
     const all = this.flushes.all()
     this.sender.flush()

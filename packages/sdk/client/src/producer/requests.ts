@@ -60,7 +60,7 @@ export interface RequestParts {
   readonly beforeRequest: () => void
 }
 
-/** Sends batches as Produce requests and returns the answer for each of them. */
+/** Sends batches as Produce requests and returns the response for each of them. */
 export class ProduceRequests {
   private readonly cluster: Cluster
   private readonly pool: ConnectionPool
@@ -86,7 +86,7 @@ export class ProduceRequests {
     this.pool.close()
   }
 
-  /** Sends one request to a leader. Never rejects: resolves with an answer or an error for each batch, in their order. */
+  /** Sends one request to a leader. Never rejects: resolves with a response or an error for each batch, in order. */
   async send(leader: number, batches: readonly SentBatch[]): Promise<readonly (PartitionAnswer | Error)[]> {
     try {
       const answers = await this.request(leader, batches)
@@ -189,7 +189,7 @@ function leftOut(): Error {
   return new ConnectionError('the broker omitted a partition from its response')
 }
 
-/** The answer for a batch that was sent with acks 0. */
+/** The response for a batch that was sent with acks 0. */
 const UNKNOWN_OFFSET = Object.freeze({
   errorCode: 0,
   baseOffset: -1,

@@ -42,7 +42,7 @@ export class ProducerSender {
   private readonly queues = new Map<string, PartitionQueue[]>()
   /** Queues with batches that may be sent. A queue moves to the end after each batch. */
   private readonly active = new Set<PartitionQueue>()
-  /** Queues whose batches wait for the answer to earlier ones. */
+  /** Queues whose batches wait for the response to earlier ones. */
   private readonly blocked = new Set<PartitionQueue>()
   /** The number of requests in flight to each broker. */
   private readonly inFlight = new Map<number, number>()
@@ -115,7 +115,7 @@ export class ProducerSender {
     if (this.active.size > 0) this.schedule()
   }
 
-  /** Takes a record out of its batch, unless the batch is written or may have been written. While it is in flight, the answer decides. */
+  /** Takes a record out of its batch, unless the batch is written or may have been written. While it is in flight, the response decides. */
   withdraw(topic: string, first: ProducerBatch, withdrawal: Withdrawal): void {
     const batch = first.holderOf(withdrawal)
     batch.withdrawals.push(withdrawal)
@@ -138,7 +138,7 @@ export class ProducerSender {
     for (const queue of [...this.queues.values()].flat()) queue.sequence?.restart()
   }
 
-  /** Fails all waiting batches. Those in flight get their answer. */
+  /** Fails all waiting batches. Those in flight get their response. */
   discard(error: () => Error): void {
     for (const queue of [...this.queues.values()].flat())
       for (const batch of queue.clear()) {
@@ -215,7 +215,7 @@ export class ProducerSender {
       }
       const due = this.dueAt(queue)
       if (isSent && due <= now) this.schedule()
-      // A batch that is due and was not sent waits for an answer of its leader, after which this method runs again.
+      // A batch that is due and was not sent waits for a response from its leader, after which this method runs again.
       next = Math.min(next, due > now ? due : Number.POSITIVE_INFINITY, head.deadline)
     }
     for (const [leader, { batches }] of requests) void this.send(leader, batches)
@@ -228,7 +228,7 @@ export class ProducerSender {
     const leader = this.cluster.leader(queue.topic, queue.partition)
     const topicId = this.cluster.known(queue.topic)?.topicId ?? queue.topicId
     // After a leader change, the batches in flight to the old leader must complete first. The new leader could
-    // otherwise write a later batch before them, and would then refuse them as out of order. The same is true when the topic was created again.
+    // otherwise write a later batch before them, and would then reject them as out of order. The same is true when the topic was recreated.
     if (queue.hasInFlight && (leader !== queue.lastLeader || topicId !== queue.topicId)) return false
     queue.turnTo(leader, now)
     if (topicId !== queue.topicId) queue.beginTopic(topicId)

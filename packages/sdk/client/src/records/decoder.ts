@@ -10,7 +10,7 @@ const { optional } = argument
 /** How a consumer decodes its records. */
 export interface DecodingOptions<K, V> extends RecordFormats<K, V> {
   /**
-   * Called with a record that `key` or `value` cannot decode, as bytes; it counts as handled once the promise resolves. Without it such a record
+   * Called with a record that `key` or `value` cannot decode, as bytes; it is treated as handled once the promise resolves. Without it such a record
    * stops the consumer.
    */
   readonly onUndecodable?: (record: ConsumedRecord, error: DecodingError) => unknown
@@ -38,7 +38,7 @@ export class RecordDecoder<K, V> {
   private readonly isPlain: boolean
   /** The parts whose formats may have to load something. */
   private readonly loadingParts: readonly Part[]
-  /** Records that a format refused before it decoded them. */
+  /** Records that a format rejected before it decoded them. */
   private readonly refused = new WeakMap<ConsumedRecord, DecodingError>()
 
   constructor(options: DecodingOptions<K, V>, rules: RetryRules) {
@@ -78,7 +78,7 @@ export class RecordDecoder<K, V> {
   }
 
   /**
-   * The records of a batch that can be decoded. Where some cannot, it is a promise, which resolves once the program has handled these as bytes, or
+   * The records of a batch that can be decoded. Where some cannot, it is a promise, which resolves once the application has handled these as bytes, or
    * when the consumer stops.
    */
   decodeAll(records: readonly ConsumedRecord[]): Decoded<K, V> | Promise<Decoded<K, V>> {
@@ -89,7 +89,7 @@ export class RecordDecoder<K, V> {
       : (decoded as Decoded<K, V>)
   }
 
-  /** Resolves when the program has handled the record as bytes. Rejects if there is no `onUndecodable`. */
+  /** Resolves when the application has handled the record as bytes. Rejects if there is no `onUndecodable`. */
   async undecodable(error: DecodingError): Promise<void> {
     const { onUndecodable } = this.options
     if (onUndecodable === undefined) throw error

@@ -8,7 +8,7 @@ export class EncodingError extends Error {
   override readonly name = 'EncodingError'
   readonly topic: string
   readonly part: 'key' | 'value'
-  /** Whether `cause` is a temporary error, such as a schema registry that cannot be reached. */
+  /** Whether `cause` is a retriable error, such as a schema registry that cannot be reached. */
   readonly retriable: boolean
   readonly fix: string
 
@@ -51,12 +51,12 @@ class EncodedRecord<K, V> implements ProducerRecord {
   }
 }
 
-/** The record as the program has sent it. */
+/** The record as the application has sent it. */
 export function originalOf<K, V>(record: ProducerRecord): ProducerRecord<K, V> {
   return record instanceof EncodedRecord ? record.original : (record as ProducerRecord<K, V>)
 }
 
-/** A copy for a record that has to wait: the program may change what it has passed to `send`. */
+/** A copy for a record that has to wait: the application may change what it has passed to `send`. */
 export function ownRecord<K, V>(record: ProducerRecord<K, V>): ProducerRecord<K, V> {
   if (!(record instanceof EncodedRecord)) return copyOf({ ...record })
   const { original, key, value, headers } = record

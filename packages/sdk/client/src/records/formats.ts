@@ -53,7 +53,7 @@ const JSON_FORMAT: PlainFormat<unknown> = {
   decode: (bytes) => JSON.parse(text.decode(bytes)),
 }
 
-/** JSON in UTF-8. The type is what the program expects; it is not validated. */
+/** JSON in UTF-8. The type is what the application expects; it is not validated. */
 export function json<T = unknown>(): PlainFormat<T> {
   return JSON_FORMAT as PlainFormat<T>
 }

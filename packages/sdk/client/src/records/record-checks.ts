@@ -34,7 +34,7 @@ function areHeaders(headers: ProducerHeaders): boolean {
   return true
 }
 
-/** Throws `KafkaError` for a record that every broker refuses. */
+/** Throws `KafkaError` for a record that every broker rejects. */
 export function checkLimits({ topic, timestamp, key, value }: ProducerRecord): void {
   if (timestamp !== undefined && !(Number.isSafeInteger(timestamp) && timestamp >= 0))
     throw new KafkaError(

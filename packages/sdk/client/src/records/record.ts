@@ -23,7 +23,7 @@ export interface ProducerRecord<K = Data, V = Data> {
   readonly headers?: ProducerHeaders
   /** Default: chosen by the `partitioner` of the producer. */
   readonly partition?: number
-  /** Milliseconds since 1970. Default: now. */
+  /** Milliseconds since the Unix epoch. Default: now. */
   readonly timestamp?: number
 }
 
@@ -42,7 +42,7 @@ export interface ConsumedRecord<K = Uint8Array, V = Uint8Array> {
   readonly topic: string
   readonly partition: number
   readonly offset: number
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch. */
   readonly timestamp: number
   readonly key: K | null
   readonly value: V | null

@@ -20,7 +20,7 @@ export async function authenticate(
   send: SendFirst,
   random: () => number,
 ): Promise<number> {
-  const what = `login to ${broker} ${login.name}`
+  const what = `authentication to ${broker} ${login.name}`
   const { errorCode, mechanisms } = await send(SaslHandshakeApi, { mechanism: login.mechanism })
   if (errorCode !== ErrorCode.NONE) throw new KafkaError(errorCode as ErrorCode, what, refusal(errorCode, mechanisms))
   const exchange = login.begin()

@@ -74,7 +74,7 @@ function unknownAuthority(code: string, broker: string): CertificateError {
   return new CertificateError(
     'authority',
     `the certificate of ${broker} is signed by a CA that this client does not trust (${code})`,
-    "Specify the CA certificate: tls.ca in createClient, ssl.truststore.location in a properties file.",
+    'Specify the CA certificate: tls.ca in createClient, ssl.truststore.location in a properties file.',
   )
 }
 

@@ -119,7 +119,7 @@ function causeOf(error: Error): string {
   return code ?? message ?? error.message
 }
 
-/** From the answer, or else from the token itself. Without either the token is used once. */
+/** From the response, or else from the token itself. Without either the token is used once. */
 function lifetimeMs(token: string, expiresIn: unknown): number {
   const seconds = Number(expiresIn ?? Number.NaN)
   if (seconds > 0) return seconds * 1_000

@@ -24,7 +24,7 @@ export function saslFrom(settings: ClientSettings): SaslOptions {
   throw settings.invalid(
     'sasl.jaas.config',
     module === null ? 'is missing' : 'has no username or no password',
-    `Write sasl.jaas.config=org.apache.kafka.common.security.${login} required username="NAME" password="PASSWORD";`,
+    `Set sasl.jaas.config=org.apache.kafka.common.security.${login} required username="NAME" password="PASSWORD";`,
   )
 }
 

@@ -8,7 +8,7 @@ const { flag, objectOf, oneOf, optional, secret, text, valuesOf } = argument
 /** Values with which applications disable TLS and SASL. */
 export const NONE: ReadonlySet<unknown> = new Set([undefined, null, false, '', 'PLAINTEXT', 'plaintext'])
 
-/** Names for security options of other clients. They are refused, not ignored, because the client would otherwise connect in plain text. */
+/** Names for security options of other clients. They are rejected, not ignored, because the client would otherwise connect in plaintext. */
 export function refusedSecurity(name: string, value: unknown): argument.Refusal | null {
   if (!/^(ssl|tls|sasl|security|socketFactory)/i.test(name) || NONE.has(value)) return null
   return {

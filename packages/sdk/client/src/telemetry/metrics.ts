@@ -36,7 +36,7 @@ export interface RequestMetrics {
   /** Kafka's name of the API, such as `Produce`. */
   readonly api: string
   readonly count: number
-  /** Requests without a valid answer. */
+  /** Requests without a valid response. */
   readonly errors: number
   readonly sumMs: number
   /** For each upper bound in milliseconds the number of requests that took at most that long, as in a Prometheus histogram. The last bound is `Infinity`. */

@@ -4,7 +4,7 @@ const TIME = /^((?:\d{4}|[+-]\d{6})-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?
 
 /** A point in time with full precision. A date is its midnight in UTC, and a time without a zone is treated as UTC. */
 export class Instant {
-  /** Since 1970. */
+  /** Since the Unix epoch. */
   readonly nanos: bigint
   /** In ISO 8601, as exact as its type: `2026-01-31`, `2026-01-31T12:00:00.004Z`. */
   readonly text: string

@@ -3,7 +3,7 @@ import { camelCase, type Enum, type Field, type Message, optionOf, type ProtoFil
 
 /**
  * The file with its maps written as `map<…>`. Compiled files have a list of messages for each, and so has the text that older registries generated from them. Some
- * parsers refuse that, such as the one of Go's clients.
+ * parsers reject that, such as the one of Go's clients.
  */
 export function withMaps(file: ProtoFile): ProtoFile {
   return { ...file, types: file.types.map(typeWithMaps) }

@@ -50,7 +50,7 @@ export interface Field extends Declared {
   readonly number: number
   /** The content of a proto2 group, whose message is declared with the field. */
   readonly group: Message | null
-  /** The name in JSON, if the file is compiled and has it. Programs know the field by it. */
+  /** The name in JSON, if the file is compiled and has it. Applications know the field by it. */
   readonly compiledName?: string
 }
 

@@ -35,8 +35,8 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   ]),
   bug('an unknown error of a broker ends a consumer', [
     'sdk/client/src/error-reactions.ts',
-    "UNKNOWN_SERVER_ERROR: 'go on'",
-    "UNKNOWN_SERVER_ERROR: 'give up'",
+    "UNKNOWN_SERVER_ERROR: 'continue'",
+    "UNKNOWN_SERVER_ERROR: 'fail'",
   ]),
   bug('a producer does not copy records that have to wait', [
     'sdk/client/src/producer/intake.ts',

@@ -47,11 +47,11 @@ export interface RunOptions {
   /** Retries a record when the handler fails. Meanwhile the records ordered after it wait, and others continue. Default: one attempt. */
   readonly retry?: RetryOptions
   /**
-   * The dead letter topic for records that failed at the last attempt, or that cannot be decoded. They count as handled once they are written there. Without
+   * The dead letter topic for records that failed at the last attempt, or that cannot be decoded. They are treated as handled once they are written there. Without
    * it the consumer stops with the error.
    */
   readonly deadLetter?: string
-  /** Closes the consumer when it is aborted, so that `run` resolves once the records under way are handled and committed. */
+  /** Closes the consumer when it is aborted, so that `run` resolves once the in-progress records are handled and committed. */
   readonly signal?: AbortSignal
 }
 

@@ -48,7 +48,7 @@ export async function runHandler<K, V>(
     if (failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     if (deadLetters === null) throw error
-    // The failure may be caused by the shutdown. The record comes again at the next start.
+    // The failure may be caused by the shutdown. The record is redelivered at the next start.
     if (signal.aborted) return 0
     await deadLetters.write(records[0] as ConsumedRecord, { error, attempts: failures + 1 })
     return null
@@ -90,7 +90,7 @@ export async function runHandler<K, V>(
   }
 }
 
-/** A handler of raw records: it decodes them for the program's handler, in a span if tracing is enabled, and reports each attempt. */
+/** A handler of raw records: it decodes them for the application's handler, in a span if tracing is enabled, and reports each attempt. */
 function observedHandler<K, V>(
   { cluster, group, decoder }: RunPlace<K, V>,
   handler: RecordHandler<K, V>,

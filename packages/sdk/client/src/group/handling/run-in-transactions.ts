@@ -33,7 +33,7 @@ const JOIN_MS = 100
 /** After an abort, each batch gets its own transaction for this long, so that one that keeps failing does not abort the others. */
 const ALONE_MS = 10_000
 
-/** Handles batches in transactions. After a temporary error, or when partitions are revoked, the records since the last commit come again. */
+/** Handles batches in transactions. After a retriable error, or when partitions are revoked, the records since the last commit are redelivered. */
 export async function handleInTransactions<K, V, OutK, OutV>(
   { world, loop, batches, progress, signal }: TransactionPlace<K, V>,
   producer: Producer<OutK, OutV>,

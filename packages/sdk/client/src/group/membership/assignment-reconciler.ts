@@ -7,7 +7,7 @@ export interface PartitionReading {
   start(partitions: readonly TopicPartition[]): Promise<void>
   /** Stops dispatching records, waits for those in progress, and commits them. */
   stop(partitions: readonly TopicPartition[]): Promise<void>
-  /** Stops at once and commits nothing. */
+  /** Stops immediately and commits nothing. */
   drop(partitions: readonly TopicPartition[]): void
 }
 

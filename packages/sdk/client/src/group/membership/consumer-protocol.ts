@@ -118,7 +118,7 @@ export class ConsumerProtocolMember implements Membership {
     const sentMs = this.place.session.look()
     const { epoch } = this
     const response = await this.ask(epoch, this.place.signal)
-    // A commit was refused meanwhile, because the group no longer knows this member. The answer belongs to its earlier membership.
+    // A commit was rejected meanwhile, because the group no longer knows this member. The response belongs to its earlier membership.
     if (this.epoch !== epoch) return 0
     const { errorCode, memberEpoch, heartbeatIntervalMs, assignment } = response
     if (errorCode === ErrorCode.UNRELEASED_INSTANCE_ID) return this.waitForInstanceId()

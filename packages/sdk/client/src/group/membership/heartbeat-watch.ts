@@ -20,7 +20,7 @@ export interface WatchedMember {
 
 /**
  * Detects that the coordinator has not responded for too long, even if this machine was suspended. Its heartbeats do not wait for each other, nor for the member,
- * whose own requests may wait for other members: on a busy machine an answer can take seconds.
+ * whose own requests may wait for other members: on a busy machine a response can take seconds.
  */
 export class HeartbeatWatch {
   private readonly member: WatchedMember

@@ -83,7 +83,7 @@ export class Member {
     this.membership?.fenced()
   }
 
-  /** The program has released all partitions, so that there is nothing left to lose. */
+  /** The application has released all partitions, so that there is nothing left to lose. */
   handedOver(): void {
     this.hasHandedOver = true
   }

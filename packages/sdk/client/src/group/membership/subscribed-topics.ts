@@ -32,7 +32,7 @@ export class SubscribedTopics {
     return Math.min(this.cluster.options.metadataMaxAgeMs, Math.max(LOOK_MS, SHARE_OF_TIME * usualMs))
   }
 
-  /** Sorted. Internal topics never match a pattern. Rejects when no broker answers. */
+  /** Sorted. Internal topics never match a pattern. Rejects when no broker responds. */
   async names(): Promise<readonly string[]> {
     const names = this.given.filter((topic) => typeof topic === 'string')
     if (this.hasPattern) await this.updateMatching()

@@ -60,7 +60,7 @@ export class Committer {
     return this.inOrder(() => this.handledIn(owners.filter(({ mustCommitStart }) => mustCommitStart)))
   }
 
-  /** Commits these offsets, regardless of what was handled, unless their topics are created again meanwhile. */
+  /** Commits these offsets, regardless of what was handled, unless their topics are recreated meanwhile. */
   commitOffsets(given: readonly (readonly [Ownership, NewOffset])[]): Promise<void> {
     const offsets = given.map(([owner, { offset, metadata }]) => ({
       open: { ...this.placeOf(owner), offset, ...(metadata === undefined ? {} : { metadata }) },
@@ -134,7 +134,11 @@ function isOfPresentTopic({ owner, topicId }: OpenOffset): boolean {
 /** Other members consume a partition that is no longer owned. This member may have rejoined, in which case the coordinator would accept the stale offset. */
 function isAllowed(open: OpenOffset): boolean {
   if (open.owner.state !== 'lost') return open.owner.isHeld
-  throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, whatOf(open), 'the group has assigned the partition to another member')
+  throw new KafkaError(
+    ErrorCode.UNKNOWN_MEMBER_ID,
+    whatOf(open),
+    'the group has assigned the partition to another member',
+  )
 }
 
 function whatOf({ topic, partition }: OpenOffset): string {

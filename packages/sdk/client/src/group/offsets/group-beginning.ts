@@ -29,9 +29,9 @@ export class GroupBeginning {
   private readonly rules: Pick<GroupRules, 'from' | 'topics'>
   /** By topic. Those that are missing were created after this member had begun. */
   private readonly beginnings = new Map<string, Beginning>()
-  /** When this member and the group began, in milliseconds since 1970. Recorded only if topics can be added. */
+  /** When this member and the group began, in milliseconds since the Unix epoch. Recorded only if topics can be added. */
   private since = { member: Number.POSITIVE_INFINITY, group: Number.POSITIVE_INFINITY }
-  /** A checksum of the names and patterns. The group's start time applies only to these: a topic that the program adds later is not a new one. */
+  /** A checksum of the names and patterns. The group's start time applies only to these: a topic that the application adds later is not a new one. */
   private readonly subscription: string
 
   constructor(cluster: Cluster, offsets: GroupOffsets, rules: GroupBeginning['rules']) {

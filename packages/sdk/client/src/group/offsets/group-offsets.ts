@@ -57,7 +57,7 @@ export class GroupOffsets {
   }
 
   /**
-   * Resolves with the error of each partition whose offset was not committed. Rejects when no coordinator answered within the client's retry
+   * Resolves with the error of each partition whose offset was not committed. Rejects when no coordinator responded within the client's retry
    * timeout. The functions are called for each attempt.
    */
   async commit(open: () => readonly OffsetInTopic[], member: () => Committer): Promise<ReadonlyMap<string, ErrorCode>> {

@@ -15,7 +15,7 @@ export function knownLag(owners: readonly Ownership[]): readonly ConsumerLag[] {
     })
 }
 
-/** Rejects with `KafkaError` or `TimeoutError` when a broker has to be queried and does not answer. */
+/** Rejects with `KafkaError` or `TimeoutError` when a broker has to be queried and does not respond. */
 export async function currentLag(
   cluster: Cluster,
   owners: readonly Ownership[],

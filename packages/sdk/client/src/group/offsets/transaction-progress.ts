@@ -73,7 +73,7 @@ export class TransactionProgress implements GroupProgress {
     reading.changed()
   }
 
-  /** If a topic was created again before the request arrived, the coordinator has applied the offset to the new topic. */
+  /** If a topic was recreated before the request arrived, the coordinator has applied the offset to the new topic. */
   private async checkTopics(offsets: readonly OpenOffset[]): Promise<void> {
     const { cluster } = this.parts
     await cluster.update([...new Set(offsets.map(({ topic }) => topic))])

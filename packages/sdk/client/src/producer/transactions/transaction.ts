@@ -13,11 +13,11 @@ export interface GroupProgress {
   offsets(): TransactionOffsets
   /** The offsets are committed. */
   committed(): void
-  /** The records since the last transaction come again. */
+  /** The records since the last transaction are redelivered. */
   aborted(): void
 }
 
-/** What `commitOffsets` commits: the progress of a group consumer, or offsets that the program tracks itself. */
+/** What `commitOffsets` commits: the progress of a group consumer, or offsets that the application tracks itself. */
 export type OffsetSource =
   | { readonly progress: GroupProgress }
   | { readonly group: string; readonly offsets: readonly NewOffset[] }
@@ -44,7 +44,7 @@ export interface Transaction<K = Data, V = Data> {
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]>
   /**
    * Commits what a group consumer has handled, including the record or batch that its loop is handling now. If the transaction is aborted, the consumer
-   * redelivers all of them. The consumer needs `commit: 'manual'`. For offsets that the program keeps itself there is `{ group, offsets }`.
+   * redelivers all of them. The consumer needs `commit: 'manual'`. For offsets that the application keeps itself there is `{ group, offsets }`.
    */
   commitOffsets(from: OffsetSource): void
 }
@@ -132,7 +132,7 @@ function progressOf({
   readonly group: string
   readonly offsets: readonly NewOffset[]
 }): GroupProgress {
-  // The program may reuse its array before the transaction commits.
+  // The application may reuse its array before the transaction commits.
   const own = offsets.map((offset) => ({ ...offset }))
   return {
     offsets: () => ({ group, offsets: own, member: () => NO_MEMBER }),

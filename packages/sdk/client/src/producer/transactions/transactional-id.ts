@@ -82,7 +82,7 @@ export interface TransactionOffsets {
 }
 
 /**
- * A transactional id at its coordinator. Every transaction has its own epoch, so that a request of an earlier one that arrives late is refused.
+ * A transactional id at its coordinator. Every transaction has its own epoch, so that a request of an earlier one that arrives late is rejected.
  * New clusters bump the epoch at the end of a transaction. With older ones the producer requests a bump before the next transaction.
  */
 export class TransactionalId implements ProducerIds {
@@ -126,7 +126,7 @@ export class TransactionalId implements ProducerIds {
     return this.protocol.produce
   }
 
-  /** Whether the last transaction may be committed: the coordinator has not answered. */
+  /** Whether the last transaction may be committed: the coordinator has not responded. */
   get isUndecided(): boolean {
     return this.unanswered === 'commit'
   }

@@ -60,7 +60,7 @@ export class Transactions<K, V> {
   private readonly inside = new AsyncLocalStorage<OpenTransaction<K, V>>()
   private current: OpenTransaction<K, V> | null = null
   private closed = false
-  /** Consumers whose offsets may be committed, because the coordinator has not answered. */
+  /** Consumers whose offsets may be committed, because the coordinator has not responded. */
   private undecided: readonly GroupProgress[] = []
 
   constructor(parts: TransactionParts<K, V>) {
@@ -84,7 +84,7 @@ export class Transactions<K, V> {
     }
   }
 
-  /** Aborts the open transaction, unless its commit has begun, and refuses others. */
+  /** Aborts the open transaction, unless its commit has begun, and rejects others. */
   async close(): Promise<void> {
     this.closed = true
     this.current?.break(new ClosedError('the producer was closed during the transaction'))
@@ -205,7 +205,7 @@ function codeOf(error: unknown): number {
   return first instanceof KafkaError ? first.code : -1
 }
 
-/** Awaits the promise, but rejects at once when the signal is aborted. */
+/** Awaits the promise, but rejects immediately when the signal is aborted. */
 async function unlessAborted(promise: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
   if (signal === undefined) return promise
   const { promise: aborted, reject } = Promise.withResolvers<never>()
