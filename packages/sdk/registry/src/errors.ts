@@ -51,7 +51,7 @@ function fixFor(status: number, code: number): string | null {
   if (status === 404)
     return 'Register the schema first: pass it as `schema`, without `register: false`. Check that `url` is complete: some registries serve this API under a path.'
   if (status === 422) return 'Correct the schema as described in the message.'
-  return isTemporary(status) ? 'Retry later, and check the registry's log.' : null
+  return isTemporary(status) ? 'Retry later, and check the registry log.' : null
 }
 
 /** A value or its bytes do not match the schema, or a schema cannot be used. */

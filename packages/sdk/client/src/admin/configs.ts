@@ -233,7 +233,7 @@ function textOf({ type, name = '' }: ConfigResource): string {
 const configType = oneOf(...Object.keys(TYPES))
 const resource = { type: configType, name: optional(text) }
 const change = either(
-  'text, null, { append } or { subtract }',
+  'a string, null, { append } or { subtract }',
   orNull(text),
   objectOf<{ append?: string; subtract?: string }>('{ append } or { subtract }', {
     append: optional(text),

@@ -123,7 +123,7 @@ function textOf(entity: QuotaEntity): string {
 
 const entityPart = optional(orNull(text))
 const any = objectOf<{ readonly any: true }>('{ any: true }', { any: oneOf(true) })
-const wantedPart = optional(either('text, null or { any: true }', orNull(text), any))
+const wantedPart = optional(either('a string, null or { any: true }', orNull(text), any))
 const filterKind = objectOf<QuotaFilter>('a filter', {
   user: wantedPart,
   clientId: wantedPart,

@@ -203,7 +203,7 @@ const bytes: argument.Kind = { expected: 'bytes', fits: (value) => value instanc
 const credential = { user: text, mechanism: oneOf(...Object.keys(MECHANISMS)) }
 const newCredential = objectOf<NewScramCredential>('an object with user, mechanism and password', {
   ...credential,
-  password: { expected: 'text', fits: () => true },
+  password: { expected: 'a string', fits: () => true },
   iterations: optional(wholeFrom(1)),
 })
 

@@ -32,7 +32,7 @@ export interface ReadRange {
 }
 
 const DAMAGED =
-  'The broker's log is corrupt: repair it (millrace log repair), or start after this offset to read the other records.'
+  'The broker log is corrupt: repair it (millrace log repair), or start after this offset to read the other records.'
 
 /** The maximum size of a decompressed batch. */
 const MAX_INFLATED_BYTES = 256 * 1024 * 1024

@@ -34,7 +34,7 @@ function parseOption(tokens: Tokens): Option {
 
 function parseValue(tokens: Tokens, depth: number): OptionValue {
   checkNesting(depth, MAX_MESSAGES_INSIDE)
-  if (tokens.isText) return textValue(tokens.parts('text'))
+  if (tokens.isText) return textValue(tokens.parts('a string'))
   if (tokens.skip('[')) return { kind: 'list', values: parseList(tokens, depth) }
   for (const [open, close] of BRACKETS) if (tokens.skip(open)) return parseMessage(tokens, close, depth)
   const sign = tokens.skip('-') ? '-' : ''
