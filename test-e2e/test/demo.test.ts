@@ -21,21 +21,21 @@ it('the demo loses a broker and a program, but no position and no ride', async (
   for await (const line of createInterface(child.stdout)) {
     const value = JSON.parse(line) as Line
     lines.push(value)
-    if (value.event?.startsWith('These were all faults') === true) child.kill('SIGINT')
+    if (value.event?.startsWith('All faults have been injected') === true) child.kill('SIGINT')
   }
   expect(await ended).toEqual([0, null])
   const events = lines.flatMap(({ event }) => (event === undefined ? [] : [event.replaceAll(/\d+(?:[.,]\d+)*/g, 'N')]))
   expect(events).toEqual([
     expect.stringMatching(
-      /^Node N is killed\. It leads N of the N partitions with positions\. Their writers wait\. See http/,
+      /^Node N is killed\. It leads N of the N partitions with positions\. Their producers wait\. See http/,
     ),
     'After N s the nodes N and N lead all partitions, and are their in-sync replicas.',
-    'Since the kill, no position took longer than N s to be acknowledged. Node N starts again.',
-    'After N s node N has copied what it had missed, and is in sync in all partitions.',
-    expect.stringMatching(/^The program arrival was stopped\. .* See http.*\/groups\/arrival$/),
-    'The program arrival starts again, N positions behind.',
-    'After N s it has read all that it had missed.',
-    'These were all faults. The ride company goes on until you end it.',
+    'Since the kill, no position took longer than N s to be acknowledged. Node N restarts.',
+    'After N s node N has caught up, and is in sync in all partitions.',
+    expect.stringMatching(/^The service arrival was stopped\. .* See http.*\/groups\/arrival$/),
+    'The service arrival restarts, N positions behind.',
+    'After N s it has caught up.',
+    'All faults have been injected. The ride company keeps running until you stop it.',
     'Ending: the drivers go home, and the groups read what is left.',
   ])
   expect(lines.at(-1)).toEqual({ totals: expect.objectContaining({ isComplete: true }) })

@@ -135,8 +135,8 @@ describe('millrace topic', () => {
       [['create', topic], /already exists[^]*Choose another name/],
       [['create', 'a b'], /[^]*1 to 249 of the characters/],
       [['create', 'too-many', '-r', '9'], /at most as many replicas as there are brokers/],
-      [['describe', 'nowhere'], /no such topic[^]*Create the topic/],
-      [['delete', 'nowhere'], /no such topic/],
+      [['describe', 'nowhere'], /the topic does not exist[^]*Create the topic/],
+      [['delete', 'nowhere'], /the topic does not exist/],
       [['alter', topic, '--config', 'nonsense=1'], /nonsense/],
     ] as const) {
       const { code, stdout, stderr } = await run(['topic', ...args, ...at])

@@ -15,7 +15,7 @@ it('millrace demo runs on a given cluster, and tells what was counted', async ()
   ])
   expect(stdout).toContain('A ride company with 100 drivers runs on Millrace.')
   expect(stdout).toMatch(/positions {2}[\d,]+ acknowledged\ndispatch {3}[\d,]+ read, none lost\n/)
-  expect(stdout).toContain('Each group has read every position, and each request was answered once.')
+  expect(stdout).toContain('Each group has read every position, and each request got exactly one response.')
   expect(code).toBe(0)
 })
 

@@ -256,7 +256,7 @@ describe('millrace group reset-offsets', () => {
       /Group active is Stable and has 1 member\.[^]*Stop its consumers/,
     ],
     [['nowhere', '--to-earliest', '--all-topics'], /has no committed offsets[^]*--topic/],
-    [['new', '--to-latest', '--topic', 'nowhere'], /no such topic/],
+    [['new', '--to-latest', '--topic', 'nowhere'], /the topic does not exist/],
     [['new', '--to-latest', '--topic', 'orders:7'], /no topic orders partition 7, or it has no leader/],
     [
       ['new', '--shift-by', '1', '--topic', 'orders'],

@@ -56,7 +56,7 @@ describe.concurrent('without its topic', () => {
     writeFileSync(file, 'line\n'.repeat(100_000))
     const { code, stdout, stderr } = await run(['produce', 'nowhere', '--json', ...at], input({ file }))
     expect(stderr).toMatch(
-      /100000 records were not written: the first is input line 1\.\nLine 1: topic nowhere: there is no such topic/,
+      /100000 records were not written: the first is input line 1\.\nLine 1: topic nowhere: the topic does not exist/,
     )
     expect(JSON.parse(stdout.trim().split('\n').at(-1) ?? '')).toEqual({
       written: 0,

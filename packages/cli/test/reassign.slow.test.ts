@@ -92,8 +92,8 @@ describe('millrace topic reassign', () => {
   })
 
   it.each([
-    [['nothing', '--partition', '0=1'], /there is no such topic/],
-    [['some', '--partition', '7=1'], /partition 7: there is no such topic, or it does not have this partition/],
+    [['nothing', '--partition', '0=1'], /the topic does not exist/],
+    [['some', '--partition', '7=1'], /partition 7: the topic or the partition does not exist/],
     [['some', '--partition', '0=9'], /broker 9 is not registered/],
     [['some', '--brokers', '1,2', '--partition', '9'], /partition 9/],
     [['some', '--cancel', '--partition', '0'], /no reassignment/i],

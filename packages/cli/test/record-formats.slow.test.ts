@@ -152,7 +152,7 @@ describe('a record that cannot be decoded', () => {
     expect(parsed).toMatchObject([
       { id: 1 },
       { error: expect.stringMatching(/65536.*not found/) as string, base64: unknown.toString('base64') },
-      { error: expect.stringMatching(/do not fit their Avro schema/) as string },
+      { error: expect.stringMatching(/do not match their Avro schema/) as string },
       { error: 'it was not written with a schema registry' },
       { error: 'it was not written with a schema registry' },
       { id: 1 },

@@ -14,7 +14,7 @@ export function newReplicas(
 ): readonly (PartitionMove & { readonly replicas: readonly number[] })[] {
   const described = view.topics.find(({ name }) => name === topic)
   if (described === undefined)
-    throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, 'there is no such topic')
+    throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, 'the topic does not exist')
   if (factor < 1) throw new UsageError('--replication-factor: a topic needs a replica.', 'Use 1 or more.')
   const layout = new Layout(view.brokers, view.partitions)
   return layout.partitions

@@ -66,7 +66,7 @@ const FILES: readonly (readonly [what: string, name: string, content: () => Buff
     'elements without bytes',
     'avro',
     () => avro({ type: 'array', items: EMPTY }, Buffer.concat([long(HUGE), zeros(99)])),
-    /more than 10000 elements without any bytes/,
+    /more than 10000 zero-length elements/,
   ],
   [
     'a block that grows',

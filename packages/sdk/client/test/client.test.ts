@@ -157,7 +157,7 @@ describe('a cluster that cannot be reached', () => {
     await expect(client.consumer(options).run(() => undefined)).rejects.toMatchObject({
       name: 'TimeoutError',
       message: expect.stringMatching(
-        /^group billing: no success within 200 ms \(retryTimeoutMs\); last error: could not/,
+        /^group billing: did not succeed within 200 ms \(retryTimeoutMs\); last error: could not/,
       ),
       cause: { name: 'ConnectionError' },
       fix: expect.stringContaining('Check that the cluster is running'),

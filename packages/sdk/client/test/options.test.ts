@@ -51,7 +51,7 @@ describe('a wrong argument', () => {
       'createClient: connectTimeoutMs must be a number of at least 1, not NaN',
       () => createClient(loose({ ...BOOTSTRAP, connectTimeoutMs: Number.NaN })),
     ],
-    ['client.producer needs an object with options, not null', () => client.producer(loose(null))],
+    ['client.producer needs an options object, not null', () => client.producer(loose(null))],
     ['client.producer: acks must be "all", 1 or 0, not -1', () => client.producer(loose({ acks: -1 }))],
     ['client.producer: idempotent requires acks "all", not 1', () => client.producer({ acks: 1, idempotent: true })],
     [
@@ -172,23 +172,23 @@ describe('a wrong argument', () => {
 
   it.each([
     [undefined, "producer.send needs a record, as in { topic: 'orders', value: 'x' }, not undefined"],
-    [{ value: 'x' }, 'producer.send: topic is missing; it must be the name of a topic'],
+    [{ value: 'x' }, 'producer.send: topic is missing; it must be a topic name'],
     [
       { topic: TOPIC, msg: 'x' },
-      'producer.send: value is missing; it must be text, bytes or null. msg has no effect: use value.',
+      'producer.send: value is missing; it must be a string, bytes or null. msg has no effect: use value.',
     ],
     [
       { topic: TOPIC, messages: [] },
-      'producer.send: value is missing; it must be text, bytes or null. messages has no effect: send takes one record; for many there is sendAll([{ topic, value }]).',
+      'producer.send: value is missing; it must be a string, bytes or null. messages has no effect: send takes one record; for several, use sendAll([{ topic, value }]).',
     ],
     [
       { topic: TOPIC, valeu: 'x' },
-      'producer.send: value is missing; it must be text, bytes or null. valeu has no effect: did you mean value?',
+      'producer.send: value is missing; it must be a string, bytes or null. valeu has no effect: did you mean value?',
     ],
-    [{ topic: TOPIC, value: { id: 1 } }, 'producer.send: value must be text, bytes or null, not an object'],
+    [{ topic: TOPIC, value: { id: 1 } }, 'producer.send: value must be a string, bytes or null, not an object'],
     [
       { topic: TOPIC, value: Promise.resolve('x') },
-      'producer.send: value must be text, bytes or null, not an object of class Promise',
+      'producer.send: value must be a string, bytes or null, not an object of class Promise',
     ],
     [
       { topic: TOPIC, value: 'x', headers: new Map([['a', '1']]) },
@@ -200,7 +200,7 @@ describe('a wrong argument', () => {
     ],
     [
       { topic: TOPIC, value: 'x', headers: { a: ['1'] } },
-      'producer.send: headers.a must be text, bytes or null, not a list',
+      'producer.send: headers.a must be a string, bytes or null, not a list',
     ],
   ])('in the record %j rejects with TypeError, for the first record and for later ones', async (record, message) => {
     await using cluster = await FakeCluster.with(TOPIC)
@@ -226,7 +226,7 @@ describe('an unknown option', () => {
     { socketFactory: () => undefined },
   ])('is refused if it requires encryption or authentication: %o', (option) => {
     expect(() => createClient({ ...BOOTSTRAP, ...option })).toThrow(
-      /is not supported: the options for encryption and logins are tls and sasl/,
+      /is not supported: the options for TLS and authentication are tls and sasl/,
     )
   })
 

@@ -133,7 +133,7 @@ test('bytes that end too early or go on are an error', async () => {
   await using server = await FakeRegistry.start()
   const format = schemaRegistry({ url: server.url }).avro<string>({ schema: '"string"' })
   const bytes = await encode(format, 'text')
-  await expect(decode(format, bytes.subarray(0, -1))).rejects.toThrow('they end too early')
+  await expect(decode(format, bytes.subarray(0, -1))).rejects.toThrow('they are truncated')
   await expect(decode(format, Buffer.concat([bytes, bytes]))).rejects.toThrow(`${bytes.length} are left over`)
   await expect(decode(format, Buffer.from('{"id":1}'))).rejects.toThrow(
     'the bytes do not begin with a schema id, but with 0x7b22696422',
@@ -149,7 +149,9 @@ test('a damaged record that claims to have billions of elements is an error at o
   const billions = Buffer.from('8080808020', 'hex')
   for (const part of [[billions], [Buffer.of(0), billions]])
     for (const reader of [format, registry.avro<object>({ schema: record(id) })])
-      await expect(decode(reader, Buffer.concat([prefix, ...part]))).rejects.toThrow('fewer elements than it claims')
+      await expect(decode(reader, Buffer.concat([prefix, ...part]))).rejects.toThrow(
+        'fewer elements than its declared count',
+      )
 })
 
 test('the type of the values follows from a literal schema', () => {

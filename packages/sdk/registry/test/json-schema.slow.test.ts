@@ -49,7 +49,7 @@ test('a record is checked against the given schema, else against its own', async
   const bytes = await encode(registry.json<object>({ schema: { type: 'object' } as object }), { id: 'x' })
   expect(await decode(registry.json(), bytes)).toStrictEqual({ id: 'x' })
   await expect(decode(registry.json<object>({ schema: { ...schema } }), bytes)).rejects.toThrow(
-    'the record does not fit the JSON schema: id must be integer',
+    'the record does not match the JSON schema: id must be integer',
   )
 })
 

@@ -119,7 +119,7 @@ test.each([
   [field('int'), '[1', /"\[1" is not JSON/],
   [field(['null', card]), '{"x":{"number":7}}', /x\.number must be string, not 7/],
   [field(['null', card]), '{"x":{"shop.Card":{"number":7}}}', /x\.shop\.Card\.number must be string/],
-  [field([card, coupon]), '{"x":{"number":"1"}}', /x fits shop\.Card and shop\.Coupon; name the one/],
+  [field([card, coupon]), '{"x":{"number":"1"}}', /x matches shop\.Card and shop\.Coupon; specify the branch/],
   [field({ type: 'array', items: card }), '{"x":[{"number":"1"},null]}', /x\.1 must be shop\.Card, not null/],
   [field(logical('long', 'timestamp-millis')), '{"x":"2026-01-31"}', /x must be timestamp-millis, not "2026-01-31"/],
   [field(['int', 'string']), '{"x":true}', /x must be int or string, not true/],
@@ -152,7 +152,7 @@ test.each([
   await using server = await FakeRegistry.start()
   const format = schemaRegistry({ url: server.url }).jsonText(options)
   const bytes = await encode(format, text)
-  await expect(decode(format, bytes.with(-fromEnd, 0xfc))).rejects.toThrow(/not in UTF-8/)
+  await expect(decode(format, bytes.with(-fromEnd, 0xfc))).rejects.toThrow(/not valid UTF-8/)
 })
 
 test('decimals and times have their types as values', async () => {
@@ -205,10 +205,10 @@ test.each(['address_2_line', 'address2Line'])('a field with a digit in its name 
 })
 
 test.each([
-  ['{"customerid":1}', /customerid is no field of Order; did you mean customerId\?/],
-  ['{"customerId":"x"}', /customerId must be a whole number.*not "x"/],
+  ['{"customerid":1}', /customerid is not a field of Order; did you mean customerId\?/],
+  ['{"customerId":"x"}', /customerId must be an integer.*not "x"/],
   ['{"token":"?"}', /token must be bytes, not "\?"/],
-  ['{"paidAt":"now"}', /paidAt must be a time such as/],
+  ['{"paidAt":"now"}', /paidAt must be a timestamp such as/],
 ])('a Protobuf value that does not fit names the field: %s', async (text, problem) => {
   await expect(through({ type: 'PROTOBUF', schema: proto }, text)).rejects.toThrow(problem)
 })
@@ -243,7 +243,7 @@ test.each([
   ['{"cust":"a","cust_name":"b"}', /cust_name is given twice/],
   ['{"cash":3.14159265}', /cash has more digits than a float holds/],
   ['{"extra":[9007199254740993]}', /extra has more digits than a double holds/],
-  ['{"counts":{"of":{"a":1}}}', /counts\.of\.a must be a whole number/],
+  ['{"counts":{"of":{"a":1}}}', /counts\.of\.a must be an integer/],
   ['{"state":4294967296}', /state must be a value of State/],
   ['{"body":{"@type":"x/s.Other"}}', /body must be an Any whose @type is a message of the schema/],
 ])('Protobuf refuses what the bytes would lose: %s', async (text, problem) => {

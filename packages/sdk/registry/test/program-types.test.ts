@@ -92,7 +92,7 @@ test.each([
 test('NaN is not written as a null that the JSON schema forbids', async () => {
   const withType = (type: unknown): Promise<unknown> =>
     through((registry) => registry.json({ schema: JSON.stringify({ type: 'array', items: { type } }) }), [Number.NaN])
-  await expect(withType('number')).rejects.toThrow('the value does not fit its JSON schema: 0 must be number')
+  await expect(withType('number')).rejects.toThrow('the value does not match its JSON schema: 0 must be number')
   expect(await withType(['number', 'null'])).toStrictEqual([null])
 })
 

@@ -49,10 +49,10 @@ test('a wrong value is an error that names its field', async () => {
   await using server = await FakeRegistry.start()
   const order = schemaRegistry({ url: server.url }).protobuf<object>({ ...orders, message: 'Order' })
   const cases: [object, string][] = [
-    [{ items: [{ sku: 'a' }, { sku: 5 }] }, 'items.1.sku must be text, not 5'],
-    [{ created_at: new Date() }, 'created_at is no field of shop.Order; did you mean createdAt?'],
-    [{ id: 0.5 }, 'id must be a whole number'],
-    [{ serial: -1 }, 'serial must be a whole number of at least 0'],
+    [{ items: [{ sku: 'a' }, { sku: 5 }] }, 'items.1.sku must be a string, not 5'],
+    [{ created_at: new Date() }, 'created_at is not a field of shop.Order; did you mean createdAt?'],
+    [{ id: 0.5 }, 'id must be an integer'],
+    [{ serial: -1 }, 'serial must be an integer of at least 0'],
     [{ status: 'LOST' }, 'status must be a value of Status (NEW, PAID), not "LOST"'],
     [{ counts: { a: 'b' } }, 'counts.a must be'],
     [{ createdAt: new Date('never') }, 'createdAt must be a valid Date'],

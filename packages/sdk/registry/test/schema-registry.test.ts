@@ -111,7 +111,7 @@ test('an incompatible schema is an error with the words of the registry', async 
   )) as RegistryError
   expect(error).toBeInstanceOf(RegistryError)
   expect(error.message).toMatch(
-    /^cannot register the schema of orders-value: the schema registry refused: .*incompatible/,
+    /^cannot register the schema of orders-value: the schema registry rejected the request: .*incompatible/,
   )
   expect(error.fix).toMatch(/compatible/)
 })
@@ -215,7 +215,7 @@ test.each([
 })
 
 test('an address that is no registry, and wrong options, are errors that say what to do', async () => {
-  expect(() => schemaRegistry({ url: 'localhost:8081' })).toThrow('is not an http address')
+  expect(() => schemaRegistry({ url: 'localhost:8081' })).toThrow('is not an HTTP URL')
   expect(() => schemaRegistry({} as never)).toThrow('schemaRegistry: url is missing')
   const url = 'http://127.0.0.1:1'
   expect(() => schemaRegistry({ url }).protobuf({ schema: {} })).toThrow(

@@ -152,7 +152,7 @@ describe('the admin', () => {
     const { admin } = cluster.client()
     await admin.deleteTopic(TOPIC)
     const failure = await within(500, failureOf(admin.deleteTopic(TOPIC)))
-    expect(failure.message).toBe('topic orders: there is no such topic')
+    expect(failure.message).toBe('topic orders: the topic does not exist')
     cluster.script(DeleteTopicsApi, () => 'close')
     cluster.script(DeleteTopicsApi, () => answer(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
     await admin.deleteTopic(TOPIC)
@@ -296,7 +296,7 @@ describe('the admin', () => {
     expect(await admin.offsets(TOPIC, 0)).toEqual({ earliest: 0, latest: 3 })
     cluster.time.hurry()
     expect((await failureOf(admin.offsets(TOPIC, 7))).message).toContain('partitions 0 to 2')
-    expect((await failureOf(admin.offsetsAt('nowhere', 5))).message).toContain('no such topic')
+    expect((await failureOf(admin.offsetsAt('nowhere', 5))).message).toContain('the topic does not exist')
     expect((await failureOf(admin.offsetsAt(TOPIC, Number.NaN))).message).toContain(
       'timestamp must be a whole number of at least 0, not NaN',
     )
@@ -350,7 +350,7 @@ describe('the admin', () => {
     expect(await admin.listTopics()).toEqual([])
     for (const name of ['b', 'a', 'c']) cluster.topic(name)
     expect((await admin.listTopics()).map(({ name }) => name)).toEqual(['a', 'b', 'c'])
-    expect((await failureOf(admin.describeTopic('nowhere'))).message).toContain('no such topic')
+    expect((await failureOf(admin.describeTopic('nowhere'))).message).toContain('the topic does not exist')
     cluster.script(DescribeClusterApi, () => ({
       throttleTimeMs: 0,
       errorCode: 0,

@@ -269,7 +269,7 @@ describe('the admin', () => {
     await scram.set([{ ...credential, password: 'pencil' }])
     const secret = 1_234 as unknown as string
     const error = (await scram.set([{ ...credential, password: secret }]).catch((reason: unknown) => reason)) as Error
-    expect(error.message).toBe('admin.scram.set: the password of user ann must be text')
+    expect(error.message).toBe('admin.scram.set: the password of user ann must be a string')
   })
 
   it('says when the brokers do not support a request', async () => {

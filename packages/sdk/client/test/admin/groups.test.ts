@@ -433,7 +433,7 @@ describe('the group admin', () => {
     })
     cluster.script(OffsetCommitApi, () => commitAnswer(0))
     const left = await failureOf(groups.alterOffsets(GROUP, [{ ...OFFSET, partition: 1 }]))
-    expect(left.message).toContain('left it out')
+    expect(left.message).toContain('omitted it')
     expect(cluster.count(OffsetCommitApi)).toBe(4)
     await expect(groups.alterOffsets(GROUP, [{ ...OFFSET, offset: -1 }])).rejects.toThrow(
       'offsets[0].offset must be a whole number of at least 0, not -1',

@@ -35,7 +35,7 @@ describe('the deletion of a topic', () => {
     await using cluster = await FakeCluster.start()
     cluster.script(MetadataApi, () => 'close', 2)
     deleteWhenAsked(cluster)
-    await expect(cluster.client().admin.deleteTopic(TOPIC)).rejects.toThrow('there is no such topic')
+    await expect(cluster.client().admin.deleteTopic(TOPIC)).rejects.toThrow('the topic does not exist')
   })
 
   it.each([1, 3])('does not wait for broker %i, which is frozen', async (frozen) => {

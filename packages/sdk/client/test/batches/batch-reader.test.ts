@@ -22,7 +22,7 @@ it('a topic that was created again is not read in place of the deleted one', asy
   const reader = cluster.client().batchReader()
   await expect(reader.read({ topic: 't', topicId, partition: 0, offset: 0 })).rejects.toMatchObject({
     code: ErrorCode.UNKNOWN_TOPIC_ID,
-    message: expect.stringContaining('it was deleted and created again') as string,
+    message: expect.stringContaining('it was deleted and recreated') as string,
   })
 })
 

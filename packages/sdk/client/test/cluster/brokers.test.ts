@@ -164,6 +164,6 @@ describe('a client', () => {
     const connection = await model.within(SOON_MS, pool.to({ host: 'model', port: 1 }))
     model.faults.set(1, SILENT)
     const sent = connection.sendOnly(ProduceApi, { transactionalId: null, acks: 0, timeoutMs: 0, topicData: [] })
-    await expect(model.within(2_000, sent)).rejects.toThrow('did not read a request Produce within 2000 ms')
+    await expect(model.within(2_000, sent)).rejects.toThrow('did not read the Produce request within 2000 ms')
   })
 })

@@ -100,7 +100,7 @@ describe('a connection', () => {
     const token = (): Promise<string> => new Promise(() => undefined)
     const limits = { requestTimeoutMs: 100, retryTimeoutMs: 300 }
     const client = cluster.client({ sasl: { mechanism: 'OAUTHBEARER', token }, ...limits })
-    await expect(within(10_000, client.admin.listTopics())).rejects.toThrow(/the login to .* requestTimeoutMs/)
+    await expect(within(10_000, client.admin.listTopics())).rejects.toThrow(/authentication to .* requestTimeoutMs/)
   })
 
   it('is opened only now and then to a broker that closes it, however many partitions need it', async () => {

@@ -212,7 +212,7 @@ describe('a consumer', () => {
     expect((await failureOf(readAll(consumer([{ topic: TOPIC, partition: 2 }])))).message).toContain(
       'partitions 0 to 1',
     )
-    expect((await failureOf(readAll(consumer([{ topic: 'nowhere' }])))).message).toContain('no such topic')
+    expect((await failureOf(readAll(consumer([{ topic: 'nowhere' }])))).message).toContain('the topic does not exist')
   })
 })
 

@@ -340,7 +340,7 @@ describe('a consumer after errors', () => {
     expect(records).toEqual(numbered(10))
     expect(error.name).toBe('ProtocolError')
     expect(error.message).toMatch(/orders partition 0: the batch at offset 10 is corrupt: wrong checksum/)
-    expect(error).toMatchObject({ fix: expect.stringContaining('log of the broker is damaged') })
+    expect(error).toMatchObject({ fix: expect.stringContaining('broker log is corrupt') })
   })
 
   it.each([

@@ -214,7 +214,7 @@ describe.each(Object.entries(READERS))('%s', (_, read) => {
     expect(values.filter((one) => 'abc'.includes(one ?? ''))).toEqual(['a', 'b', 'c'])
     expect(values).toHaveLength(5)
     expect(warnings).toEqual([
-      expect.stringMatching(/^topic orders partition 0 waits at offset 1, because .*: fetch failed/),
+      expect.stringMatching(/^topic orders partition 0 is blocked at offset 1, because .*: fetch failed/),
     ])
     expect(events[0]).toMatchObject({ topic: TOPIC, partition: 0, offset: 1, error: { message: 'fetch failed' } })
     expect(events.at(-1)).toMatchObject({ partition: 0, error: null })

@@ -31,7 +31,7 @@ describe('delivery reports', () => {
   it('need a function that receives them', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const producer = cluster.client().producer()
-    expect(() => producer.write({ topic: TOPIC, value: 'a' })).toThrow('producer.write needs a function')
+    expect(() => producer.write({ topic: TOPIC, value: 'a' })).toThrow('producer.write requires an onDelivery callback')
   })
 })
 

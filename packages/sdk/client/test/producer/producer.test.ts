@@ -95,10 +95,10 @@ describe('a producer', () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const producer = cluster.client().producer()
     for (const [record, problem] of [
-      [{ topic: TOPIC, value: 5 }, /value must be text, bytes or null, not 5/],
+      [{ topic: TOPIC, value: 5 }, /value must be a string, bytes or null, not 5/],
       [{ topic: TOPIC }, /value is missing/],
-      [{ topic: TOPIC, value: 'x', key: {} }, /key must be text, bytes or null, not an object/],
-      [{ topic: '', value: 'x' }, /topic must be the name of a topic, not ""/],
+      [{ topic: TOPIC, value: 'x', key: {} }, /key must be a string, bytes or null, not an object/],
+      [{ topic: '', value: 'x' }, /topic must be a topic name, not ""/],
       [{ topic: TOPIC, value: 'x', timestamp: 1.5 }, /1.5 is not a valid timestamp/],
       [{ topic: TOPIC, value: 'x', headers: { h: 7 } }, /headers.h must be/],
       [{ topic: TOPIC, value: 'x', partition: 1 }, /it has partitions 0 to 0/],

@@ -88,9 +88,9 @@ describe('a producer with formats', () => {
       undefined,
       expect.stringContaining('topic orders: the value cannot be encoded: Converting circular structure'),
       expect.stringContaining('topic orders: the value cannot be encoded: '),
-      'topic orders: the key cannot be encoded: it must be text or bytes, not 5',
+      'topic orders: the key cannot be encoded: it must be a string or bytes, not 5',
       'producer.send: value is missing; it must be a value or null',
-      'topic orders: the key cannot be encoded: the result of the format must be text or bytes, not 7',
+      'topic orders: the key cannot be encoded: the result of the format must be a string or bytes, not 7',
       undefined,
     ])
     expect(errors[1]).toBeInstanceOf(EncodingError)

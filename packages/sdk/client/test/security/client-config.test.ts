@@ -86,7 +86,7 @@ it.each([
   // The client would trust nobody, and the error of the connection would ask for this setting.
   [
     { 'security.protocol': 'SSL', 'ssl.truststore.certificates': oneLine(alice.key) },
-    'ssl.truststore.certificates has no certificate that can be read',
+    'ssl.truststore.certificates has no readable certificate',
   ],
   [{ 'security.protocol': 'SSL', 'ssl.engine.factory.class': 'X' }, 'ssl.engine.factory.class is not supported'],
   [{ 'security.protocol': 'SASL_SSL' }, 'sasl.mechanism is missing'],

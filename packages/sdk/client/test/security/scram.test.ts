@@ -28,10 +28,10 @@ it('a broker that does not know the password is refused', async () => {
 })
 
 it.each([
-  ['another nonce', CHALLENGE.replace(NONCE, 'x'), 'does not belong to this login'],
+  ['another nonce', CHALLENGE.replace(NONCE, 'x'), 'does not match the client nonce'],
   ['too few iterations', CHALLENGE.replace('4096', '1'), 'asks for 1 iterations'],
   ['endless work', CHALLENGE.replace('4096', '4000000000'), 'asks for 4000000000 iterations'],
-  ['no challenge', 'e=other-error', 'does not belong to this login'],
+  ['no challenge', 'e=other-error', 'does not match the client nonce'],
 ])('a broker with %s is refused', async (_what, challenge, problem) => {
   const exchange = scram(LOGIN, NONCE)
   await exchange.next()

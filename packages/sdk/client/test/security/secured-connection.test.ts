@@ -101,7 +101,9 @@ describe('a client with TLS and a login', () => {
     await using cluster = await clusterWithLogin()
     expect(await failure(cluster, { tls, sasl: { ...sasl, mechanism: 'SCRAM-SHA-256' } })).toMatchObject({
       codeName: 'UNSUPPORTED_SASL_MECHANISM',
-      message: expect.stringContaining('does not offer this mechanism, but PLAIN, SCRAM-SHA-512') as string,
+      message: expect.stringContaining(
+        'does not enable this mechanism; enabled mechanisms: PLAIN, SCRAM-SHA-512',
+      ) as string,
     })
   })
 
@@ -122,7 +124,7 @@ describe('a client with TLS and a login', () => {
   })
 
   it.each([
-    ['did not return text', () => undefined as unknown as string],
+    ['did not return a string', () => undefined as unknown as string],
     ['no such secret', () => Promise.reject(Object.assign(new Error('no such secret'), { retriable: false }))],
   ])('gives up at once when the function for the password has the final error "%s"', async (message, password) => {
     await using cluster = await clusterWithLogin()
@@ -187,9 +189,9 @@ describe('a client with other settings than the listener', () => {
 
   it.each([
     [{ ca: '/etc/ca.pem' }, 'tls.ca is not in PEM format'],
-    [{ ca: node.key }, 'tls.ca has no certificate that can be read'],
+    [{ ca: node.key }, 'tls.ca has no readable certificate'],
     [{ cert: node.certificate }, 'tls.cert needs its private key'],
-    [{ cert: node.certificate, key: authority.key }, 'tls.key does not belong to tls.cert'],
+    [{ cert: node.certificate, key: authority.key }, 'tls.key does not match tls.cert'],
     [{ cert: node.certificate, key: 'secret nonsense' }, 'tls.cert or tls.key is not in PEM format'],
   ])('is told before it connects that %o cannot be used', (wrong, problem) => {
     expect(() => createClient({ bootstrap: ['127.0.0.1:1'], tls: wrong })).toThrow(problem)

@@ -74,7 +74,7 @@ describe('the text of a schema', () => {
     [JSON.stringify(record({ name: 'a', type: 'int' }, { name: 'a', type: 'int' })), 'record R has the field a twice'],
     [JSON.stringify(record({ name: 'a b', type: 'int' })), 'field 0 of record R has the name "a b"'],
     [JSON.stringify(record({ name: 'a' })), 'field 0 of record R has no "type"'],
-    ['{"type":"fixed","name":"F"}', 'fixed F must have a whole number as "size"'],
+    ['{"type":"fixed","name":"F"}', 'fixed F must have an integer as "size"'],
     [
       '[{"type":"fixed","name":"F","size":1},{"type":"array","items":{"type":"fixed","name":"F","size":2}}]',
       'F is declared twice, in different ways',

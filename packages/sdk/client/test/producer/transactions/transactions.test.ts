@@ -228,7 +228,7 @@ describe('a transaction', () => {
     await Promise.all(['a', 'b'].map((name) => producer.transaction(work(name))))
     expect(order).toEqual(['a begins', 'a ends', 'b begins', 'b ends'])
     const nested = producer.transaction(() => producer.transaction(() => undefined))
-    await expect(nested).rejects.toThrow('cannot contain another one')
+    await expect(nested).rejects.toThrow('cannot be nested')
     await expect(producer.send({ topic: 't', value: 'a' })).rejects.toThrow('sends only in transactions')
     expect(ends(cluster)).toEqual([])
   })
