@@ -244,7 +244,7 @@ test.each([
     const reader = registry.avro({ schema: JSON.stringify(typeAt(read)) })
     await expect(decode(reader, await encode(writer, valueAt(other)))).rejects.toMatchObject({
       message: expect.stringContaining(message),
-      fix: expect.stringContaining('leave `schema` out'),
+      fix: expect.stringContaining('omit `schema`'),
     })
     expect(await decode(reader, await encode(writer, valueAt('A')))).toStrictEqual(valueAt('A'))
   }

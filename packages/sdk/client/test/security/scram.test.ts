@@ -29,8 +29,8 @@ it('a broker that does not know the password is refused', async () => {
 
 it.each([
   ['another nonce', CHALLENGE.replace(NONCE, 'x'), 'does not match the client nonce'],
-  ['too few iterations', CHALLENGE.replace('4096', '1'), 'asks for 1 iterations'],
-  ['endless work', CHALLENGE.replace('4096', '4000000000'), 'asks for 4000000000 iterations'],
+  ['too few iterations', CHALLENGE.replace('4096', '1'), 'requests 1 SCRAM iterations'],
+  ['endless work', CHALLENGE.replace('4096', '4000000000'), 'requests 4000000000 SCRAM iterations'],
   ['no challenge', 'e=other-error', 'does not match the client nonce'],
 ])('a broker with %s is refused', async (_what, challenge, problem) => {
   const exchange = scram(LOGIN, NONCE)

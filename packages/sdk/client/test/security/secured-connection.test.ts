@@ -183,7 +183,7 @@ describe('a client with other settings than the listener', () => {
     const { port } = server.address() as { readonly port: number }
     await using client = createClient({ bootstrap: [`127.0.0.1:${port}`], tls, retryTimeoutMs: 300 })
     const error = await client.admin.describeCluster().catch((reason: unknown) => reason)
-    expect((error as { fix?: string }).fix).toMatch(/settings of the listener: tls if it uses TLS/)
+    expect((error as { fix?: string }).fix).toMatch(/matches the listener: tls if it uses TLS/)
     server.close()
   })
 

@@ -30,7 +30,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   bug('a closed producer keeps a timer', ['sdk/client/src/producer/intake.ts', 'this.watching?.cancel()', '']),
   bug('nobody hears of the room that expired records leave', [
     'sdk/client/src/producer/intake.ts',
-    '    // Programs may wait for the room.\n    this.admit()\n',
+    '    // The application may be waiting for buffer space.\n    this.admit()\n',
     '',
   ]),
   bug('an unknown error of a broker ends a consumer', [
