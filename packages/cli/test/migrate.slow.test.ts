@@ -62,7 +62,7 @@ it('moves topics and groups, verifies them, and brings new records back', async 
   expect((await migrate('start', 'ord*')).stdout).toBe('0 copies created, 1 there already.\n')
   await expect
     .poll(async () => (await migrate('status')).stdout)
-    .toMatch(/orders +orders +2 +0 +\S+ +in step\nprices .* in step\n\nGROUP +STATE\nbilling +ready/)
+    .toMatch(/orders +orders +2 +0 +\d+ s +in step\nprices .* in step\n\nGROUP +STATE\nbilling +ready/)
   await expect.poll(async () => (await without('status')).stderr).toMatch(/^Move the groups/)
   expect((await migrate('verify')).stdout).toBe('3 partitions with 43 records compared: all are the same.\n')
 

@@ -9,7 +9,7 @@ import { print, printJson, printTable } from '../output.ts'
 export async function describeQuorum(options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const rows = quorumMembers(await admin.quorum.describe())
-    if (options.json === true) return rows.forEach(({ idleMs: _, ...row }) => printJson(row))
+    if (options.json === true) return rows.forEach((row) => printJson({ ...row, idleMs: undefined }))
     printTable(
       ['CONTROLLER', 'ROLE', 'LAG', 'LAST-ANSWER', 'ADDRESS', 'DIRECTORY-ID'],
       rows.map(({ id, role, lag, idleMs, address, directoryId }) => [
