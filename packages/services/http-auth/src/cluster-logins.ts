@@ -2,27 +2,27 @@ import { createHash } from 'node:crypto'
 import { ErrorCode, type HttpLogin, readHttpLogin } from '@millrace/base'
 import { type ClientOptions, createClient, KafkaError, type SaslOptions } from '@millrace/client'
 
-/** How long a login counts, and so how long a user can still do something whose password was changed. */
+/** How long a successful authentication is cached, and so how long an old password keeps working. */
 const VALID_MS = 60_000
 const CHECK_MS = 15_000
-/** Each check costs the cluster a login. */
+/** Each check costs the cluster a SASL authentication. */
 const MAX_CHECKS = 16
 const MAX_KNOWN = 1_000
 
 export interface ClusterLoginParts {
   /** How the server connects to the cluster. */
   readonly connection: ClientOptions & { readonly sasl: SaslOptions }
-  /** What names the user in a token, as on the nodes. */
+  /** The token claim that holds the user name, as on the nodes. */
   readonly claim: string
 }
 
-/** The name of the user, or why there is none: the credentials are missing or wrong, or too many users log in at the same time. */
+/** The user name, or why there is none: the credentials are missing or invalid, or too many authentications are in progress. */
 export type CheckedLogin = { readonly user: string } | { readonly problem: 'needs login' | 'busy' }
 
-/** Lets the users of the cluster log in: the nodes check their passwords and tokens, as for any client. */
+/** Authenticates users against the cluster: the nodes check their passwords and tokens, as for any client. */
 export class ClusterLogins {
   private readonly parts: ClusterLoginParts
-  /** The checks that are under way or have succeeded, by a hash of the credentials. */
+  /** The checks that are in progress or have succeeded, by a hash of the credentials. */
   private readonly known = new Map<string, { readonly right: Promise<boolean>; untilMs: number }>()
   private checks = 0
 
@@ -30,13 +30,13 @@ export class ClusterLogins {
     this.parts = parts
   }
 
-  /** Checks the header `Authorization` of a request. Rejects if the cluster cannot be asked. */
+  /** Checks the `Authorization` header of a request. Rejects if the cluster is unavailable. */
   async check(authorization: string | undefined): Promise<CheckedLogin> {
     const login = readHttpLogin(authorization, (text) => Buffer.from(text, 'base64').toString())
     return login === null ? { problem: 'needs login' } : this.checkLogin(login)
   }
 
-  /** Checks what somebody has given in another way, such as in a form. Rejects if the cluster cannot be asked. */
+  /** Checks credentials from another source, such as a form. Rejects if the cluster is unavailable. */
   async checkLogin(login: HttpLogin): Promise<CheckedLogin> {
     const sasl = this.saslOf(login)
     if (sasl === null) return { problem: 'needs login' }
@@ -45,7 +45,7 @@ export class ClusterLogins {
     return (await right) ? { user: userOf(login, this.parts.claim) } : { problem: 'needs login' }
   }
 
-  /** Null if too many logins are being checked. */
+  /** Null if too many checks are in progress. */
   private isRight(credentials: string, sasl: SaslOptions): Promise<boolean> | null {
     const key = createHash('sha256').update(credentials).digest('base64')
     const known = this.known.get(key)
@@ -73,7 +73,7 @@ export class ClusterLogins {
       return true
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error
-      // The login was right, but the user may not see the cluster.
+      // The credentials are valid, but the user is not authorized to describe the cluster.
       if (error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return true
       if (REFUSED.includes(error.code)) return false
       throw error
@@ -82,7 +82,7 @@ export class ClusterLogins {
     }
   }
 
-  /** Null if the cluster has no such login. */
+  /** Null if the credentials map to no SASL mechanism of the cluster. */
   private saslOf(login: HttpLogin): SaslOptions | null {
     const { mechanism } = this.parts.connection.sasl
     if (login.scheme === 'bearer') return { mechanism: 'OAUTHBEARER', token: () => login.token }
@@ -94,7 +94,7 @@ export class ClusterLogins {
 
 const REFUSED: readonly ErrorCode[] = [ErrorCode.SASL_AUTHENTICATION_FAILED, ErrorCode.UNSUPPORTED_SASL_MECHANISM]
 
-/** The name in a token counts only because the cluster has accepted the token. */
+/** The name in a token is trusted only because the cluster has accepted the token. */
 function userOf(login: HttpLogin, claim: string): string {
   if (login.scheme === 'basic') return login.user
   if (login.scheme !== 'bearer') return ''

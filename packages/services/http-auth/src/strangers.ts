@@ -3,26 +3,26 @@ import { isIP } from 'node:net'
 import type { IncomingHttpHeaders } from 'node:http'
 import topLevelDomains from 'tlds' with { type: 'json' }
 
-/** Names that the public DNS does not have, so that no stranger can let them lead to a server. */
+/** Names that the public DNS does not have, so that an attacker cannot use them for DNS rebinding. */
 const LOCAL = /^[^.]+$|\.(?:localhost|local|localdomain|internal|svc|lan|home|corp|home\.arpa|test)$/
 
-/** How programs and pages may call a server. */
+/** The host names and origins that a server accepts. */
 export interface KnownNames {
-  /** Of the server itself. */
+  /** The names of the server itself. */
   readonly own: readonly string[]
   /** The domains of its network, such as `example.com`: see `localDomains`. */
   readonly domains: readonly string[]
-  /** Further names from the settings; `*` stands for all. */
+  /** Additional names from the settings; `*` allows all. */
   readonly further: readonly string[]
-  /** Whose pages may use the server, separated by commas; `*` stands for all. */
+  /** The allowed origins, separated by commas; `*` allows all. */
   readonly origin: string
-  /** What to do for programs that use an unknown name, and for pages that are refused. Each server has its own settings for them. */
+  /** The fix for an unknown host name, and for a rejected origin. Each server has its own settings for them. */
   readonly advice: { readonly name: string; readonly origin: string }
 }
 
 /**
- * Why a request is refused that a page of a stranger may have sent from a browser in the network; null if it did not. Such a page has a name of its own, which
- * its owner can let lead to the server, or else the browser tells in `Origin` where it comes from.
+ * Why a request is rejected as a possible attack from a web page through a browser in the network; null if it is not. With DNS rebinding, `Host` has a name
+ * that the attacker points at the server. In a cross-origin request, `Origin` has the attacker's site.
  */
 export function strangerIn(
   headers: IncomingHttpHeaders,
@@ -34,29 +34,29 @@ export function strangerIn(
     const isLocal = isIP(name) !== 0 || LOCAL.test(name) || domains.some((domain) => name.endsWith(`.${domain}`))
     const isPrivate = !isPublic(name) && !isOfBrowser(headers)
     if (!isLocal && !isPrivate && ![...own, ...further].some((one) => one.toLowerCase() === name))
-      return `This server does not know the name ${name}. ${advice.name}`
+      return `This server does not accept the host name ${name}. ${advice.name}`
   }
   if (origin === undefined || allowed === '*' || allowed.split(',').some((one) => one.trim() === origin)) return null
-  // The page comes from the same address, but a proxy has changed `Host`. Pages cannot set this header, and browsers send it only over HTTPS and to localhost, where
-  // no stranger can take over a name.
+  // The request is same-origin, but a proxy has changed `Host`. Pages cannot set this header, and browsers send it only over HTTPS and to localhost, where
+  // DNS rebinding is not possible.
   if (headers['sec-fetch-site'] === 'same-origin') return null
   const from = URL.canParse(origin) ? new URL(origin) : null
   const isSame = from !== null && from.host === URL.parse(`${from.protocol}//${host ?? ''}`)?.host
   if (isSame || (from !== null && further.some((one) => one.toLowerCase() === nameIn(from.host)))) return null
-  return `Pages of ${origin} may not use this server. ${advice.origin}`
+  return `Cross-origin requests from ${origin} are not allowed. ${advice.origin}`
 }
 
 /**
- * Whether a browser may have sent the request. Programs may use all names that are not public, such as `connect.kafka` in Kubernetes and Docker; pages may not,
- * because a stranger may get such a name when new domains become public. Browsers tell the languages of their users, which no page can prevent. So does Node's
- * `fetch`, but of the headers with `Sec-Fetch` it has only the mode, and browsers always have the site beside it.
+ * Whether a browser may have sent the request. Other clients may use any name that is not public, such as `connect.kafka` in Kubernetes and Docker; browsers
+ * may not, because an attacker may get such a name when new domains become public. Browsers send `Accept-Language`, which no page can prevent. So does Node's
+ * `fetch`, but it sends only `Sec-Fetch-Mode`, which browsers always accompany with `Sec-Fetch-Site`.
  */
 export function isOfBrowser(headers: IncomingHttpHeaders): boolean {
   const isOfNode = headers['sec-fetch-mode'] !== undefined && headers['sec-fetch-site'] === undefined
   return headers['accept-language'] !== undefined && !isOfNode
 }
 
-/** The domains in which this machine looks for short names. The machine knows itself only by its short name, but programs also call it by the whole one. */
+/** The DNS search domains of this machine. It knows itself only by its short name, but clients also use the fully qualified one. */
 export function localDomains(path = '/etc/resolv.conf'): readonly string[] {
   try {
     const lists = readFileSync(path, 'utf8').matchAll(/^(?:search|domain)[ \t]+(.*)$/gm)
@@ -67,14 +67,14 @@ export function localDomains(path = '/etc/resolv.conf'): readonly string[] {
   }
 }
 
-/** The name or address in `name:port`, in the form in which it can be compared. */
+/** The host name or IP address in `name:port`, normalized for comparison. */
 function nameIn(host: string): string {
   const name = /^\[(.*)\]/.exec(host)?.[1] ?? host.replace(/:\d*$/, '')
   return name.toLowerCase().replace(/\.$/, '')
 }
 
 /**
- * Whether a name ends with a top-level domain in which people can have names today. Those with two letters are of countries, and `example` stands for all in
+ * Whether a name ends with a top-level domain in which names can be registered today. Those with two letters are country codes, and `example` stands for all in
  * documentation.
  */
 function isPublic(name: string): boolean {

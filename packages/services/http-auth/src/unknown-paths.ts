@@ -1,6 +1,6 @@
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 
-/** Answers requests that have no route, as Kafka Connect and Confluent's registry do. To be called before routes are added. */
+/** Responds to requests that have no route, as Kafka Connect and Confluent's registry do. To be called before routes are added. */
 export function answerUnknownPaths(server: FastifyInstance): void {
   const paths: RegExp[] = []
   server.addHook('onRoute', ({ url }) => void paths.push(new RegExp(`^${url.replaceAll(/:\w+/g, '[^/]+')}/?$`)))
@@ -11,7 +11,7 @@ export function answerUnknownPaths(server: FastifyInstance): void {
   })
 }
 
-/** Answers requests whose address cannot be decoded, such as `/%zz`. It is the option `frameworkErrors` of Fastify, which has no route and calls no hooks for them. */
+/** Responds to requests whose URL cannot be decoded, such as `/%zz`. For Fastify's `frameworkErrors` option: they have no route, and no hooks run for them. */
 export function answerBadAddress({ message }: FastifyError, _: FastifyRequest, reply: FastifyReply): void {
   void reply.code(400).send({ error_code: 400, message })
 }

@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 
-const MORE = { time: 'allow more time', bytes: 'allow more bytes', memory: 'choose less in the statement' }
+const MORE = { time: 'allow more time', bytes: 'allow more bytes', memory: 'select less data in the statement' }
 
 /** A query was stopped, because it needed more than its bounds allow. */
 export class QueryLimitError extends MillraceError {
@@ -8,7 +8,7 @@ export class QueryLimitError extends MillraceError {
 
   constructor(limit: keyof typeof MORE, message: string) {
     super(limit === 'time' ? 'TIMED_OUT' : 'REQUEST_REFUSED', message, {
-      fix: `Read a shorter time or fewer records, or ${MORE[limit]}.`,
+      fix: `Read a shorter time range or fewer records, or ${MORE[limit]}.`,
     })
     this.limit = limit
   }

@@ -2,10 +2,10 @@ import type { ConsumedRecord } from '@millrace/client'
 import type { RecordPart } from './decoding/record-decoder.ts'
 import type { OffsetRange } from './reading/ranges.ts'
 
-/** Something that a result has left out, or that may not be exact in it. */
+/** Something that a result omits or approximates. */
 export interface ResultNote {
   readonly kind: Gap['kind'] | 'without-leader' | 'deleted' | 'open-transaction' | 'record-limit' | 'row-limit'
-  /** Whole sentences, for people. */
+  /** Complete, human-readable sentences. */
   readonly message: string
   readonly topic?: string
   /** How many records or partitions it is about. */
@@ -36,7 +36,7 @@ export class Gaps {
     else known.count++
   }
 
-  /** How many records could not be decoded, and the place and the reason of the first one. */
+  /** How many records could not be decoded, and the position and the reason of the first one. */
   get undecoded(): { readonly undecoded: number; readonly firstError: string | null } {
     const found = this.counted.get('undecoded')
     return { undecoded: found?.count ?? 0, firstError: found === undefined ? null : firstText(found) }

@@ -28,7 +28,7 @@ export class RecordView {
     return (this[part] ??= this.decoder.read(this.record, part))
   }
 
-  /** What people see: JSON, text without quotation marks, or the hexadecimal digits of bytes. Null for a deletion and for what cannot be decoded. */
+  /** The displayed text: JSON, text without quotation marks, or the hexadecimal digits of bytes. Null for a tombstone and for what cannot be decoded. */
   text(part: RecordPart): string | null {
     const { value, form, source } = this.read(part)
     if (form === 'bytes') return hexText(value as Uint8Array)
@@ -51,12 +51,12 @@ export class RecordView {
     try {
       return write(this.read(part).value)
     } catch {
-      this[part] = { value: null, form: 'none', error: 'it has too many levels', source: null }
+      this[part] = { value: null, form: 'none', error: 'it is nested too deeply', source: null }
       return null
     }
   }
 
-  /** The object or list in which fields are looked for; undefined if there is none, as in deletions and text. */
+  /** The object or list in which fields are looked for; undefined if there is none, as in tombstones and text. */
   fields(part: RecordPart): RecordValue | undefined {
     const { value, form } = this.read(part)
     if (typeof value !== 'string') return isCompound(value) ? value : undefined
@@ -75,7 +75,7 @@ export class RecordView {
     try {
       return scalarOf(found)
     } catch {
-      this.doubt ??= () => 'A field has too many levels to be compared.'
+      this.doubt ??= () => 'A field is nested too deeply to be compared.'
       return undefined
     }
   }
@@ -97,7 +97,7 @@ export class RecordView {
     this.doubt ??= sentence
   }
 
-  /** Tells what stood in the way of that which was asked for. */
+  /** Reports what prevented the requested parts from being read. */
   report(onGap: (gap: Gap) => void): void {
     const { error, doubt } = this
     if (error !== null) onGap({ kind: 'undecoded', reason: error })
@@ -121,7 +121,7 @@ function isCompound(value: RecordValue): boolean {
   return Array.isArray(value) || hasFields(value)
 }
 
-/** Only own fields count, not those that all objects have. Those of Protobuf are also found by their declared names. */
+/** Only own properties are fields, not inherited ones. Protobuf fields are also found by their declared names. */
 function partOf(value: RecordValue, step: string | number): RecordValue {
   if (value instanceof Uint8Array) return step === 'base64' ? Buffer.from(value).toString('base64') : null
   if (Array.isArray(value) && typeof step === 'number') return (value as readonly RecordValue[]).at(step) ?? null

@@ -1,8 +1,8 @@
-/** A part of a statement or condition in SQL. */
+/** A token of an SQL statement or condition. */
 export interface Token {
   /** `name` is written plainly, `quoted` in double quotes. `end` is after the last one. */
   readonly kind: 'name' | 'quoted' | 'string' | 'number' | 'sign' | 'end'
-  /** Without quotation marks. Names that are written plainly are in small letters, because SQL does not distinguish them. */
+  /** Without quotation marks. Unquoted names are in lower case, because they are case-insensitive in SQL. */
   readonly text: string
   /** Where it begins and ends. */
   readonly at: number
@@ -18,7 +18,7 @@ const KINDS = [
   ['sign', /->>|->|\|\||&&|<<|>>|<=|>=|<>|!=|==|[^]/uy],
 ] as const
 
-/** Splits SQL into its parts, without spaces and comments. Understands nothing of the grammar. */
+/** Splits SQL into tokens, without white space and comments. It knows nothing of the grammar. */
 export function tokensOf(sql: string): readonly Token[] {
   const tokens: Token[] = []
   for (let at = 0; ; at = (tokens.at(-1) as Token).end) {

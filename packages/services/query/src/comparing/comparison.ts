@@ -1,11 +1,11 @@
-// The rules by which SQL and the search compare values. The process with SQLite loads this folder at each start, so it imports no other package.
+// The rules by which SQL and the search compare values. The process with SQLite loads this directory at each start, so it imports no other package.
 import { heldNumber, hexKey, numberKey } from './numbers.ts'
 import { timeIn, timeKey } from './times.ts'
 
 /** A value in a condition. `true` and `false` are 1 and 0; objects and lists are their JSON. */
 export type Scalar = number | bigint | string
 
-/** The signs of comparisons. */
+/** The comparison operators. */
 export type Operator = '=' | '!=' | '<' | '<=' | '>' | '>='
 
 export const OPERATORS: Readonly<Record<string, Operator>> = {
@@ -19,7 +19,7 @@ export const OPERATORS: Readonly<Record<string, Operator>> = {
   '>=': '>=',
 }
 
-/** Told about a comparison that is probably not what its author meant. The sentence is only made if it is needed. */
+/** Notified of a comparison that is probably not what its author meant. The message is built lazily. */
 export type OnDoubt = (
   sentence: () => string,
   kind: 'no-number' | 'no-time' | 'seconds' | 'division' | 'digits',
@@ -28,7 +28,7 @@ export type OnDoubt = (
 /**
  * - Two times are compared as instants, and two numbers with all their digits, also if they are text. But two spellings of a number, such as the versions
  *   "1.10" and "1.1", are different texts.
- * - Beside a number, text counts as the number that it spells, and a time as its milliseconds since 1970. Other text is neither less, equal nor greater.
+ * - Compared with a number, numeric text is treated as its number, and a time as its milliseconds since 1970. Other text is neither less, equal nor greater.
  * - All other text is compared by its code points.
  */
 export function comparison(operator: Operator, onDoubt: OnDoubt = () => {}): (a: Scalar, b: Scalar) => boolean {
@@ -52,7 +52,7 @@ const HOLDS: Readonly<Record<Operator, (order: number) => boolean>> = {
 
 interface Doubts {
   readonly onDoubt: OnDoubt
-  /** That two values of different kinds are not equal is no surprise. */
+  /** It is no surprise that values of different kinds are not equal. */
   readonly isEquality: boolean
 }
 
@@ -69,16 +69,16 @@ const MAX_SECONDS = 1e11
 function orderBeside(text: string, number: number | bigint, { onDoubt, isEquality }: Doubts): number {
   const key = keyBesideNumber(text)
   if (key === null && !isEquality)
-    onDoubt(() => `${shown(text)} is no number, so it is neither less nor greater than ${number}.`, 'no-number')
+    onDoubt(() => `${shown(text)} is not a number, so it is neither less nor greater than ${number}.`, 'no-number')
   if (number > 0 && number < MAX_SECONDS && timeKey(text) !== null)
     onDoubt(
-      () => `A time was compared with ${number}, which counts as milliseconds since 1970, not as seconds.`,
+      () => `A time was compared with ${number}, which is treated as milliseconds since 1970, not as seconds.`,
       'seconds',
     )
   return key === null ? Number.NaN : orderOfKeys(key, numberKey(number) as string)
 }
 
-/** The `numberKey` that a value has when it is compared with a number; null for text that stands for none. */
+/** The `numberKey` that a value has when it is compared with a number; null for non-numeric text. */
 export function keyBesideNumber(value: Scalar): string | null {
   if (typeof value !== 'string') return numberKey(value)
   if (value === 'true' || value === 'false') return numberKey(Number(value === 'true'))
@@ -93,12 +93,12 @@ function orderOfTexts(a: string, b: string, { onDoubt, isEquality }: Doubts): nu
   if (first !== null || second !== null) {
     const other = first === null ? a : b
     if (!isEquality || /^\d{4}-\d/.test(other))
-      onDoubt(() => `${shown(other)} is no time, so it was compared with times as text.`, 'no-time')
+      onDoubt(() => `${shown(other)} is not a valid time, so it was compared with times as text.`, 'no-time')
   }
   const left = spelledKey(a)
   const right = left === null ? null : spelledKey(b)
   if (left !== null && right !== null) return orderOfKeys(left, right)
-  // JavaScript compares halves of surrogate pairs, and SQLite the bytes of UTF-8.
+  // JavaScript compares UTF-16 code units, and SQLite compares UTF-8 bytes.
   if (!isEquality && /[\u{10000}-\u{10ffff}]/u.test(a + b)) return Buffer.compare(Buffer.from(a), Buffer.from(b))
   return orderOfKeys(a, b)
 }
@@ -125,7 +125,7 @@ function shown(text: string): string {
   return JSON.stringify(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text)
 }
 
-/** `like` of SQL: % stands for any text, _ for one character, and small and capital letters are equal. Takes no longer than the product of both lengths. */
+/** SQL's `like`, case-insensitive: % matches any text, and _ one character. Its time is at most the product of both lengths. */
 export function isLike(text: string, pattern: string, escape?: string): boolean {
   const [any, one] = escape === undefined ? ['%', '_'] : [WILDCARDS['%'], WILDCARDS['_']]
   const [signs, wanted] = [folded(text), folded(escape === undefined ? pattern : withoutEscapes(pattern, escape))]
@@ -158,11 +158,11 @@ function folded(text: string): string {
   return text.replaceAll('İ', 'i').toLowerCase().replaceAll('ς', 'σ')
 }
 
-/** Code points that are no characters stand for the wildcards where % and _ can stand for themselves. */
+/** Unicode noncharacters represent the wildcards where % and _ can be literals. */
 const WILDCARDS: Readonly<Record<string, string>> = { '%': '\uffff', _: '\ufffe' }
 
 function withoutEscapes(pattern: string, escape: string): string {
-  if (!/^.$/su.test(escape)) throw new Error('After "escape" must stand one character.')
+  if (!/^.$/su.test(escape)) throw new Error('"escape" must be followed by a single character.')
   let isEscaped = false
   return pattern.replaceAll(/./gsu, (sign) => {
     const plain = isEscaped ? sign : (WILDCARDS[sign] ?? sign)

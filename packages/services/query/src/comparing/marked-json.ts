@@ -1,4 +1,4 @@
-// The JSON that SQLite gets differs from the JSON that people see in some quotation marks. A decimal loses them, so that it is a number in every part of a
+// The JSON that SQLite gets differs from the displayed JSON in some quotation marks. A decimal loses them, so that it is a number in every part of a
 // statement, and a number that SQLite would round gets them. These places are marked, so that a result can show the record as it is: a
 // decimal by white space, and a long number by an escape for its first character, which SQLite keeps in the parts that it takes out of a value.
 import { heldNumber } from './numbers.ts'
@@ -12,7 +12,7 @@ const MARKED_DECIMAL = new RegExp(`${MARK}(${NUMBER})`, 'g')
 const MARKED_NUMBER = new RegExp(String.raw`${ESCAPED}[\d.eE+-]+"`, 'g')
 const MARKED_FIELD = new RegExp(String.raw`"([^"]{1,200})"\s*:[\s[]*?(?:${MARK}|${ESCAPED})`, 'g')
 
-/** A decimal that people see in quotation marks. A long one keeps them: its two marks cancel each other. */
+/** A decimal that is displayed in quotation marks. A long one keeps them: its two marks cancel each other. */
 export function markedDecimal(text: string): string {
   return typeof heldNumber(text) === 'string' ? `${MARK}${MARK}"${text}"` : MARK + text
 }
@@ -27,7 +27,7 @@ export function withLongNumbersMarked(json: string): string {
   )
 }
 
-/** The text that people see. */
+/** The text as it is displayed. */
 export function unmarked(text: string): string {
   if (!hasMarks(text)) return text
   return text

@@ -1,10 +1,10 @@
-/** Text such as 01e5 is more often the digits of bytes. */
+/** Text such as 01e5 is more often hexadecimal bytes than a number. */
 const NUMBER = /^(?!\d+e\d)(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,4}))?$/
 const MAX_CHARACTERS = 10_000
 /** Added to the position of the decimal point, so that it always has five digits. */
 const POINT_BIAS = 50_000
 
-/** Text that sorts as the number does and is the same for all its spellings, however many digits it has. Null for text that is no number. */
+/** Text that sorts as the number does and is the same for all its spellings, however many digits it has. Null for non-numeric text. */
 export function numberKey(value: string | number | bigint): string | null {
   const text = String(value)
   // JSON has the infinite doubles of a schema as text.
@@ -23,7 +23,7 @@ export function numberKey(value: string | number | bigint): string | null {
   return `1${POINT_BIAS - point}${digits.replaceAll(/\d/g, (digit) => String(9 - Number(digit)))}~`
 }
 
-/** The digits of bytes can all be decimal ones, and then are a number. Those with letters are sorted among them, so that keys keep their order. */
+/** Hexadecimal bytes can consist of decimal digits only, and are then a number. Those with letters are sorted among them, so that keys keep their order. */
 export function hexKey(text: string): string | null {
   if (text.length > MAX_CHARACTERS || text.length % 2 === 1 || !/^\d[\da-f]+$/.test(text)) return null
   const digits = text.replace(/^0+/, '')
@@ -31,7 +31,7 @@ export function hexKey(text: string): string | null {
 }
 
 /**
- * A number as SQLite holds it without loss: an integer of 64 bits, or a double whose shortest form has the same value. Any other one stays text, which is
+ * A number as SQLite holds it without loss: a 64-bit integer, or a double whose shortest form has the same value. Any other one stays text, which is
  * compared with all its digits.
  */
 export function heldNumber(text: string): number | bigint | string {

@@ -2,7 +2,7 @@ const LAST_MS = Date.UTC(9999, 11, 31, 23, 59, 59, 999)
 /** The length of a time with milliseconds. */
 const MS_LENGTH = 23
 
-/** A time as the column `time` has it, in UTC: 2026-01-31 12:00:00.000. Null for one that is no date. */
+/** A time as the column `time` has it, in UTC: 2026-01-31 12:00:00.000. Null for an invalid timestamp. */
 export function sqlTime(ms: number): string | null {
   if (!(ms >= 0 && ms <= LAST_MS)) return null
   return new Date(ms).toISOString().slice(0, MS_LENGTH).replace('T', ' ')
@@ -28,7 +28,7 @@ export function timeKey(text: string): string | null {
   return utc[4] === '-' ? `${utc.slice(0, 10)} ${utc.slice(11, 19)}.${fraction}` : null
 }
 
-/** The milliseconds since 1970 of such a text; NaN for any other. A time between two milliseconds counts as their middle. */
+/** The milliseconds since 1970 of such a text; NaN for any other. A time between two milliseconds is treated as their midpoint. */
 export function timeIn(text: string): number {
   const key = timeKey(text)
   if (key === null) return Number.NaN

@@ -1,10 +1,10 @@
 import { parseValue, type RecordValue } from '@millrace/registry'
 import { isUtf8 } from 'node:buffer'
 
-/** Text, or the bytes if they are none. It is what a header is, and a key or value that has no schema and is no JSON. */
+/** Text, or the bytes if they are not text. It is used for headers, and for a key or value that has no schema and is not JSON. */
 export function textOrBytes(bytes: Uint8Array): string | Uint8Array {
   const text = utf8In(bytes)
-  // Numbers in binary form are often valid UTF-8, but of characters that no text has.
+  // Binary numbers are often valid UTF-8, but with control characters.
   // oxlint-disable-next-line no-control-regex -- these are what is looked for
   return text === null || /[\0-\x08\x0e-\x1a\x1c-\x1f]/.test(text) ? bytes : text
 }
@@ -14,19 +14,19 @@ export function utf8In(bytes: Uint8Array): string | null {
   return isUtf8(bytes) ? asBuffer(bytes).toString() : null
 }
 
-/** How bytes are shown where only text can stand: two hexadecimal digits for each. */
+/** How bytes are shown where only text is possible: two hexadecimal digits for each. */
 export function hexText(bytes: Uint8Array): string {
   return asBuffer(bytes).toString('hex')
 }
 
 /** The value of a text, or why it is not JSON. */
 export function jsonIn(text: string): { readonly value: RecordValue } | { readonly problem: string } {
-  // Most text is recognised by its first character, without the price of an error.
+  // Most text is recognised by its first character, without the cost of an exception.
   if (!/^\s*(?:[[{"\d-]|true|false|null)/.test(text)) return { problem: 'it begins with another character' }
   try {
     return { value: parseValue(text) }
   } catch (error) {
-    return { problem: error instanceof RangeError ? 'it has too many levels' : (error as Error).message }
+    return { problem: error instanceof RangeError ? 'it is nested too deeply' : (error as Error).message }
   }
 }
 

@@ -9,7 +9,7 @@ export type DecoderName = (typeof DECODERS)[number]
 
 export type RecordPart = 'key' | 'value'
 
-/** A key or value, without any loss. */
+/** A key or value, decoded losslessly. */
 export interface PartValue {
   /** Null with the form `none`, and for the null of JSON or of a schema. */
   readonly value: RecordValue
@@ -24,7 +24,7 @@ export interface PartValue {
 /** A key or value in a form that people and queries can read. */
 export interface DecodedPart {
   readonly decoder: DecoderName
-  /** A sentence that says why this decoder was taken. */
+  /** A sentence that explains why this decoder was chosen. */
   readonly why: string
   /** Null if it was not written with a schema registry, or names its schema by a GUID. */
   readonly schemaId: number | null
@@ -41,9 +41,9 @@ export interface DecodedRecord extends ConsumedRecord {
 export interface DecoderOptions {
   /** Needed for records that were written with schemas. */
   readonly registry?: SchemaRegistry | null | undefined
-  /** Read all keys in this way. Default: each as its bytes say. */
+  /** Forces this decoder for all keys. Default: detected from the bytes of each. */
   readonly key?: DecoderName | undefined
-  /** Read all values in this way. Default: each as its bytes say. */
+  /** Forces this decoder for all values. Default: detected from the bytes of each. */
   readonly value?: DecoderName | undefined
 }
 
@@ -56,8 +56,8 @@ const NAMES = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json-schema' } as con
 
 const PLAIN = {
   json: { decoder: 'json', why: 'It is JSON.' },
-  text: { decoder: 'text', why: 'It is text in UTF-8.' },
-  bytes: { decoder: 'hex', why: 'It is not text in UTF-8.' },
+  text: { decoder: 'text', why: 'It is UTF-8 text.' },
+  bytes: { decoder: 'hex', why: 'It is not UTF-8 text.' },
 } as const
 
 const NOTHING: PartValue = { value: null, form: 'none', error: null, source: null }
@@ -77,12 +77,12 @@ export class RecordDecoder {
     this.schemas = { key: schemas('key', key), value: schemas('value', value) }
   }
 
-  /** Whether all keys or values are read in one way, whatever their bytes say. */
+  /** Whether a decoder is forced for all keys or values. */
   isChosen(part: RecordPart): boolean {
     return this.chosen[part] !== null
   }
 
-  /** Loads the schemas that records need; undefined if there is nothing to wait for. Rejects if the registry cannot be asked. */
+  /** Loads the schemas that records need; undefined if there is nothing to wait for. Rejects if the registry is unavailable. */
   prepare(
     records: readonly ConsumedRecord[],
     parts: readonly RecordPart[] = ['key', 'value'],
@@ -118,7 +118,7 @@ export class RecordDecoder {
     return record[part] === null ? null : this.partOf(record, part, this.bySchema(record, part))
   }
 
-  /** The same for a program that leaves keys and values without a schema as they are: null for those. */
+  /** The same for a caller that leaves keys and values without a schema as they are: null for those. */
   decodeWithSchema(record: ConsumedRecord, part: RecordPart): DecodedPart | null {
     const result = this.bySchema(record, part)
     return result === null ? null : this.partOf(record, part, result)
@@ -135,7 +135,7 @@ export class RecordDecoder {
     return { decoder: chosen ?? decoder, why: chosen === null ? why : 'It was chosen.', schemaId, ...textOf(found) }
   }
 
-  /** Decodes records as a whole. Where the registry cannot be asked, the error is in the parts that need it. */
+  /** Decodes records as a whole. If the registry is unavailable, the error is in the parts that need it. */
   async decodeAll(records: readonly ConsumedRecord[]): Promise<readonly DecodedRecord[]> {
     await this.prepare(records)?.catch(() => {})
     return records.map((record) => ({
@@ -148,7 +148,7 @@ export class RecordDecoder {
 /** Reads bytes that need no schema. */
 function plain(bytes: Uint8Array, chosen: DecoderName | null): PartValue {
   const source = chosen === 'hex' ? bytes : chosen === null ? textOrBytes(bytes) : utf8In(bytes)
-  if (source === null) return { ...NOTHING, error: 'it is not text in UTF-8' }
+  if (source === null) return { ...NOTHING, error: 'it is not UTF-8 text' }
   if (typeof source !== 'string') return { value: bytes, form: 'bytes', error: null, source: null }
   const json = chosen === 'text' ? null : jsonIn(source)
   if (json !== null && 'value' in json) return { value: json.value, form: 'json', error: null, source }
@@ -167,11 +167,11 @@ function textOf({ value, form, error, source }: PartValue): Pick<DecodedPart, 't
   try {
     return { text: valueText(value), error }
   } catch {
-    return { text: null, error: 'it has too many levels' }
+    return { text: null, error: 'it is nested too deeply' }
   }
 }
 
-/** The value of a part as people see it: parsed JSON with all digits of its numbers, or text. Undefined for a value that could not be decoded. */
+/** The value of a part as it is displayed: parsed JSON with all digits of its numbers, or text. Undefined for a value that could not be decoded. */
 export function valueOf({ decoder, text }: DecodedPart): RecordValue | undefined {
   if (text === null) return undefined
   return decoder === 'text' || decoder === 'hex' ? text : parseValue(text)

@@ -9,7 +9,7 @@ import {
   type SchemaType,
 } from '@millrace/registry'
 
-/** What a schema made of a key or value. */
+/** A key or value, as decoded with a schema. */
 export type SchemaResult = {
   /** The id or the GUID of the schema; null if the record names none. */
   readonly schema: SchemaKey | null
@@ -17,34 +17,34 @@ export type SchemaResult = {
   readonly type: SchemaType | null
 } & ({ readonly value: RecordValue; readonly error: null } | { readonly error: string })
 
-/** What the registry has said about a schema. `isUnknown`: it has none of this name. */
+/** The registry's response for a schema. `isUnknown`: it has none with this id or GUID. */
 type Answer =
   | { readonly type: SchemaType; readonly isOnlyForValues: boolean }
   | { readonly missing: string; readonly isUnknown: boolean }
 
-/** Binary data can look as if each record named another schema. After so many that do not exist, the registry is not asked for further ones. */
+/** Binary data can look as if each record named another schema. After this many that do not exist, no further ones are requested. */
 const MAX_MISSING = 200
-/** A missing schema may be imported later, or the right to read it given. */
+/** A missing schema may be imported later, or permission to read it granted. */
 const ASK_AGAIN_MS = 60_000
 
-/** A number of 64 bits and a UUID. Those that begin with a zero look as if they named a schema: all numbers from 2^24 to 2^56 do. */
+/** The sizes of a 64-bit integer and a UUID. Those that begin with a zero look as if they named a schema: all numbers from 2^24 to 2^56 do. */
 const BINARY_LENGTHS: readonly number[] = [8, 16]
 
 interface SchemaDecoderOptions {
   readonly registry: SchemaRegistry | null
   readonly part: FormatContext['part']
-  /** The language in which all must be written. Null: each as it says. */
+  /** The schema type that all must have. Null: any. */
   readonly type: SchemaType | null
 }
 
-/** Decodes keys or values with the schemas of a registry. What is wrong with one of them is a part of its result. */
+/** Decodes keys or values with the schemas of a registry. An error is returned as part of the result. */
 export class SchemaDecoder {
   private readonly options: SchemaDecoderOptions
   private readonly format: Format<RecordValue> | null
   private readonly answers = new Map<SchemaKey, Answer>()
   /** When the registry was last asked for each schema that is missing. */
   private readonly missing = new Map<SchemaKey, number>()
-  /** Why the registry could not be asked the last time. */
+  /** Why the last request to the registry failed. */
   private failure: string | null = null
 
   constructor(options: SchemaDecoderOptions) {
@@ -53,7 +53,7 @@ export class SchemaDecoder {
     this.format = registry?.values(type === null ? {} : { type }) ?? null
   }
 
-  /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry cannot be asked. */
+  /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry is unavailable. */
   prepare(records: readonly ConsumedRecord[]): Promise<void> | undefined {
     const { registry, part } = this.options
     if (registry === null) return undefined
@@ -85,7 +85,7 @@ export class SchemaDecoder {
         if (isRetriable(error)) {
           this.failure = message
           if (!this.missing.has(key)) throw error
-          // The earlier answers hold until the registry is back.
+          // The cached responses apply until the registry is back.
           for (const one of this.missing.keys()) this.missing.set(one, performance.now())
           continue
         }
@@ -95,7 +95,7 @@ export class SchemaDecoder {
     }
   }
 
-  /** A key such as 20,000,000 begins like a record of schema 1, which could decode the rest by chance. A registry that refuses to tell changes nothing. */
+  /** A key such as 20,000,000 begins like a record of schema 1, which could decode the rest by chance. A registry that denies access changes nothing. */
   private async isOnlyForValues({ admin }: SchemaRegistry, key: SchemaKey): Promise<boolean> {
     if (this.options.part !== 'key' || typeof key !== 'number') return false
     const versions = await admin.versionsWithId(key).catch((error: unknown) => {
@@ -115,7 +115,7 @@ export class SchemaDecoder {
     if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
     const answer = this.answers.get(key) ?? this.notAsked(key)
     const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
-    // Keys are often binary. A value is rather a damaged record, unless the registry has no such schema.
+    // Keys are often binary. A value is more likely a corrupt record, unless the registry has no such schema.
     const isBinaryKey = mayBeBinary && part === 'key'
     if ('missing' in answer) {
       const isBinary = answer.isUnknown ? mayBeBinary : isBinaryKey && this.format === null
@@ -131,12 +131,12 @@ export class SchemaDecoder {
   }
 
   private get withoutSchema(): string {
-    return this.format === null ? 'no schema registry is given' : 'it was not written with a schema registry'
+    return this.format === null ? 'no schema registry is configured' : 'it was not written with a schema registry'
   }
 
   private notAsked(key: SchemaKey): Answer {
     if (this.format === null)
-      return { missing: `it was written with schema ${key}, and no schema registry is given`, isUnknown: false }
+      return { missing: `it was written with schema ${key}, and no schema registry is configured`, isUnknown: false }
     if (this.missing.size < MAX_MISSING)
       return { missing: this.failure ?? `schema ${key} is not loaded`, isUnknown: false }
     const missing = `the registry was not asked for schema ${key}, because it does not have ${MAX_MISSING} others`

@@ -8,7 +8,7 @@ const PROGRAM = fileURLToPath(new URL('../query-engine.js', import.meta.url))
 
 export interface EngineOptions {
   readonly mostMemoryBytes: number
-  /** Ends the process at once. Its reason is the error of the open requests. */
+  /** Kills the process at once. Its reason becomes the error of the pending requests. */
   readonly signal: AbortSignal
 }
 
@@ -34,7 +34,7 @@ export class Engine implements AsyncDisposable {
     options.signal.throwIfAborted()
     this.options = options
     this.child = fork(PROGRAM, [String(options.mostMemoryBytes)], {
-      // The options and the environment of this process are not for the statements of others.
+      // The options and the environment of this process must not be exposed to users' statements.
       execArgv: ['--no-warnings'],
       env: process.env['TZ'] === undefined ? {} : { TZ: process.env['TZ'] },
       serialization: 'advanced',
@@ -49,12 +49,12 @@ export class Engine implements AsyncDisposable {
     options.signal.addEventListener('abort', this.kill, { once: true })
   }
 
-  /** Rejects with `MillraceError` REQUEST_REFUSED if SQLite refuses. */
+  /** Rejects with `MillraceError` REQUEST_REFUSED if SQLite reports an error. */
   ask<N extends RequestName>(name: N, ask: Requests[N]['ask']): Promise<Requests[N]['answer']> {
     return new Promise((resolve, reject) => {
       if (this.failure !== null) return reject(this.failure)
       this.waiting.push({ resolve, reject })
-      // If the process has ended or could not be started, an event tells why.
+      // If the process has exited or could not be started, an event reports why.
       if (this.child.pid !== undefined) this.child.send({ name, ...ask }, () => {})
     })
   }
@@ -81,7 +81,7 @@ export class Engine implements AsyncDisposable {
         `The query needs more than ${Math.round(mostMemoryBytes / 1e6)} MB of memory.`,
       )
     const why = error?.message ?? (this.output.trim() || 'it was killed')
-    return new MillraceError('IO_FAILED', `The process that runs the query has ended: ${why}`)
+    return new MillraceError('IO_FAILED', `The process that runs the query has exited: ${why}`)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

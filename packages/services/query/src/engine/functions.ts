@@ -31,7 +31,7 @@ export const FUNCTIONS = {
 
 const COMPARISONS: readonly Operator[] = ['=', '!=', '<', '<=', '>', '>=']
 
-/** Gives a database the rules of `comparing/`. SQLite takes the number of arguments of a function from its parameters. */
+/** Registers the rules of `comparing/` with a database. SQLite takes the number of arguments of a function from its parameters. */
 export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
   const add = (name: string, compute: (...values: SqlValue[]) => SqlValue): void =>
     db.function(name, { deterministic: true, useBigIntArguments: true }, compute)
@@ -54,7 +54,7 @@ export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
   add(FUNCTIONS.dividend, (a, b) => {
     if (typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n && !isTimeUnit(a, b))
       onDoubt(
-        () => `${a} / ${b} is ${a / b}, because both are whole numbers. For the fraction write 1.0 * a / b.`,
+        () => `${a} / ${b} is ${a / b}, because both are integers. For the fraction write 1.0 * a / b.`,
         'division',
       )
     return a
@@ -75,7 +75,7 @@ export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
   add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? unranked(value) : value))
 }
 
-/** Who turns the milliseconds since 1970 into seconds or minutes wants no fraction. */
+/** A user who converts milliseconds since 1970 to seconds or minutes wants no fraction. */
 function isTimeUnit(dividend: bigint, divisor: bigint): boolean {
   return dividend >= 10n ** 12n && divisor % 1_000n === 0n
 }
@@ -85,7 +85,7 @@ function isRoundedAsText(value: SqlValue): boolean {
   return typeof value === 'number' && Number(value.toPrecision(15)) !== value
 }
 
-/** A number of JavaScript would be a double for SQLite. */
+/** A JavaScript number would be a double for SQLite. */
 function truth(isTrue: boolean): bigint {
   return isTrue ? 1n : 0n
 }
@@ -113,7 +113,7 @@ function crossKey(value: Scalar, isLeft: boolean): string {
 /** Comes before all characters of text. */
 const SEPARATOR = '\u0001'
 
-/** The sort key with the value itself behind it, so that SQLite's own `min` and `max` choose the value, and with it the other columns of its row. */
+/** The sort key with the value itself appended, so that SQLite's own `min` and `max` choose the value, and with it the other columns of its row. */
 function ranked(value: Scalar): string {
   const key = sortKey(value)
   if (typeof value !== 'string') return `${key}${SEPARATOR}${typeof value === 'bigint' ? 'i' : 'r'}${value}`

@@ -7,7 +7,7 @@ import { joinKeyOf } from './rewriting/terms.ts'
 type Index = readonly string[]
 
 /**
- * Rewrites a statement whose joins must not compare each record with each. Where SQLite would build an index of columns, the topics get one of the keys
+ * Rewrites a statement whose joins must not compare all pairs of records. Where SQLite would build an index of columns, the topics get one of the keys
  * that equal values share. A subquery can have no such index, so a join that needs one there stays as it is.
  */
 export function rewrittenWithIndexes(

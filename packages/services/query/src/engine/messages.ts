@@ -3,7 +3,7 @@ import type { ResultNote } from '../notes.ts'
 /** A value of SQLite. Integers that a number does not hold exactly are bigints. */
 export type SqlValue = null | number | bigint | string | Uint8Array
 
-/** About the memory that a row needs. */
+/** The approximate memory size of a row. */
 export function sizeOfRow(row: readonly SqlValue[]): number {
   return row.reduce<number>((sum, value) => {
     const isLong = typeof value === 'string' || value instanceof Uint8Array
@@ -20,19 +20,19 @@ export type TopicRow = readonly (string | number | null)[]
 /** For the declared name of a field, its other names in the records that were read. */
 export type ShownNames = ReadonlyMap<string, ReadonlySet<string>>
 
-/** What the process that has SQLite is asked for. It answers each request, in their order. */
+/** The requests to the SQLite process. It responds to each, in order. */
 export interface Requests {
   /** Compiles a statement without running it. */
   check: { readonly ask: { readonly sql: string }; readonly answer: Checked }
   /** Creates the table of a topic. */
   create: { readonly ask: { readonly topic: string }; readonly answer: null }
   insert: { readonly ask: { readonly topic: string; readonly rows: readonly TopicRow[] }; readonly answer: null }
-  /** Begins to run a statement that was checked. Its result ends before a row that has more than `mostRowBytes`. */
+  /** Starts a statement that was checked. Its result ends before a row that is larger than `mostRowBytes`. */
   run: {
     readonly ask: { readonly sql: string; readonly mostRowBytes?: number; readonly names?: ShownNames }
     readonly answer: { readonly columns: readonly string[] }
   }
-  /** The next rows of the statement, at most `most`. None are left after an empty answer. */
+  /** The next rows of the statement, at most `most`. None are left after an empty response. */
   next: { readonly ask: { readonly most: number }; readonly answer: readonly (readonly SqlValue[])[] }
   /** What is known so far about the result of the statement. */
   notes: { readonly ask: object; readonly answer: readonly ResultNote[] }
@@ -44,7 +44,7 @@ export type Checked =
   | { readonly is: 'good' }
   /** A table that does not exist yet. */
   | { readonly is: 'missing'; readonly table: string }
-  /** The text has more than one statement, or one that is no query. */
+  /** The text has more than one statement, or one that is not a query. */
   | { readonly is: 'several' | 'no-query' }
 
 export type RequestName = keyof Requests

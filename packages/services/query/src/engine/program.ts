@@ -1,5 +1,5 @@
-// Runs in a process of its own, which is killed when a statement takes too long: nothing else ends SQLite in the middle of one, and a thread that
-// computes cannot be stopped.
+// Runs in its own process, which is killed when a statement takes too long: nothing else interrupts SQLite in the middle of one, and a busy thread
+// cannot be stopped.
 import { writeFileSync } from 'node:fs'
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { Worker } from 'node:worker_threads'
@@ -31,10 +31,10 @@ const LARGEST_ANSWER = 4e6
 const LARGEST_ROW = 150e6
 /** Several rows in one statement take half the time. */
 const ROWS_AT_ONCE = 20
-/** With more records a join must not compare each one with each. */
+/** With more records, a join must not compare all pairs. */
 const MAX_WITHOUT_INDEX = 1_000
 
-/** Answers the requests of the parent process. */
+/** Handles the requests of the parent process. */
 export function serve(): void {
   const [, , mostMemoryBytes] = process.argv
   watch(Number(mostMemoryBytes))
@@ -50,11 +50,11 @@ export function serve(): void {
     process.send?.(answer)
   })
   process.on('disconnect', () => process.exit())
-  // Ctrl-C in a terminal is for the parent, which decides how this process ends.
+  // Ctrl-C in a terminal is for the parent, which decides how this process exits.
   for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => {})
 }
 
-/** Ends this process when it needs too much memory, or when its parent has ended, which this thread would not notice during a statement. */
+/** Kills this process when it needs too much memory, or when its parent has exited, which this thread would not notice during a statement. */
 function watch(mostMemoryBytes: number): void {
   const code = `
     const { workerData: { most, parent } } = require('node:worker_threads')
@@ -66,7 +66,7 @@ function watch(mostMemoryBytes: number): void {
   new Worker(code, { eval: true, workerData: { most: mostMemoryBytes, parent: process.ppid } }).unref()
 }
 
-/** A statement can fill a container between two checks. Linux should then kill this process, and not the node beside it. */
+/** A statement can exhaust a container's memory between two checks. The OOM killer should then choose this process, and not the node. */
 function beKilledFirst(): void {
   try {
     writeFileSync('/proc/self/oom_score_adj', '1000', { flag: 'r+' })
@@ -125,7 +125,7 @@ class Program {
     },
   }
 
-  /** A view can only be made of a query, so what passes here neither writes nor attaches anything. */
+  /** Only a query can define a view, so what passes here neither writes nor attaches anything. */
   private check(sql: string): Checked {
     const whole = asView(sql)
     try {
@@ -227,7 +227,7 @@ class Program {
       // The caller must have room for it, too.
       if (bytes > LARGEST_ROW) throw new Error(`A row of the result has more than ${LARGEST_ROW / 1e6} MB.`)
       if (bytes > this.mostRowBytes) {
-        const message = `The result ends before a row of more than ${this.mostRowBytes / 1e6} MB. Choose less in the statement.`
+        const message = `The result ends before a row of more than ${this.mostRowBytes / 1e6} MB. Select less data in the statement.`
         this.notes.push({ kind: 'row-limit', message })
         this.rows = null
         break

@@ -46,7 +46,7 @@ export class Spellings {
       const message = `"${this.word}" finds only values that are written alike: not a number and its text, or a time in two zones. "in", "not in" and "group by" find all.`
       return [{ kind: 'inexact', message }]
     }
-    const message = `A column has times or numbers in several spellings, which "${this.word}" takes for different values. Use "group by", "in" or "join … on".`
+    const message = `A column has times or numbers in several spellings, which "${this.word}" treats as different values. Use "group by", "in" or "join … on".`
     return this.isMixed ? [{ kind: 'inexact', message }] : []
   }
 }

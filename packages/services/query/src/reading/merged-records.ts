@@ -9,14 +9,14 @@ export type Side = 'newest' | 'oldest'
 interface Wanted {
   readonly side: Side
   readonly count: number
-  /** The result ends with the record that reaches so many bytes. Default: no limit. */
+  /** The result ends with the record that reaches this many bytes. Default: no limit. */
   readonly mostBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
-  /** Returns what is kept of a record until all were read: itself, or only its place and time. Throws to stop. */
+  /** Returns what is kept of a record until all were read: itself, or only its position and timestamp. Throws to stop. */
   readonly keep?: ((record: ConsumedRecord) => ConsumedRecord) | undefined
 }
 
-/** Records in the order of their time; those of a partition in the order of their offsets. */
+/** Records in timestamp order; those of a partition in offset order. */
 export interface MergedRecords {
   readonly records: readonly ConsumedRecord[]
   /** What is left of the ranges: the records before the newest ones, or after the oldest ones. */
@@ -25,9 +25,9 @@ export interface MergedRecords {
   readonly isFull: boolean
 }
 
-/** So many times the bytes of the result stay in memory. Of further records only the places are kept, and the chosen ones are read again. */
+/** This multiple of the result's size stays in memory. Of further records only the positions are kept, and the chosen ones are fetched again. */
 const KEPT_RESULTS = 3
-/** After so many bytes of partitions that have enough, the others are read without them. */
+/** After this many bytes of partitions that have enough, the others are read without them. */
 const MAX_WASTED_BYTES = 4e6
 
 /** The newest or oldest records of partitions together. Reads little more than these, also where compaction and transactions leave gaps. */
@@ -126,7 +126,7 @@ interface Timed {
 }
 
 /**
- * The order in which a merge takes records of several partitions, each of which begins with its newest or oldest one. A partition keeps its order where its times go
+ * The order in which a merge takes records of several partitions, each of which begins with its newest or oldest one. A partition keeps its order where its timestamps go
  * back: a record waits for those before it.
  */
 export function mergeOrder<T extends Timed>(partitions: readonly (readonly T[])[], side: Side): readonly T[] {

@@ -18,12 +18,12 @@ export interface Room {
 
 /** How much more is read where the records did not suffice. */
 const GROWTH = 4
-/** Reading so many records in vain is cheaper than a further request. */
+/** Reading this many unneeded records is cheaper than another request. */
 const SPARE_RECORDS = 1_000
 
 /**
  * The records that were read of one partition, from its end on for the newest ones. They are read in windows of offsets, which grow over gaps. A window with too
- * many records or bytes is broken off. Its first records are the oldest ones; for the newest ones it is of no use, and a smaller one is tried.
+ * many records or bytes is aborted. Its first records are the oldest ones; for the newest ones it is of no use, and a smaller one is tried.
  */
 export class PartitionRecords {
   readonly range: OffsetRange
@@ -59,7 +59,7 @@ export class PartitionRecords {
     this.found = []
     this.refused = null
     if (this.side === 'oldest') {
-      // One more tells whether anything is left.
+      // One more shows whether anything is left.
       this.room = { count: count - this.records.length + 1, bytes }
       this.window = { ...range, start: cursor, end: Math.min(range.end, cursor + size) }
       return

@@ -1,7 +1,7 @@
 import { BUDGETS, ErrorCode, MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, KafkaError, type StartPosition, type TopicPartition } from '@millrace/client'
 
-/** The offsets of a partition from `start` to before `end`. Not each of them needs to have a record. */
+/** The offsets of a partition from `start` to before `end`. Some of them may have no record. */
 export interface OffsetRange extends TopicPartition {
   readonly start: number
   readonly end: number
@@ -73,16 +73,16 @@ async function offsetsOf(
   if ('offset' in place) return ranges.map(() => place.offset)
   const found = await admin.partitionOffsets(ranges, { timestamp: place.timestamp })
   if (!found.includes(null)) return found
-  // No offset means that no record is so late, or that there is no leader. The answer counts after a leader was seen.
+  // No offset means that no record is that recent, or that there is no leader. The response is trusted once a leader was seen.
   const led = await admin.partitionOffsets(ranges, 'earliest')
   const again = await admin.partitionOffsets(ranges, { timestamp: place.timestamp })
   return ranges.map(({ end }, at) => found[at] ?? again[at] ?? (led[at] === null ? null : end))
 }
 
-/** Offsets and records are asked for by the name of their topic. They only belong together if it still has its id afterwards. */
+/** Offsets and records are requested by topic name. They only belong together if the topic ID is unchanged afterwards. */
 export async function checkSameTopic({ admin }: Client, topic: string, topicId: string): Promise<void> {
   if ((await admin.describeTopic(topic)).topicId === topicId) return
-  throw new MillraceError('REQUEST_REFUSED', `The topic ${topic} was deleted and created again while it was read.`, {
+  throw new MillraceError('REQUEST_REFUSED', `The topic ${topic} was deleted and recreated while it was being read.`, {
     fix: 'Begin again.',
   })
 }
@@ -98,7 +98,7 @@ interface Reading {
   readonly mostRecords?: number
 }
 
-/** Reads the committed records of ranges, in batches of one partition each. What was deleted meanwhile is left out. Ends early when `signal` is aborted. */
+/** Reads the committed records of ranges, in batches of one partition each. What was deleted meanwhile is left out. Stops early when `signal` is aborted. */
 export async function* readRanges(
   client: Client,
   ranges: readonly OffsetRange[],
@@ -113,7 +113,7 @@ export async function* readRanges(
     until: 'end',
     onOutOfRange: 'earliest',
     prefetchBytes: BUDGETS.readAheadBytes,
-    // Of a few records the fetched bytes should be few, too.
+    // For a few records, fetch few bytes, too.
     maxPartitionBytes: Math.min(
       MAX_PARTITION_BYTES,
       Math.max(...assign.map(({ from, to }) => bytesFor(Math.min(mostRecords, to - from.offset)))),

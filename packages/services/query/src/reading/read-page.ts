@@ -12,7 +12,7 @@ export interface PageRequest {
   readonly topic: string
   /**
    * The newest or oldest ones, half before and half after a time, or the next ones after or before a page. `after` and `before` take the offsets that a page has
-   * returned. Partitions that are missing in `after` are new, and read from their first record. So are all if the topic was created again, which `topicId` tells.
+   * returned. Partitions that are missing in `after` are new, and read from their first record. So are all if the topic was recreated, which `topicId` reveals.
    */
   readonly at:
     | 'newest'
@@ -23,12 +23,12 @@ export interface PageRequest {
   /** Default: all. */
   readonly partitions?: readonly number[] | undefined
   readonly count: number
-  /** The page ends with the record that reaches so many bytes. Default 8 MB, or less in a process with little memory. */
+  /** The page ends with the record that reaches this many bytes. Default 8 MB, or less in a process with little memory. */
   readonly mostBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
 
-/** Records of several partitions in the order of their time. */
+/** Records of several partitions in timestamp order. */
 export interface RecordPage {
   readonly topicId: string
   readonly records: readonly ConsumedRecord[]
@@ -46,7 +46,7 @@ export interface RecordPage {
   readonly notes: readonly ResultNote[]
 }
 
-/** The place of a partition that had no leader: its end, as soon as that is known. */
+/** The position of a partition that had no leader: its end, as soon as that is known. */
 const UNKNOWN = -1
 
 /** Reads a page of a topic. Only committed records are read. */
@@ -88,13 +88,13 @@ async function heldNotes({ admin }: Client, ranges: readonly OffsetRange[]): Pro
   return transactionNotes(ranges, written, await admin.partitionOffsets(ranges, 'last-stable'))
 }
 
-/** The offsets of a deleted topic say nothing about the one that has its name now. */
+/** The offsets of a deleted topic are meaningless in a recreated one. */
 function placeIn(topicId: string, at: PageRequest['at']): PageRequest['at'] {
   const isOld = typeof at === 'object' && 'after' in at && (at.topicId ?? topicId) !== topicId
   return isOld ? 'oldest' : at
 }
 
-/** When they have a leader again, they go on where they were. */
+/** When they have a leader again, they resume where they were. */
 function placesWithoutLeader(partitions: readonly number[], at: PageRequest['at']): Offsets {
   const given = typeof at === 'string' || 'timeMs' in at ? {} : 'after' in at ? at.after : at.before
   const otherwise = at === 'oldest' || (typeof at === 'object' && 'after' in at) ? 0 : UNKNOWN

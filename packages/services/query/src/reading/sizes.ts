@@ -8,7 +8,7 @@ export function bytesOf({ key, value, headers }: ConsumedRecord): number {
   return bytes
 }
 
-/** Only the place and the time of a record. */
+/** Only the position and the timestamp of a record. */
 export function withoutData(record: ConsumedRecord): ConsumedRecord {
   return { ...record, key: null, value: null, headers: [] }
 }

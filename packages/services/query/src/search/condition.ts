@@ -20,9 +20,9 @@ interface Operand {
   readonly at: number
 }
 
-/** A condition is wrong. */
+/** A condition is invalid. */
 export class FilterError extends MillraceError {
-  /** The position of the wrong part in the text. */
+  /** The position of the invalid part in the text. */
   readonly at: number
 
   constructor(problem: string, at: number, fix: string) {
@@ -33,11 +33,11 @@ export class FilterError extends MillraceError {
 
 export const FILTER_COLUMNS = ['key', 'value', 'partition', 'offset', 'time', 'headers', 'error'] as const
 
-/** Parentheses are read by functions that call each other. */
+/** Parentheses are parsed recursively. */
 const MAX_TOKENS = 1_000
 /** The time for a long value grows with the length of the pattern, and nothing else runs meanwhile. */
 const MAX_PATTERN = 100
-const EXAMPLE = `Write a condition such as value.status = 'new' and value.total > 100. Text that the record contains can stand in "double quotes".`
+const EXAMPLE = `Write a condition such as value.status = 'new' and value.total > 100. To search for text in the record, put it in "double quotes".`
 
 /** Reads the conditions of `where` in SQL, as far as they are about one record, and paths such as `value.customer.country`. */
 export class ConditionParser {
@@ -65,11 +65,11 @@ export class ConditionParser {
 
   private wrong(expected: string): FilterError {
     const { kind, text, at } = this.next
-    const found = kind === 'end' ? 'The condition ends' : `"${text}" stands`
-    return new FilterError(`${found} where ${expected} is expected`, at, EXAMPLE)
+    const found = kind === 'end' ? 'the end of the condition' : `"${text}"`
+    return new FilterError(`Expected ${expected}, but found ${found}`, at, EXAMPLE)
   }
 
-  /** Goes on if one of these words or signs comes next. */
+  /** Consumes the next token if it is one of these words or operators. */
   private takes(...texts: readonly string[]): string | null {
     const { kind, text } = this.next
     if ((kind !== 'name' && kind !== 'sign') || !texts.includes(text)) return null
@@ -126,7 +126,7 @@ export class ConditionParser {
       const { text: pattern, at } = this.operand()
       if (pattern === null || pattern.length > MAX_PATTERN)
         throw new FilterError(
-          `"like" needs text of at most ${MAX_PATTERN} signs`,
+          `"like" needs text of at most ${MAX_PATTERN} characters`,
           at,
           "Write, for example, value.name like 'A%'.",
         )
@@ -170,7 +170,7 @@ export class ConditionParser {
       throw new FilterError(
         `There is no column ${text}`,
         at,
-        `For a field of the value, write value.${text}. Text stands in 'quotation marks'.`,
+        `For a field of the value, write value.${text}. Put strings in 'single quotes'.`,
       )
     return { read: this.column(column), is: column === 'time' ? 'time' : 'other', text: null, at }
   }
@@ -184,7 +184,7 @@ export class ConditionParser {
     }
     if (column === 'headers') {
       const [name, ...more] = path
-      if (typeof name !== 'string' || more.length > 0) throw this.wrong('the name of a header, as in headers.trace,')
+      if (typeof name !== 'string' || more.length > 0) throw this.wrong('the name of a header, as in headers.trace')
       return (record) => record.header(name)
     }
     if (path.length > 0) throw this.wrong('a comparison')
@@ -222,7 +222,7 @@ export class ConditionParser {
     if (kind !== 'string') return [kind === 'name' ? this.source.slice(at, end) : text]
     const path = sign === '[' && !text.startsWith('$.') ? [text] : pathIn(text)
     if (path !== null) return path
-    throw new FilterError(`"${text}" is no path`, at, `Write a path such as '$.items[0]."first-name"'.`)
+    throw new FilterError(`"${text}" is not a valid path`, at, `Write a path such as '$.items[0]."first-name"'.`)
   }
 }
 
@@ -259,5 +259,5 @@ function compared(left: Operand, operator: Operator, right: Operand): Condition 
 
 function checkTime({ text, at }: Operand, other: Operand): void {
   if (other.is === 'time' && text !== null && timeKey(text) === null)
-    throw new FilterError(`"${text}" is no time`, at, 'Write a time such as 2026-01-31T12:00Z.')
+    throw new FilterError(`"${text}" is not a valid time`, at, 'Write a time such as 2026-01-31T12:00Z.')
 }

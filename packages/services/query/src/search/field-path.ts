@@ -2,7 +2,7 @@ import type { FieldPath } from '../record-view.ts'
 
 const STEP = /\.(?:("(?:[^"\\]|\\.)*")|([^.["][^.[]*))|\[(#-)?(\d+)\]/y
 
-/** Reads what stands after `->>` in SQL: a name, or a path such as `$.items[0]."first-name"`. Null for a path that is wrong. */
+/** Parses the operand of `->>` in SQL: a name, or a path such as `$.items[0]."first-name"`. Null for an invalid path. */
 export function pathIn(text: string): FieldPath | null {
   if (!/^(?:\$|\[.+\]$)/.test(text)) return [text]
   const path: (string | number)[] = []

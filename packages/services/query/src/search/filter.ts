@@ -14,13 +14,13 @@ export interface RecordFilter {
   readonly kind: 'condition' | 'text'
   /** What has to be decoded: `decode.prepare(records, parts)` must have loaded the schemas. */
   readonly parts: readonly RecordPart[]
-  /** `onGap` is told why a record that does not match could not be judged. */
+  /** `onGap` is notified why a record that does not match could not be evaluated. */
   matches(record: ConsumedRecord, decode: RecordDecoder, onGap?: (gap: Gap) => void): boolean
 }
 
 /**
  * Compiles a condition, such as `value.total == null` or `key = 'c-20417' and value->>'status' = 'new'`, or text that a record has in its key, value or headers. Text in
- * double quotes is always text. Throws `FilterError`, which says where the condition is wrong.
+ * double quotes is always text. Throws `FilterError`, which has the position of the error.
  */
 export function compileFilter(text: string): RecordFilter {
   const wanted = text.trim()
@@ -57,7 +57,7 @@ function isCondition(tokens: readonly Token[]): boolean {
   const [first, second, third, fourth] = tokens.slice(at)
   if (first === undefined || second === undefined || first.kind !== 'name') return false
   if (FILTER_COLUMNS.some((column) => column === first.text)) return COMPARES.test(second.text)
-  // Who forgets `value.` would search for the text of the condition, and find nothing.
+  // A user who forgets `value.` would search for the text of the condition, and find nothing.
   if (
     /^(?:==?|!=|<>|[<>]=?)$/.test(second.text) &&
     third?.kind === 'string' &&
@@ -66,7 +66,7 @@ function isCondition(tokens: readonly Token[]): boolean {
     throw new FilterError(
       `There is no column ${first.text}`,
       first.at,
-      `For a field of the value, write value.${first.text}. To look for the text itself, put all of it into "double quotes".`,
+      `For a field of the value, write value.${first.text}. To search for the text itself, put all of it in "double quotes".`,
     )
   return false
 }
@@ -83,7 +83,7 @@ function textFilter(text: string): RecordFilter {
   }
 }
 
-/** Looks at the text that people see, and at the bytes of what could not be decoded. */
+/** Searches the displayed text, and the bytes of what could not be decoded. */
 function contains(view: RecordView, part: RecordPart, text: string): boolean {
   const { record, decoder } = view
   const bytes = record[part]

@@ -7,7 +7,7 @@ export interface FoundLimits {
   readonly bytes: number
 }
 
-/** The newest of the records that were found in some offsets, which are read from the oldest on. Others are forgotten at once. */
+/** The newest of the records that were found in some offsets, which are read from the oldest on. Others are discarded at once. */
 export class NewestFound {
   private readonly limits: FoundLimits
   private readonly partitions: ReadonlyMap<number, PartitionFound>
@@ -28,7 +28,7 @@ export class NewestFound {
       Array.from(this.partitions.values(), (one) => one.newestFirst()),
       'newest',
     )
-    // What comes after a forgotten record has to wait for it.
+    // What comes after a discarded record has to wait for it.
     const forgotten = merged.findIndex((record) => this.partitions.get(record.partition)?.forgotten === record)
     const count = Math.min(this.limits.records, forgotten === -1 ? merged.length : forgotten)
     const leftOut = new Map<number, number>()

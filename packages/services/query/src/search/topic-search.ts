@@ -16,13 +16,13 @@ export interface SearchOptions {
   readonly from?: StartPosition | undefined
   readonly to?: StartPosition | undefined
   readonly partitions?: readonly number[] | undefined
-  /** A run ends after so many records were found, or after 10 MB of them. */
+  /** A run stops after this many matches, or after 10 MB of them. */
   readonly mostFound: number
   /** Where another search of the same topic has stopped. */
   readonly position?: SearchPosition | undefined
 }
 
-/** Where a search goes on: before these offsets. */
+/** Where a search resumes: before these offsets. */
 export interface SearchPosition {
   readonly topicId: string
   readonly before: Offsets
@@ -62,10 +62,10 @@ type PlacedGap = readonly [Gap, Pick<ConsumedRecord, 'topic' | 'partition' | 'of
 const FIRST_SLICE = 2_000
 const LARGEST_SLICE = 100_000
 const MAX_FOUND_BYTES = 10_000_000
-/** Others get their turn after this time. */
+/** The search yields to the event loop after this time. */
 const TURN_MS = 15
 
-/** Looks through a topic from its newest records to its oldest ones, all partitions at the same pace. */
+/** Scans a topic from its newest records to its oldest ones, all partitions at the same pace. */
 export class TopicSearch {
   private readonly options: SearchOptions
   private topicId = ''
@@ -109,8 +109,8 @@ export class TopicSearch {
   }
 
   /**
-   * Searches until `mostFound` more records or 10 MB were found, all was read, or `signal` is aborted. After `extend` it also ends where the earlier search
-   * began. The next run goes on there.
+   * Searches until `mostFound` more records or 10 MB were found, all was read, or `signal` is aborted. After `extend` it also stops where the earlier search
+   * began. The next run resumes there.
    */
   async run(signal: AbortSignal): Promise<void> {
     if (this.stretches.length === 0) await this.extend()
@@ -132,7 +132,7 @@ export class TopicSearch {
 
   /**
    * Adds the records that were written since the search began, and partitions that are new or have a leader again. They are read next. Returns whether there are any.
-   * Found records that are before the start of their partition now are forgotten.
+   * Found records that are before the start of their partition now are discarded.
    */
   async extend(): Promise<boolean> {
     const { client, topic, from, to, partitions, position } = this.options
@@ -172,8 +172,8 @@ export class TopicSearch {
     const { topicId } = description
     const known = this.topicId || (position?.topicId ?? topicId)
     if (known !== topicId)
-      throw new MillraceError('REQUEST_REFUSED', `The topic ${topic} was deleted and created again.`, {
-        fix: 'Begin a new search.',
+      throw new MillraceError('REQUEST_REFUSED', `The topic ${topic} was deleted and recreated.`, {
+        fix: 'Start a new search.',
       })
     this.topicId = topicId
     return description.partitions.map(({ partition }) => partition)
@@ -212,7 +212,7 @@ export class TopicSearch {
     const { records, leftOut } = found.take()
     stretch.found = [...stretch.found, ...records]
     for (const [gap, place] of gaps) if (place.offset > (leftOut.get(place.partition) ?? -1)) this.gaps.add(gap, place)
-    // The search goes on with the first record that was left out.
+    // The search resumes with the first record that was left out.
     stretch.left = slices.map((slice, at) => {
       const next = leftOut.get(slice.partition)
       return { ...(stretch.left[at] as OffsetRange), end: next === undefined ? slice.start : next + 1 }

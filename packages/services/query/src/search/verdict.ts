@@ -1,6 +1,6 @@
 import type { RecordView } from '../record-view.ts'
 
-/** Whether a condition is true of a record; null if the record does not say it, as in SQL. Only records of which it is true are found. */
+/** Whether a condition is true of a record; null if it is unknown, as in SQL. Only records for which it is true match. */
 export type Verdict = boolean | null
 export type Condition = (record: RecordView) => Verdict
 

@@ -2,7 +2,7 @@ import type { StartPosition } from '@millrace/client'
 
 /** How much of the topics a query reads, and how much it may need. */
 export interface QueryBounds {
-  /** Only records of the last time, in milliseconds. */
+  /** Only records of the most recent period, in milliseconds. */
   readonly sinceMs?: number | undefined
   /** Where to begin in each partition. Not together with `sinceMs`. */
   readonly from?: StartPosition | undefined
@@ -11,7 +11,7 @@ export interface QueryBounds {
   /** Default: all. */
   readonly partitions?: readonly number[] | undefined
   /**
-   * At most so many records of each topic: the first ones after `from`, else the last ones. Default: 10,000 if neither these bounds nor the statement say where to
+   * The maximum number of records per topic: the first ones after `from`, else the last ones. Default: 10,000 if neither these bounds nor the statement say where to
    * begin, otherwise all.
    */
   readonly mostRecords?: number | undefined

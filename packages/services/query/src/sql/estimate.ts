@@ -10,18 +10,18 @@ export interface TopicEstimate {
   /** Counted by offsets, so there can be fewer. */
   readonly records: number
   readonly ofRecords: number
-  /** About so many bytes, as they are stored; null if the cluster does not tell the sizes of its logs. */
+  /** The approximate stored size; null if the cluster does not report its log sizes. */
   readonly bytes: number | null
   readonly ofBytes: number | null
 }
 
 export interface EstimateOptions extends QueryBounds {
   readonly signal?: AbortSignal | undefined
-  /** The stored bytes of a topic, from a program that knows them already. Default: the brokers are asked, who only tell it to users with the right to describe the cluster. */
+  /** The stored bytes of a topic, from a caller that knows them already. Default: they are requested from the brokers, which requires DESCRIBE on the cluster. */
   readonly bytesOf?: ((topic: string) => number | null) | undefined
 }
 
-/** Says how much a statement will read, without reading records. Throws for a statement that cannot be run, as `runQuery` does. */
+/** Estimates how much a statement will read, without reading records. Throws for a statement that cannot be run, as `runQuery` does. */
 export async function estimateQuery(
   client: Client,
   sql: string,

@@ -17,17 +17,17 @@ export interface FollowOptions {
   readonly from?: StartPosition | undefined
   /** Default: all, also those that are added later. */
   readonly partitions?: readonly number[] | undefined
-  /** Ends the query. */
+  /** Stops the query. */
   readonly signal: AbortSignal
   /** Called first with the columns and no rows, then for each batch of records that has rows. */
   readonly onRows: (columns: readonly string[], rows: readonly QueryRow[]) => Promise<void>
-  /** Called for the first record that cannot be decoded, with its place and the reason. Filters do not find such records. */
+  /** Called for the first record that cannot be decoded, with its position and the reason. Filters do not find such records. */
   readonly onUndecoded?: ((problem: string) => void) | undefined
   /** Called for the first note of each kind, that about records which cannot be decoded included. */
   readonly onNote?: ((note: ResultNote) => void) | undefined
 }
 
-/** Applies a statement to the records of a topic as they come, until `signal` is aborted. The statement must decide about each record alone. */
+/** Applies a statement to the records of a topic as they arrive, until `signal` is aborted. The statement must evaluate each record independently. */
 export async function followQuery(client: Client, sql: string, options: FollowOptions): Promise<void> {
   const { signal, decode, onRows } = options
   try {
@@ -83,7 +83,7 @@ async function topicToFollow(engine: Engine, { sql, topics }: QueryPlan): Promis
   if (first === undefined || second !== undefined) throw notPlain('It must read one topic.')
   // Functions such as count have a result also where there is no record.
   await engine.ask('run', { sql })
-  if ((await engine.ask('next', { most: 1 })).length > 0) throw notPlain('It computes something of all records.')
+  if ((await engine.ask('next', { most: 1 })).length > 0) throw notPlain('It aggregates over all records.')
   return first.topic
 }
 

@@ -37,7 +37,7 @@ interface Loading {
   readonly onProgress: (seen: TopicSeen) => void
 }
 
-/** So much stays in memory while the newest or oldest records of a topic are looked for. Of more only the places are kept, and they are read again. */
+/** This much stays in memory while the newest or oldest records of a topic are selected. Beyond it only positions are kept, and the records are fetched again. */
 function mostKeptBytes(): number {
   return Math.min(20e6, BUDGETS.readAheadBytes)
 }
@@ -74,7 +74,7 @@ async function loadSome(plan: TopicPlan, counter: SeenRecords, loading: Loading)
 async function loadRanges(ranges: readonly OffsetRange[], counter: SeenRecords, loading: Loading): Promise<void> {
   const { client, signal, onProgress } = loading
   let inserting: Promise<void> = Promise.resolve()
-  // The next records are read while SQLite takes the last ones.
+  // The next records are read while SQLite inserts the last ones.
   for await (const piece of piecesOf(readRanges(client, ranges, { signal }))) {
     counter.checkBytes(piece)
     await inserting

@@ -11,7 +11,7 @@ interface Read {
   readonly records: number
 }
 
-/** Says which records a query could not read of a topic. Throws if the topic is another one by now. */
+/** Reports which records of a topic a query could not read. Throws if the topic has been recreated. */
 export async function missedNotes(
   client: Client,
   { topic, topicId, written }: TopicPlan,
@@ -27,12 +27,12 @@ export async function missedNotes(
   )
   return [
     ...partitionNotes('deleted', records < offsetsIn(ranges) ? shortened : [], DELETED),
-    // A transaction that has ended meanwhile counts as written while the query ran.
+    // A transaction that has completed in the meantime is treated as written while the query ran.
     ...transactionNotes(ranges, written, stables),
   ]
 }
 
-/** Notices records that were deleted before a follower of their topic has read them. */
+/** Detects records that were deleted before a follower of their topic has read them. */
 export class Skips {
   private readonly client: Client
   /** The offset after the last record, by partition. */

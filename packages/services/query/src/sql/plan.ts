@@ -38,7 +38,7 @@ export async function planQuery(client: Client, engine: Engine, sql: string, bou
   return { sql, shortcuts, uses: usesOf(sql), topics }
 }
 
-/** SQLite names the tables that it misses one by one, and knows best which names are topics. */
+/** SQLite names the tables that are missing one by one, and knows best which names are topics. */
 async function topicsIn(client: Client, engine: Engine, sql: string): Promise<readonly string[]> {
   const topics: string[] = []
   for (;;) {
@@ -49,7 +49,7 @@ async function topicsIn(client: Client, engine: Engine, sql: string): Promise<re
     if (found.is !== 'missing') throw new MillraceError('REQUEST_REFUSED', PROBLEMS[found.is], { fix: ONE_QUERY })
     if (topics.length === MAX_TOPICS)
       throw new MillraceError('REQUEST_REFUSED', `The statement names more than ${MAX_TOPICS} topics.`)
-    // Without quotation marks SQLite takes `shop.orders` for the table `orders` of a database.
+    // Without quotation marks SQLite parses `shop.orders` as the table `orders` of a database.
     if (topics.includes(found.table))
       throw new MillraceError('REQUEST_REFUSED', `The name of the topic ${found.table} needs quotation marks.`, {
         fix: `Write "${found.table}".`,
@@ -63,7 +63,7 @@ async function topicsIn(client: Client, engine: Engine, sql: string): Promise<re
 const MAX_TOPICS = 20
 const PROBLEMS = {
   several: 'There is more than one statement.',
-  'no-query': 'The statement is no query.',
+  'no-query': 'The statement is not a query.',
 }
 const ONE_QUERY = 'Write one statement that begins with select, with or values. Queries change nothing.'
 
@@ -148,11 +148,11 @@ function partitionsToRead(
 const ADVICE = [
   [
     /^no such column/,
-    "The columns are partition, offset, time, key, value, headers and error. A field of the value is value->>'name', and text stands in 'single quotes'.",
+    "The columns are partition, offset, time, key, value, headers and error. A field of the value is value->>'name', and strings go in 'single quotes'.",
   ],
   [
     /^near /,
-    'Names of topics with dots or hyphens, and those that are words of SQL, stand in double quotes: "shop.orders", "group".',
+    'Topic names that contain dots or hyphens, or are SQL keywords, need double quotes: "shop.orders", "group".',
   ],
   [/malformed JSON/, 'Some values are not JSON. Leave them out with: where json_valid(value)'],
 ] as const

@@ -14,7 +14,7 @@ export interface QueryOptions extends QueryBounds {
   readonly signal?: AbortSignal | undefined
   /** Called while a topic is read. */
   readonly onProgress?: ((seen: TopicSeen) => void) | undefined
-  /** The result ends before a row that has more, and a note says so. Default: a row of more than 150 MB is an error. */
+  /** The result ends before a row that has more, and a note reports that. Default: a row of more than 150 MB is an error. */
   readonly mostRowBytes?: number | undefined
 }
 
@@ -25,7 +25,7 @@ export interface OpenQuery {
   /** Each has a name of its own: the second `key` is `key:1`. */
   readonly columns: readonly string[]
   readonly seen: readonly TopicSeen[]
-  /** The rows in batches. SQLite computes them as they are asked for. */
+  /** The rows in batches. SQLite computes them on demand. */
   readonly rows: AsyncIterable<readonly QueryRow[]>
   /** What the result has left out, and what may not be exact in it. Some of it is only known after the rows were read. */
   readonly notes: () => Promise<readonly ResultNote[]>
@@ -33,7 +33,7 @@ export interface OpenQuery {
 
 const ROWS_PER_BATCH = 1_000
 
-/** Reads the topics of a statement, and calls `use` with its result. The process that has the copy of the records ends with `use`. */
+/** Reads the topics of a statement, and calls `use` with its result. The process that has the copy of the records exits when `use` completes. */
 export async function withQuery<T>(
   client: Client,
   sql: string,
@@ -73,7 +73,7 @@ function cutNote({ topic, mostRecords, isFromStart }: TopicPlan): ResultNote {
   return { kind: 'record-limit', message, topic, count: mostRecords }
 }
 
-/** A longer timer of Node would end at once. */
+/** In Node, a longer timer would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 function tooLong(mostMs: number): QueryLimitError {
@@ -102,7 +102,7 @@ export interface QueryResult {
 export interface ResultLimits {
   /** Default 1,000. */
   readonly mostRows?: number | undefined
-  /** No more rows are returned after so many bytes, and none that is larger. Default 20 MB. */
+  /** No more rows are returned after this many bytes, and none that is larger. Default 20 MB. */
   readonly mostResultBytes?: number | undefined
 }
 

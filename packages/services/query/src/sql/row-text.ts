@@ -1,7 +1,7 @@
 import type { SqlValue } from '../engine/messages.ts'
 import type { QueryRow } from './query.ts'
 
-/** Text that is an object or a list in JSON becomes one, so that other programs find its fields. */
+/** Text that is an object or a list in JSON becomes one, so that other tools find its fields. */
 export function jsonRows(columns: readonly string[], rows: readonly QueryRow[]): string {
   return rows
     .map((row) => `{${columns.map((name, at) => `${JSON.stringify(name)}:${jsonOf(row[at] ?? null)}`).join()}}\n`)
@@ -25,7 +25,7 @@ function isJson(text: string): boolean {
   }
 }
 
-/** As RFC 4180 has it, with one newline after each line. */
+/** As in RFC 4180, with one newline after each line. */
 export function csvRows(titles: readonly string[] | null, rows: readonly QueryRow[]): string {
   const lines = [...(titles === null ? [] : [titles]), ...rows]
   return lines.map((row) => `${row.map((value) => csvCell(sqlText(value))).join()}\n`).join('')

@@ -3,7 +3,7 @@ import { timeIn } from '../comparing/times.ts'
 import { type Column, COLUMNS } from '../engine/messages.ts'
 import { type Token, tokensOf } from '../tokens.ts'
 
-/** What a statement certainly does not need, so that it is not read or decoded. */
+/** Predicate pushdown: what a statement certainly does not need, so that it is not read or decoded. */
 export interface Shortcuts {
   readonly columns: ReadonlySet<Column>
   /** Records with other keys do not matter. */
@@ -32,8 +32,8 @@ interface Condition {
 }
 
 /**
- * Looks for conditions that all records of the result fulfil. They are only looked for in the plainest statements, those that choose from one topic and
- * have no other `select`: elsewhere a record that does not fulfil them may still matter.
+ * Finds conditions that all records of the result satisfy. It only considers the simplest statements, those that select from one topic and
+ * have no other `select`: elsewhere a record that does not satisfy them may still matter.
  */
 export function shortcutsOf(sql: string): Shortcuts {
   const tokens = tokensOf(sql)
@@ -110,7 +110,7 @@ function conditionsOf(tokens: readonly Token[]): readonly Condition[] {
   const from = outer.findIndex(({ kind, text }) => kind === 'name' && text === 'from')
   const where = outer.findIndex(({ kind, text }) => kind === 'name' && text === 'where')
   const source = outer.slice(from + 1, where).filter(({ kind, text }) => !(kind === 'name' && text === 'as'))
-  // The name of a topic, and maybe another name for it.
+  // The name of a topic, and maybe an alias.
   const isPlain =
     from > 0 && where > from && source.length <= 2 && source.every(({ kind }) => kind === 'name' || kind === 'quoted')
   if (!isPlain) return []

@@ -1,7 +1,7 @@
 import type { RecordPart } from '../decoding/record-decoder.ts'
 import { type Token, tokensOf } from '../tokens.ts'
 
-/** What a statement may do with records, as far as its words tell. It decides only which notes its result gets. */
+/** What a statement may do with records, judging by its tokens. It decides only which notes its result gets. */
 export interface Uses {
   /** The parts in which it looks for fields. */
   readonly fieldsOf: ReadonlySet<RecordPart>

@@ -1,8 +1,8 @@
 import { type Incompatibility, InvalidSchema } from './parsed-schema.ts'
 
-/** Enough for schemas with tens of thousands of fields. So many steps take less than half a second. */
+/** Enough for schemas with tens of thousands of fields. This many steps take less than half a second. */
 const MAX_STEPS = 200_000
-/** Types within types. Each takes room on the stack. */
+/** The maximum nesting of types. Each level uses stack space. */
 const MAX_DEPTH = 400
 const MAX_PROBLEMS = 100
 
@@ -11,12 +11,12 @@ export type Problems = readonly Incompatibility[]
 export const NONE: Problems = []
 
 /**
- * Compares the parts of two schemas. Each pair of parts is compared once, so that schemas that contain themselves come to an end, and those that use a part in
+ * Compares the parts of two schemas. Each pair of parts is compared once, so that the comparison of recursive schemas terminates, and schemas that use a part in
  * many places don't take exponential time.
  */
 export class Comparison<Part extends object> {
   private readonly compare: (reader: Part, writer: Part, path: string) => Problems
-  /** Null while a pair is being compared. Until its result is known, it counts as compatible. */
+  /** Null while a pair is being compared. Until its result is known, it is assumed to be compatible. */
   private readonly known = new Map<Part, Map<Part, Problems | null>>()
   /** Pairs that were found compatible, in this order. */
   private readonly compatible: (readonly [Part, Part])[] = []
@@ -50,7 +50,7 @@ export class Comparison<Part extends object> {
     this.step(count / 10)
   }
 
-  /** To be called for each thing that is compared without `problems`. */
+  /** To be called for each item that is compared without `problems`. */
   step(count = 1): void {
     this.steps += count
     if (this.steps > MAX_STEPS) throw tooLarge('it takes too long')
@@ -59,11 +59,11 @@ export class Comparison<Part extends object> {
 
 function tooLarge(reason: string): InvalidSchema {
   return new InvalidSchema(
-    `the schema can't be compared with the other version, because ${reason}: make it simpler, or set the compatibility to NONE`,
+    `the schema can't be compared with the other version, because ${reason}: simplify it, or set the compatibility to NONE`,
   )
 }
 
-/** Puts lists together. A problem that was found in several ways stays once. */
+/** Concatenates lists of problems, without duplicates. */
 export function joined(...lists: readonly Problems[]): Problems {
   const filled = lists.filter((list) => list.length > 0)
   if (filled.length < 2) return filled[0] ?? NONE

@@ -12,7 +12,7 @@ export interface Language {
 export interface ParsedSchema {
   /** As Confluent's registry stores and returns it. Schemas with the same text have the same id. */
   readonly canonical: string
-  /** Schemas that mean the same have the same text: `normalize=true`. */
+  /** Equivalent schemas have the same text: `normalize=true`. */
   readonly normalized: string
   /** The text that earlier releases stored for it. It may have lost details, but its id is the one that producers have. */
   former(isNormalized: boolean): string
@@ -21,7 +21,7 @@ export interface ParsedSchema {
   /** The fields of that record or message, or the properties of the object. */
   readonly fields: readonly string[]
   /**
-   * Why a program with this schema can't read what was written with the other one, which must be of the same language; empty if it can. Throws
+   * Why a client with this schema can't read what was written with the other one, which must be of the same language; empty if it can. Throws
    * `InvalidSchema` if the comparison would take too long.
    */
   problems(writer: ParsedSchema): readonly Incompatibility[]
@@ -38,7 +38,7 @@ export interface ParsedSchema {
 }
 
 export interface Incompatibility {
-  /** As in the answers of Confluent's registry: READER_FIELD_MISSING_DEFAULT_VALUE, FIELD_REMOVED, … */
+  /** As in the responses of Confluent's registry: READER_FIELD_MISSING_DEFAULT_VALUE, FIELD_REMOVED, … */
   readonly type: string
   /** Where: `/fields/1`, `#/properties/age`. */
   readonly path: string

@@ -8,7 +8,7 @@ import { withoutAlias } from '../subjects/settings.ts'
 import type { RegistryState } from '../subjects/state.ts'
 import type { StoredSchema, Version } from '../subjects/stored-schema.ts'
 
-/** Who sent a request, as far as the connection and the headers tell. */
+/** Who sent a request, according to the connection and the headers. */
 export interface RequestSource {
   readonly host: string
   readonly certificateSubject: string | undefined
@@ -18,15 +18,15 @@ export interface RequestSource {
 export interface RegistryUser {
   readonly name: string
   /**
-   * Whether the rules of the cluster allow it. The resource is the cluster, or a topic with the name of a subject without its context, such as `orders-value`.
-   * Decide by {@link rulesForSubjects}, because the rules for the topic `orders` count for this one, too.
+   * Whether the cluster's ACLs allow it. The resource is the cluster, or a topic with the name of a subject without its context, such as `orders-value`.
+   * Decide by {@link rulesForSubjects}, because the ACLs of the topic `orders` apply to this one, too.
    */
   may(operation: Operation, type: ResourceType, name: string): boolean
 }
 
-/** Decides who may use a registry. */
+/** Authenticates and authorizes the users of a registry. */
 export interface RegistryAccess {
-  /** Throws a {@link RegistryRefusal} with the status 401, 403 or 429 if nobody may enter with these credentials. */
+  /** Throws a {@link RegistryRefusal} with the status 401, 403 or 429 if these credentials are not accepted. */
   enter(source: RequestSource): Promise<RegistryUser>
 }
 
@@ -36,8 +36,8 @@ function topicOf(name: string): string {
 }
 
 /**
- * The rules that decide about subjects: those for the subject's topic together with those for a topic that has the subject's own name. So a rule for
- * `orders-value` can let a program register schemas that may not write to `orders`, and what is denied for `orders` is denied for its subjects.
+ * The ACLs that apply to subjects: those of the subject's topic together with those of a topic that has the subject's own name. So an ACL for
+ * `orders-value` can let a client register schemas that may not write to `orders`, and what is denied for `orders` is denied for its subjects.
  */
 export function rulesForSubjects(acls: Acls): Acls {
   return {
@@ -59,10 +59,10 @@ export function rulesForSubjects(acls: Acls): Acls {
 }
 
 const DECORATOR = 'rights'
-/** Without logins and rules. */
+/** No authentication and no ACLs. */
 const ANYBODY: RegistryUser = { name: 'ANONYMOUS', may: () => true }
 
-/** Finds out who sent each request, before its body is read. Probes have no credentials. */
+/** Authenticates each request, before its body is read. Probes have no credentials. */
 export function addAccess(server: FastifyInstance, state: RegistryState, access: RegistryAccess | null): void {
   server.decorateRequest(DECORATOR)
   server.addHook('onRequest', async (request) => {
@@ -88,7 +88,7 @@ function sourceOf({ headers, raw: { socket } }: FastifyRequest): RequestSource {
 type Place = Pick<Version, 'subject' | 'version'>
 type Right = 'DESCRIBE' | 'WRITE' | 'DELETE' | 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS'
 
-/** What the user of a request may do. Ask where the request is decided, because the aliases and references that count can change until then. */
+/** The permissions of a request's user. Check them where the request is decided, because the relevant aliases and references can change until then. */
 export class Rights {
   private readonly user: RegistryUser
   private readonly state: RegistryState
@@ -98,22 +98,22 @@ export class Rights {
     this.state = state
   }
 
-  /** Throws if the user may not do this with the subject. */
+  /** Throws if the user is not authorized for this operation on the subject. */
   check(right: Right, subject: string): void {
     if (!this.has(right, subject)) throw this.refusal(right, subject)
   }
 
-  /** The subject that a request means, whose right counts if the request has an alias of it. */
+  /** The subject that a request resolves to. If the request names an alias, the permission on this subject applies. */
   checked(right: Right, asked: string): string {
     const subject = withoutAlias(this.state, asked)
     this.check(right, subject)
     return subject
   }
 
-  /** For what concerns all subjects, or those of a context. */
+  /** For operations that affect all subjects, or those of a context. */
   checkCluster(): void {
     if (!this.user.may(Operation.ALTER_CONFIGS, ResourceType.CLUSTER, 'kafka-cluster'))
-      throw new RegistryRefusal(40301, 403, `${this.user.name} needs the right ALTER_CONFIGS on the cluster for this.`)
+      throw new RegistryRefusal(40301, 403, `${this.user.name} needs the ALTER_CONFIGS permission on the cluster for this request.`)
   }
 
   checkSettings(right: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS', subject: string): void {
@@ -121,16 +121,16 @@ export class Rights {
     else if (right === 'ALTER_CONFIGS') this.checkCluster()
   }
 
-  /** Whether the subject may be in a list. */
+  /** Whether the subject may appear in a listing. */
   readonly sees = (subject: string): boolean => this.has('DESCRIBE', subject)
 
   /**
-   * Whether the user may read this version: also if a schema refers to it that the user may read, because no client could use that one otherwise. A deleted
+   * Whether the user may read this version: also if a schema that the user may read references it, because no client could use that one otherwise. A deleted
    * schema may refer to an older version of this name and number.
    */
   readonly reads = (asked: Place): boolean => {
     const { schemas } = this.state
-    // Grows while it is read.
+    // Grows during the iteration.
     const open = new Set<Place>([asked])
     for (const { subject, version } of open) {
       if (this.sees(subject)) return true
@@ -148,14 +148,14 @@ export class Rights {
       throw this.refusal('DESCRIBE', subject)
   }
 
-  /** A schema shows what it refers to. */
+  /** A schema discloses what it references. */
   checkReferences({ given: { references }, context }: Draft): void {
     for (const { subject, version } of references)
       this.checkReading(subjectOfReference(subject, context), version === -1 ? 'latest' : version)
   }
 
   /**
-   * Those of the schemas that the user may read in some subject. Throws if there is none. The subject that the client asked for comes first, because thousands
+   * The schemas that the user may read in some subject. Throws if there is none. The subject that the client asked for comes first, because thousands
    * can have the same schema for their keys.
    */
   readable<T extends StoredSchema>(schemas: readonly T[], asked = ''): readonly [T, ...T[]] {
@@ -165,7 +165,7 @@ export class Rights {
       index.usesOf(schema).some(this.reads)
     const [first, ...others] = schemas.filter(isReadable)
     if (first !== undefined) return [first, ...others]
-    const message = `${this.user.name} needs the right DESCRIBE on the topic of a subject that has this schema.`
+    const message = `${this.user.name} needs the DESCRIBE permission on the topic of a subject that has this schema.`
     throw new RegistryRefusal(40301, 403, message)
   }
 
@@ -175,7 +175,7 @@ export class Rights {
 
   private refusal(right: Right, subject: string): RegistryRefusal {
     const topic = topicOf(parseSubject(subject).name)
-    const message = `${this.user.name} needs the right ${right} on the topic '${topic}' for this request to subject '${subject}'.`
+    const message = `${this.user.name} needs the ${right} permission on the topic '${topic}' for this request to subject '${subject}'.`
     return new RegistryRefusal(40301, 403, message)
   }
 }

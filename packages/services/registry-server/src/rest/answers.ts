@@ -5,7 +5,7 @@ import type { StoredSchema, Version } from '../subjects/stored-schema.ts'
 import { InvalidSchema } from '../languages/language.ts'
 import type { Parameters } from './parameters.ts'
 
-/** In which form the client wants a schema. */
+/** The format in which the client wants a schema. */
 export interface Shown {
   readonly format: string
   readonly referenceFormat: string

@@ -11,7 +11,7 @@ import { Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 import { draftOf } from './subject-routes.ts'
 
-/** Says whether a schema could be registered, without doing it. */
+/** Checks whether a schema could be registered, without registering it. */
 export function addCompatibilityRoutes(server: FastifyInstance, requests: Requests): void {
   server.post('/compatibility/subjects/:subject/versions', async (request) => {
     const parameters = new Parameters(request)
@@ -42,7 +42,7 @@ function answerOf(parameters: Parameters, messages: readonly string[]): object {
 
 interface Verdict {
   readonly messages: readonly string[]
-  /** Of a compatible schema. Confluent's registry has none. */
+  /** Warnings about a compatible schema. Confluent's registry has none. */
   readonly warnings: readonly Incompatibility[]
 }
 

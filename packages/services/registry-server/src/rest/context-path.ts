@@ -1,6 +1,6 @@
 import { DEFAULT_CONTEXT, plainContext, writeSubject } from '../subjects/names.ts'
 
-/** `/contexts/.test/subjects/orders` means the same as `/subjects/:.test:orders`. Clients put the first part into the address of the registry. */
+/** `/contexts/.test/subjects/orders` means the same as `/subjects/:.test:orders`. Clients put the prefix into the registry URL. */
 export function withoutContext(url: string): string {
   const [, written, path = '', query = ''] = /^\/contexts\/([^/?]+)\/([^?]+)(?:\?(.*))?$/.exec(url) ?? []
   const context = written === undefined ? null : contextOf(written)
@@ -19,7 +19,7 @@ export function withoutContext(url: string): string {
   return joined([area, ...others], query)
 }
 
-/** Null if the address can't be read; then no route fits it. */
+/** Null if the URL can't be decoded; then no route matches it. */
 function contextOf(written: string): string | null {
   try {
     const context = plainContext(decodeURIComponent(written))

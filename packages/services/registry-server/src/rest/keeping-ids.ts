@@ -3,9 +3,9 @@ import { unrecordedIdsRecords } from '../subjects/records.ts'
 import type { RegistryState } from '../subjects/state.ts'
 import type { RegistryLog } from '../topic/registry-log.ts'
 
-/** The same log, which records the highest ids of another registry as soon as its topic was read. No request waits for that. */
+/** Wraps the log, to record the highest ids of another registry as soon as its topic has been read. No request waits for that. */
 export function keepingIds(records: RegistryLog, state: RegistryState, log: Logger): RegistryLog {
-  /** `state.restarts` when the ids were last looked at. */
+  /** `state.restarts` when the ids were last checked. */
   let checked: number | null = null
   const keep = (): void => {
     if (unrecordedIdsRecords(state).length === 0) return

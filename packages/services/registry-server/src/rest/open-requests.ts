@@ -1,6 +1,6 @@
 import type { Server, ServerResponse } from 'node:http'
 
-/** The requests that a server is answering. */
+/** The in-flight requests of a server. */
 export class OpenRequests {
   private readonly responses = new Set<ServerResponse>()
   private isEnding = false
@@ -17,7 +17,7 @@ export class OpenRequests {
     })
   }
 
-  /** Resolves when all have their answers, or after this time. From now on, each answer is the last one of its connection. */
+  /** Resolves when all have completed, or after this timeout. From now on, each response closes its connection. */
   async end(longestMs: number): Promise<void> {
     this.isEnding = true
     for (const response of this.responses) response.shouldKeepAlive = false

@@ -6,12 +6,12 @@ import { plainSubject } from '../subjects/names.ts'
 import { refusals, RegistryRefusal } from '../subjects/refusal.ts'
 import { checkedReferences, HIGHEST_ID } from '../subjects/stored-schema.ts'
 
-/** Names, versions or ids in one answer. */
+/** The maximum number of names, versions or ids in one response. */
 const MAX_LISTED = 20_000
 
 type Members = Readonly<Record<string, unknown>>
 
-/** The parameters of a request's address. */
+/** The parameters in a request's URL. */
 export class Parameters {
   private readonly path: Readonly<Record<string, string>>
   private readonly query: Readonly<Record<string, string | readonly string[] | undefined>>
@@ -99,7 +99,7 @@ export function givenSchema(body: Members): GivenSchema {
   }
 }
 
-/** An id or version that the client chooses. Clients send 0 or -1 if the registry shall choose. */
+/** An id or version that the client chooses. Clients send 0 or -1 if the registry should choose. */
 export function chosenNumber(body: Members, name: string): number | null {
   const value = body[name] ?? -1
   if (!Number.isSafeInteger(value) || (value as number) > HIGHEST_ID)

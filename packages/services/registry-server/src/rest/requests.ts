@@ -6,18 +6,18 @@ import type { RegistryState } from '../subjects/state.ts'
 import type { Work } from '../subjects/work.ts'
 import type { Decision, RegistryLog } from '../topic/registry-log.ts'
 
-/** Who waits for an answer. Work for a client that has gone ends. */
+/** The client that waits for a response. Work for a client that has disconnected is aborted. */
 interface Client {
   readonly socket: { readonly destroyed: boolean }
 }
 
-/** Answers requests from the state, and writes what they change to the log. */
+/** Serves requests from the state, and writes their changes to the log. */
 export class Requests {
   readonly state: RegistryState
   readonly schemas: ParsedSchemas
   readonly limits: Limits
   private readonly log: RegistryLog
-  /** `state.restarts` when everything in the log was last applied; null before. Until then, what was deleted or replaced can look as if it were still there. */
+  /** `state.restarts` when everything in the log was last applied; null before. Until then, what was deleted or replaced can look as if it still existed. */
   private readRestarts: number | null = null
   private turn: Promise<unknown> = Promise.resolve()
 
@@ -32,7 +32,7 @@ export class Requests {
     return this.readRestarts === this.state.restarts
   }
 
-  /** For what never changes, such as the schema of an id. Asks the log only if it is not found here, because another instance may have written it just now. */
+  /** For immutable data, such as the schema of an id. Catches up with the log only on a miss, because another instance may have just written it. */
   async known<T>(look: () => T): Promise<T> {
     if (!this.isRead) return this.latest(look)
     try {
@@ -43,7 +43,7 @@ export class Requests {
     }
   }
 
-  /** For what may have changed: the answer has everything that was written before the request. */
+  /** For mutable data: the response reflects everything that was written before the request. */
   async latest<T>(look: () => T): Promise<T> {
     await this.current()
     return look()
@@ -59,8 +59,8 @@ export class Requests {
   }
 
   /**
-   * Works first, with other requests in between, and then decides while nobody else can write. If that needs further work, because another request has changed
-   * something meanwhile, it begins again.
+   * Does the costly work first, interleaved with other requests, and then decides while no other writer can write. If that needs further work, because another
+   * request has changed something in the meantime, it starts over.
    */
   async changeAfterWork<T>(client: Client, start: () => Work<Decision<T>>): Promise<T> {
     await this.current()
@@ -81,7 +81,7 @@ export class Requests {
     this.readRestarts = this.state.restarts
   }
 
-  /** Begins again if the state does, which has only some of the records then. */
+  /** Starts over if the state restarts, because it has only some of the records then. */
   private async finished<T>({ socket }: Client, start: () => Work<T>): Promise<T> {
     let work: Work<T> | null = null
     let { restarts } = this.state

@@ -13,19 +13,19 @@ import { addServerRoutes, type ServerInfo, type ShownInfo } from './server-route
 import { addSettingRoutes } from './setting-routes.ts'
 import { addSubjectRoutes } from './subject-routes.ts'
 
-/** The largest schema, with quotes and line ends escaped. */
+/** The largest schema, with quotes and line breaks escaped. */
 const MAX_BODY_BYTES = 4 << 20
 const REQUEST_MS = 30_000
-/** Of a subject in an address, with each character escaped. */
+/** The maximum length of a subject in a URL, with each character escaped. */
 const MAX_PARAMETER_CHARACTERS = 10_000
 
 const CONTENT_TYPE = 'application/vnd.schemaregistry.v1+json'
-/** Not those that a form in a web page can send without being asked. */
+/** Excludes those that a web page can send without a CORS preflight. */
 const BODY_TYPES = [CONTENT_TYPE, 'application/vnd.schemaregistry+json', 'application/json', 'application/octet-stream']
 
 const ADVICE = {
-  name: 'In a browser, use the address of the registry or the name of its machine.',
-  origin: 'Only programs and its own pages may.',
+  name: 'In a browser, use the IP address or the host name of the registry.',
+  origin: 'The schema registry allows only same-origin requests and clients other than browsers.',
 }
 
 const CLOCK = { monotonicUs: () => performance.now() * 1000, wallMs: () => Date.now() }
@@ -51,7 +51,7 @@ export function createRestServer(requests: Requests, { info, log, access }: Rest
     try {
       done(null, body === '' ? undefined : JSON.parse(body.toString()))
     } catch (error) {
-      done(new RegistryRefusal(400, 400, `The body of the request is not JSON: ${(error as Error).message}`))
+      done(new RegistryRefusal(400, 400, `The request body is not valid JSON: ${(error as Error).message}`))
     }
   })
   server.addHook('onRequest', async (request, reply) => {
@@ -59,7 +59,7 @@ export function createRestServer(requests: Requests, { info, log, access }: Rest
   })
   refuseStrangers(server)
   addAccess(server, requests.state, access)
-  // Clients repeat their requests while the cluster cannot serve them.
+  // Clients retry their requests while the cluster cannot serve them.
   const failures = new RateLimitedLog(log, CLOCK)
   server.setErrorHandler(async (error, request, reply) => {
     const { errorCode, status, message } = refusalFor(error)
@@ -82,7 +82,7 @@ export function addRoutes(server: FastifyInstance, requests: Requests, info: Sho
   addSettingRoutes(server, requests)
 }
 
-/** Programs may call the registry by any name. A page of a stranger may not use it from a browser in its network. */
+/** Clients other than browsers may use any host name. From browsers, cross-origin requests and DNS rebinding are rejected. */
 function refuseStrangers(server: FastifyInstance): void {
   const names = { own: [hostname()], domains: localDomains(), further: [], origin: '', advice: ADVICE }
   server.addHook('onRequest', async ({ headers }) => {
@@ -99,9 +99,9 @@ function refusalFor(error: unknown): RegistryRefusal {
   if (error instanceof RegistryRefusal) return error
   if (error instanceof InvalidSchema) return new RegistryRefusal(42201, 422, error.message)
   const { statusCode, message, code } = error as { readonly [name: string]: unknown }
-  // Fastify refuses requests itself, such as one that is too large.
+  // Fastify rejects some requests itself, such as one that is too large.
   if (typeof statusCode === 'number') return new RegistryRefusal(statusCode, statusCode, String(message))
-  // Clients repeat a request after this status, perhaps at another instance.
+  // Clients retry a request after this status, perhaps at another instance.
   return code === 'TIMED_OUT' || isRetriable(error)
     ? new RegistryRefusal(50002, 503, `Operation timed out: ${String(message)}`)
     : new RegistryRefusal(50001, 500, `Error in the backend data store: ${String(message ?? error)}`)

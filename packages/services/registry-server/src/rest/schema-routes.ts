@@ -37,7 +37,7 @@ function addListRoute(server: FastifyInstance, requests: Requests): void {
       return [known, versionsFor(state, parameters, known).filter(({ subject }) => sees(subject))]
     })
     const shown = { ...shownAs(parameters), format: '' }
-    // Written bit by bit, because all schemas together can be large.
+    // Streamed, because all schemas together can be large.
     return Readable.from(
       jsonList(parameters.page(all, MAX_SCHEMAS), (version) => {
         const own = (aliases.get(version.subject) ?? []).filter(sees)

@@ -6,9 +6,9 @@ import { rightsOf } from './access.ts'
 import { Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
-/** What the registry tells about itself. */
+/** What the registry reports about itself. */
 export interface ServerInfo {
-  /** Of the cluster that has the topic. */
+  /** The ID of the cluster that has the topic. */
   readonly clusterId: string
   readonly version: string
 }
@@ -30,14 +30,14 @@ export function addServerRoutes(server: FastifyInstance, requests: Requests, inf
   server.get('/readyz', async (_, reply) => {
     const { broken } = requests.state
     if (!(await hasRead(requests))) return reply.code(503).send({ status: 'reading the schemas' })
-    // What is wrong with a record can show some of it.
+    // The error of a record can disclose some of its content.
     return { status: 'ready', brokenRecords: info.isOpen ? broken : broken.map(({ offset }) => ({ offset })) }
   })
   addContextRoutes(server, requests)
   addAssociationRoutes(server)
 }
 
-/** Once is enough: a registry that has read its topic gives schemas also while the cluster is away. */
+/** Once is enough: a registry that has read its topic serves schemas even while the cluster is unavailable. */
 async function hasRead(requests: Requests): Promise<boolean> {
   if (!requests.isRead) await requests.latest(() => null).catch(() => null)
   return requests.isRead
@@ -59,7 +59,7 @@ function addContextRoutes(server: FastifyInstance, requests: Requests): void {
 }
 
 /**
- * Serializers ask for the subject that a topic is associated with before their first record. Only an answer with the status 404 and a code that begins with it
+ * Serializers ask for the subject that a topic is associated with before their first record. Only a response with the status 404 and a code that begins with it
  * lets them use the name of the topic; any other error stops them.
  */
 function addAssociationRoutes(server: FastifyInstance): void {

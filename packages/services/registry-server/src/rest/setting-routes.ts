@@ -6,10 +6,10 @@ import { rightsOf } from './access.ts'
 import { bodyOf, Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
-/** Each is also there without a subject, for the default context. */
+/** Each route also exists without a subject, for the default context. */
 const PATHS = ['', '/:subject']
 
-/** Compatibility levels with what belongs to them, and modes. */
+/** Compatibility levels with their related settings, and modes. */
 export function addSettingRoutes(server: FastifyInstance, requests: Requests): void {
   for (const path of PATHS) {
     addConfigRoutes(server, requests, `/config${path}`)
@@ -45,7 +45,7 @@ function addConfigRoutes(server: FastifyInstance, requests: Requests, path: stri
   })
 }
 
-/** What the request named, as it stands now; the level if it named nothing. Requests and their answers call it `compatibility`. */
+/** The current values of what the request named; the level if it named nothing. Requests and their responses call it `compatibility`. */
 function asRequested({ compatibilityLevel: compatibility, ...others }: Config, body: object): object {
   const named = Object.keys(body).length === 0 ? { compatibility } : body
   return Object.fromEntries(Object.entries({ compatibility, ...others }).filter(([name]) => name in named))

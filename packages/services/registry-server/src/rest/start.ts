@@ -10,7 +10,7 @@ import { Requests } from './requests.ts'
 import { createRestServer } from './rest-server.ts'
 import type { ServerInfo } from './server-routes.ts'
 
-/** How long clients may wait for their answers when a registry ends. */
+/** The grace period for in-flight requests when a registry stops. */
 const LONGEST_END_MS = 3_000
 
 export interface RegistryOptions {
@@ -18,11 +18,11 @@ export interface RegistryOptions {
   readonly topic: OpenRegistryLog
   readonly log: Logger
   readonly host: string
-  /** 0 takes any free one. */
+  /** 0 picks any free port. */
   readonly port: number
   readonly info: ServerInfo
   readonly limits?: Partial<Limits>
-  /** Null lets everybody do everything. */
+  /** Null disables authentication and authorization. */
   readonly access?: RegistryAccess | null
   /** Whether it writes only what requests change, because the topic may belong to another registry. Default false. */
   readonly isPassive?: boolean
@@ -30,12 +30,12 @@ export interface RegistryOptions {
   readonly serve?: Serve
 }
 
-/** Takes connections for an HTTP server. A socket that has a `certificateSubject` tells who the client is. */
+/** Accepts connections for an HTTP server. The `certificateSubject` of a socket, if it has one, identifies the client. */
 export type Serve = (server: Server, at: { readonly host: string; readonly port: number }) => Promise<Served>
 
 export interface Served {
   readonly url: string
-  /** Takes no further connections, and closes those that are open when `answered` resolves; at once without it. */
+  /** Accepts no further connections, and closes those that are open when `answered` resolves; at once without it. */
   close(answered?: Promise<void>): Promise<void>
 }
 
@@ -43,11 +43,11 @@ export interface Registry {
   readonly url: string
   /** Records of the topic that could not be used. */
   readonly brokenRecords: readonly BrokenRecord[]
-  /** Answers the requests that have begun, and no others. */
+  /** Completes the in-flight requests, and accepts no others. */
   close(): Promise<void>
 }
 
-/** Starts a schema registry. It answers when it has read the topic. */
+/** Starts a schema registry. It serves requests once it has read the topic. */
 export async function startRegistry(options: RegistryOptions): Promise<Registry> {
   const { topic, log, host, port, info, limits, access = null, isPassive = false, serve } = options
   const state = new RegistryState((record) => log.warn({ ...record }, 'a record of the schema registry cannot be used'))
@@ -78,5 +78,5 @@ export async function startRegistry(options: RegistryOptions): Promise<Registry>
 
 function portTaken(address: { readonly host: string; readonly port: number }, cause: unknown): MillraceError {
   const message = `The schema registry cannot listen on ${addressText(address)}, because the port is in use.`
-  return new MillraceError('PORT_TAKEN', message, { cause, fix: 'Stop the other program, or choose another port.' })
+  return new MillraceError('PORT_TAKEN', message, { cause, fix: 'Stop the other process, or choose another port.' })
 }

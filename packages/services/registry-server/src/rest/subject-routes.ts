@@ -118,7 +118,7 @@ function addChangingRoutes(server: FastifyInstance, requests: Requests): void {
     })
     const { schema } = registered
     const shown = shownAs(parameters)
-    // Clients keep this answer in the place of what they sent. Python's sends compiled .proto files, and can read nothing else later.
+    // Clients cache this response in place of what they sent. The Python client sends compiled .proto files, and can read nothing else later.
     const text = shown.format === '' ? { schema: draft.given.schema } : {}
     return { id: schema.id, version: registered.version, ...schemaAnswer(schemas, schema, shown), ...text }
   })
@@ -136,7 +136,7 @@ function addChangingRoutes(server: FastifyInstance, requests: Requests): void {
   })
 }
 
-/** The schema in the body of a request, for the subject in its address. */
+/** The schema in the body of a request, for the subject in its URL. */
 export function draftOf({ state, schemas }: Requests, request: FastifyRequest, { findsRetained = false } = {}): Draft {
   const { subject } = new Parameters(request)
   return new Draft(subject, givenSchema(bodyOf(request)), { index: state.schemas, schemas, findsRetained })

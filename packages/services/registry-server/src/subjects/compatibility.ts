@@ -11,7 +11,7 @@ import type { Work } from './work.ts'
 
 export interface Comparison {
   readonly draft: Draft
-  /** Of the new schema, because versions of other groups are not compared. */
+  /** The metadata of the new schema, because versions of other compatibility groups are not compared. */
   readonly metadata: Metadata | null
   readonly config: FullConfig
   readonly schemas: ParsedSchemas
@@ -27,7 +27,7 @@ export function versionsToCompare(live: readonly Version[], { metadata, config }
   return level.endsWith('_TRANSITIVE') ? same.toReversed() : same.slice(-1)
 }
 
-/** Why the schema is not compatible with the first of these versions that refuses it; empty if it is with all. */
+/** Why the schema is not compatible with the first of these versions that rejects it; empty if it is with all. */
 export function* incompatibilities(versions: readonly Version[], comparison: Comparison): Work<readonly string[]> {
   const { draft, config, limits } = comparison
   const { compatibilityLevel: level } = config
@@ -91,7 +91,7 @@ function reservedBy(metadata: Metadata | null): readonly string[] {
   return names.filter((name) => name !== '')
 }
 
-/** Names that the metadata keep free for later may not be used, nor set free by a later version. */
+/** Names that the metadata reserves may not be used, nor released by a later version. */
 export function reservationProblems(
   fields: readonly string[],
   metadata: Metadata | null,

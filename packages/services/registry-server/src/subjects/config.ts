@@ -15,10 +15,10 @@ export type Level = (typeof LEVELS)[number]
 export const MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT'] as const
 export type Mode = (typeof MODES)[number]
 
-/** The settings of a subject, a context or all of them. What is missing comes from the wider one. */
+/** The settings of a subject, a context or all of them. Missing ones are inherited from the enclosing scope. */
 export interface Config {
   readonly compatibilityLevel?: Level
-  /** The subject that is meant instead of this one. */
+  /** The subject to which this one resolves. */
   readonly alias?: string
   readonly aliasForDeks?: string
   readonly normalize?: boolean
@@ -41,7 +41,7 @@ type Check = (value: unknown, name: string) => unknown
 const text: Check = (value, name) => {
   if (typeof value !== 'string' || value.length > MAX_CHARACTERS)
     throw refusals.invalidLevel(`${name} must be a string with up to ${MAX_CHARACTERS} characters.`)
-  // An empty text takes a setting back, like null.
+  // An empty string unsets a setting, like null.
   return value === '' ? null : value
 }
 const flag: Check = (value, name) => {
@@ -72,11 +72,11 @@ function levelOf(value: unknown): Level {
   return level
 }
 
-/** Requests name the level `compatibility`, answers and records `compatibilityLevel`. */
+/** Requests name the level `compatibility`, responses and records `compatibilityLevel`. */
 const nameIn = (request: Readonly<Record<string, unknown>>, setting: string): string =>
   setting === 'compatibilityLevel' && !(setting in request) ? 'compatibility' : setting
 
-/** Changes what the request names. Null takes a setting back. */
+/** Changes what the request names. Null unsets a setting. */
 export function changedConfig(before: Config, request: Readonly<Record<string, unknown>>): Config {
   const config: Record<string, unknown> = { ...before }
   for (const [setting, check] of Object.entries(CHECKS)) {
@@ -90,7 +90,7 @@ export function changedConfig(before: Config, request: Readonly<Record<string, u
   return config
 }
 
-/** A record of the topic. Rules that another registry took are not judged again; members that are not known here are left out. */
+/** Reads a record of the topic. Rules that another registry has accepted are not validated again; unknown members are omitted. */
 export function storedConfig(value: Readonly<Record<string, unknown>>): Config {
   const known = Object.keys(CHECKS).flatMap((setting) => {
     const stored = value[setting] ?? null
@@ -106,7 +106,7 @@ export function modeOf(value: unknown): Mode {
   return mode
 }
 
-/** A context that Confluent's registry forwards to another registry takes no schemas here. */
+/** A context that Confluent's registry forwards to another registry accepts no schemas here. */
 export function storedMode(value: unknown): Mode {
   return value === 'FORWARD' ? 'READONLY' : modeOf(value)
 }

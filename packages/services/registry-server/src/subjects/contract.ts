@@ -1,6 +1,6 @@
 import { refusals } from './refusal.ts'
 
-/** What a schema says about its data. The registry keeps it for the clients, which encrypt fields because of it. */
+/** The metadata of a schema. The registry stores it for clients, which use it to encrypt fields. */
 export interface Metadata {
   readonly tags?: Readonly<Record<string, readonly string[]>>
   readonly properties?: Readonly<Record<string, string>>
@@ -33,7 +33,7 @@ export const VERSION_PROPERTY = 'confluent:version'
 const KINDS = ['TRANSFORM', 'CONDITION']
 const MODES = { migrationRules: ['UPGRADE', 'DOWNGRADE', 'UPDOWN'], other: ['WRITE', 'READ', 'WRITEREAD'] }
 
-/** Of metadata or rules, as JSON. The largest that programs have are a tenth of it. */
+/** The maximum length of metadata or rules, as JSON. The largest in practice are a tenth of it. */
 const MAX_CHARACTERS = 200_000
 
 type Members = Record<string, unknown>
@@ -96,7 +96,7 @@ function problemOfRule(rule: Members, list: (typeof RULE_LISTS)[number]): string
   return typeof type === 'string' ? null : 'it has no type'
 }
 
-/** What stands in `over` replaces what `under` has under the same name. */
+/** An entry of `over` replaces the entry of `under` with the same name. */
 export function mergeMetadata(under: Metadata | null, over: Metadata | null): Metadata | null {
   if (under === null || over === null) return over ?? under
   const sensitive = [...new Set([...(under.sensitive ?? []), ...(over.sensitive ?? [])])]
@@ -119,7 +119,7 @@ export function mergeRuleSets(under: RuleSet | null, over: RuleSet | null): Rule
   return { ...under, ...over, ...(Object.fromEntries(merged) as RuleSet) }
 }
 
-/** The metadata with the number of the version, if they name one; `null` takes it out. */
+/** The metadata with the number of the version, if they name one; `null` removes it. */
 export function withVersion(metadata: Metadata | null, version: number | null): Metadata | null {
   if (metadata?.properties?.[VERSION_PROPERTY] === undefined) return metadata
   const { [VERSION_PROPERTY]: _, ...others } = metadata.properties
@@ -136,7 +136,7 @@ const sortedEntries = (value: unknown): readonly [string, unknown][] =>
 const sortedTexts = (value: unknown): Iterable<string> => new Set(Array.isArray(value) ? value.map(String).sort() : [])
 const flagged = (value: object | null): readonly string[] => (value === null ? [] : ['\u0001'])
 
-/** The parts of metadata and rules that count for the guid of a schema, in the order of Confluent's clients. */
+/** The parts of metadata and rules that go into the guid of a schema, in the order of Confluent's clients. */
 export function partsOfContract(contract: Contract): readonly string[] {
   return contract.metadata === null && contract.ruleSet === null ? [] : [...parts(contract)]
 }

@@ -17,7 +17,7 @@ export interface VersionDeletion extends SubjectDeletion {
   readonly version: number | 'latest'
 }
 
-/** Answers with the versions that were deleted. */
+/** Returns the versions that were deleted. */
 export function deleteSubject(
   state: RegistryState,
   { subject, permanent }: SubjectDeletion,
@@ -32,13 +32,13 @@ export function deleteSubject(
   checkReferences(state, versions)
   const answer = versions.map(({ version }) => version)
   if (permanent) return { records: permanentDeletion(state, versions), answer }
-  // Also of those that were deleted before, because compaction keeps only the last of these records.
+  // This includes those that were deleted before, because compaction keeps only the last of these records.
   const version = all.at(-1)?.version
   const record: NewRecord = { key: { keytype: 'DELETE_SUBJECT', subject, magic: 0 }, value: { subject, version } }
   return { records: [...clearedDeletion(state, subject), record], answer }
 }
 
-/** Cleared versions stay away only by the subject's last DELETE_SUBJECT record, so they would come back when compaction replaces that one. */
+/** Only the subject's last DELETE_SUBJECT record hides cleared versions, so they would reappear when compaction replaces it. */
 function clearedDeletion(state: RegistryState, subject: string): readonly NewRecord[] {
   const records = state.schemas.clearedOf(subject).flatMap((version) => versionDeletion(state, { subject, version }))
   return records.length === 0 ? [] : [...records, highestIdsRecord(state.schemas)]
@@ -71,7 +71,7 @@ export function deleteVersion(state: RegistryState, request: VersionDeletion): D
   return { records, answer: version.version }
 }
 
-/** Contexts come with their first subject, and stay until they are deleted. */
+/** A context is created with its first subject, and remains until it is deleted. */
 export function deleteContext(state: RegistryState, context: string): Decision<null> {
   if (!contextsOf(state).includes(context) || context === DEFAULT_CONTEXT) throw refusals.noContext(context)
   if (state.schemas.contextNames.includes(context)) throw refusals.contextNotEmpty(context)
@@ -108,12 +108,12 @@ function checkReferences({ schemas }: RegistryState, versions: readonly Version[
   }
 }
 
-/** Those of the deleted versions that others refer to, also through each other. Records of a soft deleted schema are still read, so it must keep its meaning. */
+/** The deleted versions that others reference, directly or transitively. Records of a soft deleted schema are still read, so it must keep its meaning. */
 function stillNeeded(schemas: SchemaIndex, deleted: readonly Version[]): ReadonlySet<Version> {
   const gone = new Set(deleted)
   const hasReferrer = ({ subject, version }: Version): boolean =>
     schemas.referrersOf(subject, version).some((one) => !gone.has(one))
-  // Grows while it is read.
+  // Grows during the iteration.
   const needed = new Set(deleted.filter(hasReferrer))
   for (const { schema } of needed)
     for (const { subject, version } of schema.references) {
@@ -123,7 +123,7 @@ function stillNeeded(schemas: SchemaIndex, deleted: readonly Version[]): Readonl
   return needed
 }
 
-/** Nothing of a subject stays with its last version, so that one of the same name begins anew. */
+/** Nothing of a subject remains after its last version is deleted, so that a subject of the same name starts afresh. */
 function permanentDeletion(state: RegistryState, versions: readonly Version[]): readonly NewRecord[] {
   const [{ subject } = { subject: '' }] = versions
   const isLast = versions.length === state.schemas.versionsOf(subject).length

@@ -28,17 +28,17 @@ export interface GivenSchema {
 /** A schema that was read with its references. */
 export interface ReadSchema {
   readonly parsed: ParsedSchema
-  /** With real versions. */
+  /** With resolved version numbers. */
   readonly references: readonly Reference[]
   readonly targets: readonly Version[]
-  /** What was found out about other schemas. */
+  /** Cached results about other schemas. */
   readonly problems: Map<string, readonly Incompatibility[]>
   readonly forms: Map<Form, string | null>
   /** See `ParsedSchema.former`. */
   readonly former: Map<boolean, string>
 }
 
-/** The schema of a request. It is read again if another request has changed what its references mean. */
+/** The schema of a request. It is parsed again if another request has changed what its references resolve to. */
 export class Draft {
   readonly given: GivenSchema
   readonly context: string
@@ -80,7 +80,7 @@ export class Draft {
     }
   }
 
-  /** New schemas may not need what was deleted. Those that are registered already may, after an import. */
+  /** New schemas may not reference what was deleted. Those that are registered already may, after an import. */
   checkReferences({ references }: ReadSchema): void {
     for (const reference of references)
       if (targetOf(this.index, this.context, reference).deleted)
@@ -118,12 +118,12 @@ export function* formerText(read: ReadSchema, isNormalized: boolean): Work<strin
 
 export interface Question {
   readonly schemas: ParsedSchemas
-  /** Whether the new schema reads. */
+  /** Whether the new schema is the reader. */
   readonly isReader: boolean
   readonly about: 'problems' | 'warnings'
 }
 
-/** Why programs with one of the two schemas can't read what was written with the other. */
+/** Why clients with one of the two schemas can't read what was written with the other. */
 export function* problemsBetween(
   read: ReadSchema,
   other: StoredSchema,

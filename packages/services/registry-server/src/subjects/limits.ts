@@ -1,21 +1,21 @@
 import { BUDGETS } from '@millrace/base'
 
-/** What clients can make a registry keep in memory, and do for one request. Far above what programs use. */
+/** What clients can make a registry keep in memory, and do for one request. Far above what is used in practice. */
 export interface Limits {
-  /** Of all schemas together. */
+  /** The total size of all schemas. */
   readonly characters: number
   readonly versions: number
   readonly versionsOfSubject: number
-  /** Of a request with a transitive level. */
+  /** Per request with a transitive level. */
   readonly comparedVersions: number
   readonly contexts: number
   /** Levels and modes of subjects and contexts. */
   readonly settings: number
-  /** Of one record: a schema with its references, metadata and rules. The default of brokers is a little more than a million. */
+  /** The size of one record: a schema with its references, metadata and rules. The default limit of brokers is a little more than a million. */
   readonly recordBytes: number
 }
 
-/** What a version takes beside its text. */
+/** The overhead of a version, in addition to its text. */
 const VERSION_BYTES = 512
 
 export const DEFAULT_LIMITS: Limits = {

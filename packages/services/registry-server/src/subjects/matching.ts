@@ -9,7 +9,7 @@ import type { Work } from './work.ts'
 export interface Search {
   readonly draft: Draft
   readonly schemas: ParsedSchemas
-  /** Also finds schemas that mean the same, such as a .proto file with its options in another order. */
+  /** Also finds equivalent schemas, such as a .proto file with its options in another order. */
   readonly normalize: boolean
 }
 
@@ -45,7 +45,7 @@ function* matching(versions: readonly Version[], search: Search): Work<Version |
     sameReferences(read.references, schema.references, draft.context)
   const isSame = (version: Version): boolean =>
     version.schema.schema === read.parsed.canonical && hasReferences(version)
-  // First without reading them, which is enough for most requests.
+  // First without parsing them, which is enough for most requests.
   const same = candidates.find(isSame)
   if (same !== undefined) return same
   for (const version of candidates) if (yield* meansTheSame(version.schema, read, search)) return version

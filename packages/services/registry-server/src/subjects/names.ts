@@ -4,7 +4,7 @@ export const DEFAULT_CONTEXT = '.'
 /** Has settings for all contexts, and no subjects. */
 export const GLOBAL_CONTEXT = '.__GLOBAL'
 
-/** Longer than any name of a topic with a suffix. */
+/** Longer than any topic name with a suffix. */
 const MAX_CHARACTERS = 1000
 /** Names with a meaning of their own in Confluent's registry. */
 const RESERVED = ['__GLOBAL', '__EMPTY']
@@ -33,7 +33,7 @@ export function plainSubject(text: string): string {
   return writeSubject(parseSubject(text))
 }
 
-/** The name of a context in an address, which some clients write as `:.test:`. */
+/** The name of a context in a URL, which some clients write as `:.test:`. */
 export function plainContext(text: string): string {
   return text.replace(/^:(.*?):?$/, '$1')
 }

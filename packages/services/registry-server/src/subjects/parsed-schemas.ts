@@ -6,13 +6,13 @@ import type { SchemaIndex } from './schema-index.ts'
 import { MAX_REFERENCES, type Reference, type StoredSchema, type Version } from './stored-schema.ts'
 import type { Work } from './work.ts'
 
-/** Forms of a schema that are the same for schemas that mean the same. */
+/** Canonical forms, which equivalent schemas share. */
 export type Form = 'canonical' | 'normalized' | 'resolved'
 
-/** Reads stored schemas with their references, and remembers those that were used last. */
+/** Parses stored schemas with their references, with an LRU cache. */
 export class ParsedSchemas {
   private readonly index: SchemaIndex
-  /** Those that were used last are at the end. */
+  /** The most recently used are at the end. */
   private readonly recent = new Map<StoredSchema, { readonly parsed: ParsedSchema; readonly characters: number }>()
   private characters = 0
   private forms = noForms()
@@ -22,7 +22,7 @@ export class ParsedSchemas {
     this.index = index
   }
 
-  /** Throws `InvalidSchema` if it can't be read, such as one of another registry. */
+  /** Throws `InvalidSchema` if it can't be parsed, such as one of another registry. */
   read(schema: StoredSchema): ParsedSchema {
     this.forgetOldMeanings()
     const known = this.recent.get(schema)
@@ -44,7 +44,7 @@ export class ParsedSchemas {
     return parsed
   }
 
-  /** A short text that two schemas share if they have the same form. Null if the schema can't be read. */
+  /** A hash that two schemas share if they have the same form. Null if the schema can't be parsed. */
   *formOf(schema: StoredSchema, form: Form): Work<string | null> {
     this.forgetOldMeanings()
     const known = this.forms[form].get(schema)
@@ -72,7 +72,7 @@ export class ParsedSchemas {
     }
   }
 
-  /** What references mean now. Throws `InvalidSchema` if one is missing. */
+  /** Resolves references to their current targets. Throws `InvalidSchema` if one is missing. */
   resolved(context: string, references: readonly Reference[]): readonly ResolvedReference[] {
     return this.resolve(context, references, new Map())
   }
@@ -88,7 +88,7 @@ export class ParsedSchemas {
       if (further === undefined) {
         if (known.size >= MAX_REFERENCES)
           throw new InvalidSchema(`the schema has more than ${MAX_REFERENCES} references, with those of its references`)
-        // An import can make schemas refer to each other in a circle.
+        // An import can create a cycle of references.
         known.set(schema, [])
         further = this.resolve(schema.context, schema.references, known)
         known.set(schema, further)

@@ -28,7 +28,7 @@ export function listedSubjects(state: RegistryState, prefix: string, listing: Li
   const isWanted = subjectFilter(prefix)
   return state.schemas.names.filter((subject) => {
     if (!isWanted(parseSubject(subject))) return false
-    // A subject counts as deleted when nothing of it is left.
+    // A subject is treated as deleted when nothing of it is left.
     if (listing.deletedOnly) return state.schemas.live(subject).length === 0
     return listed(state, subject, listing).length > 0
   })
@@ -53,7 +53,7 @@ export function versionOf(
 }
 
 /**
- * Each context has ids of its own, so a client says for which subject it needs the schema. If it leaves out the context, the one that has this subject with
+ * Each context has its own ids, so a client specifies the subject for which it needs the schema. If it omits the context, the one that has this subject with
  * this id is meant.
  */
 export function schemaWithId({ schemas, broken }: RegistryState, id: number, subject: string): StoredSchema {
@@ -82,7 +82,7 @@ export function usesOf(
     .filter((version) => (deleted || !version.deleted) && (name === '' || parseSubject(version.subject).name === name))
 }
 
-/** The version that answers for a schema: the latest one of the subject that is asked for, or of the first one that the user may read. */
+/** The version that is returned for a schema: the latest one of the requested subject, or of the first one that the user may read. */
 export function mainUse(
   { schemas }: RegistryState,
   schema: StoredSchema,

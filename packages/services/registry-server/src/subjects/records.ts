@@ -23,7 +23,7 @@ export function schemaRecord({ subject, version, deleted, isMeant, schema: store
   return { key: { keytype: 'SCHEMA', subject, version, magic: 1 }, value }
 }
 
-/** For a version that is deleted permanently, but still referred to. Other registries take it for a soft deleted one. */
+/** For a version that is deleted permanently, but still referred to. Other registries treat it as a soft deleted one. */
 export function retainedRecord(version: NewVersion): NewRecord {
   const { key, value } = schemaRecord({ ...version, deleted: true })
   return { key, value: { ...(value as object), retained: true } }
@@ -36,7 +36,7 @@ export function contextRecords({ namedContexts }: RegistryState, context: string
   return [{ key: { keytype: 'CONTEXT', tenant, context, magic: 0 }, value: { tenant, context } }]
 }
 
-/** After compaction nothing else would tell which ids were given away, and a new schema could get one that old records have. */
+/** After compaction nothing else would show which ids were assigned, and a new schema could get one that old records have. */
 export function highestIdsRecord(schemas: SchemaIndex, without: string | null = null): NewRecord {
   const ids = Object.entries(schemas.highestIds).filter(([context]) => context !== without)
   return { key: { keytype: 'NOOP', magic: 0 }, value: { highestIds: Object.fromEntries(ids) } }
@@ -57,7 +57,7 @@ export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): r
   )
 }
 
-/** An id that several schemas share means the one that was written last. These records follow those of a deletion, so that it stays the same one. */
+/** An id that several schemas share resolves to the one that was written last. These records follow those of a deletion, so that it stays the same one. */
 export function meaningRecords(schemas: SchemaIndex, deleted: readonly Version[]): readonly NewRecord[] {
   const shared = deleted.filter(({ schema }) => schemas.sharesId(schema))
   const meant = new Set(shared.flatMap(({ schema }) => schemas.byIdIn(schema.context, schema.id) ?? []))

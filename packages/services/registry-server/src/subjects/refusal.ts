@@ -1,4 +1,4 @@
-/** An answer that says why a request was refused, with the codes of Confluent's registry. */
+/** An error response, with the error codes of Confluent's registry. */
 export class RegistryRefusal extends Error {
   override readonly name = 'RegistryRefusal'
   readonly errorCode: number
@@ -19,7 +19,7 @@ function unprocessable(errorCode: number, message: string): RegistryRefusal {
   return new RegistryRefusal(errorCode, 422, message)
 }
 
-const PERMANENT = 'Add permanent=true to remove it for good.'
+const PERMANENT = 'Add permanent=true to delete it permanently.'
 const SOFT_FIRST = 'is still in use. Delete it without permanent=true first.'
 
 export const refusals = {
@@ -27,10 +27,10 @@ export const refusals = {
   noContext: (context: string) => missing(40401, `Context '${context}' not found.`),
   noVersion: (version: number | 'latest') => missing(40402, `Version ${version} not found.`),
   noSchema: (id?: number | string) => missing(40403, id === undefined ? 'Schema not found' : `Schema ${id} not found`),
-  subjectDeleted: (subject: string) => missing(40404, `Subject '${subject}' is deleted already. ${PERMANENT}`),
+  subjectDeleted: (subject: string) => missing(40404, `Subject '${subject}' is already deleted. ${PERMANENT}`),
   subjectNotDeleted: (subject: string) => missing(40405, `Subject '${subject}' ${SOFT_FIRST}`),
   versionDeleted: (subject: string, version: number) =>
-    missing(40406, `Subject '${subject}' version ${version} is deleted already. ${PERMANENT}`),
+    missing(40406, `Subject '${subject}' version ${version} is already deleted. ${PERMANENT}`),
   versionNotDeleted: (subject: string, version: number) =>
     missing(40407, `Subject '${subject}' version ${version} ${SOFT_FIRST}`),
   noConfig: (subject: string) => missing(40408, `Subject '${subject}' has no compatibility level of its own.`),

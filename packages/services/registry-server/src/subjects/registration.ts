@@ -36,14 +36,14 @@ export interface Place {
   readonly limits: Limits
 }
 
-/** Gives the schema an id and a version, unless the subject has it already. */
+/** Assigns the schema an id and a version, unless the subject already has it. */
 export function* register(place: Place, request: Registration): Work<Decision<NewVersion>> {
   const { state } = place
   const { subject, draft, id } = request
   const config = configFor(state, subject)
   const live = state.schemas.live(subject)
   const read = yield* draft.read()
-  // An import keeps the very text, metadata and rules, because the other registry has them under this id.
+  // An import keeps the exact text, metadata and rules, because the other registry has them under this id.
   const { metadata, ruleSet } = draft.given
   const contract = id === null ? contractOf(draft.given, config, live.at(-1)) : { metadata, ruleSet }
   const normalize = id === null && (request.normalize || config.normalize === true)
@@ -68,12 +68,12 @@ function checkMode(state: RegistryState, { subject, id }: Registration): void {
   const only = mode === 'IMPORT' ? ', in which a schema needs an id' : ''
   const cause =
     id !== null && mode === 'READWRITE'
-      ? 'is not in IMPORT mode, so that it gives ids itself'
+      ? 'is not in IMPORT mode, so the registry assigns the ids'
       : `is in ${mode} mode${only}`
   throw refusals.notPermitted(`${placeOf(subject)} ${cause}.`)
 }
 
-/** What the client leaves out comes from the version before; the settings add to it. */
+/** What the client omits is inherited from the previous version; the settings add to it. */
 function contractOf(given: Contract, config: FullConfig, previous: Version | undefined): Contract {
   const { defaultMetadata = null, overrideMetadata = null, defaultRuleSet = null, overrideRuleSet = null } = config
   const metadata = given.metadata ?? withVersion(previous?.schema.metadata ?? null, null)
@@ -145,7 +145,7 @@ function idFor(
   const known = schemas.byIdIn(context, id)
   if (known === null || known.identity === identity) return id
   throw refusals.notPermitted(
-    `The id ${id} of context '${context}' has another schema already. Import into another context, or delete all versions with this id permanently first.`,
+    `The id ${id} of context '${context}' already belongs to another schema. Import into another context, or delete all versions with this id permanently first.`,
   )
 }
 
@@ -187,5 +187,5 @@ function checkRoom({ state, limits }: Place, { subject }: Registration, { value 
           : contextRecords(state, context).length > 0 && state.namedContexts.size >= limits.contexts
             ? `The registry has ${limits.contexts} contexts`
             : null
-  if (full !== null) throw refusals.notPermitted(`${full}, and can't take more. Delete some permanently first.`)
+  if (full !== null) throw refusals.notPermitted(`${full}, and can't accept more. Delete some permanently first.`)
 }

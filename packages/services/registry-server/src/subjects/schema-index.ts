@@ -2,9 +2,9 @@ import { Groups } from './groups.ts'
 import { parseSubject, subjectOfReference, type SubjectName, writeSubject } from './names.ts'
 import { HIGHEST_ID, type SchemaContent, type StoredSchema, storedSchema, type Version } from './stored-schema.ts'
 
-/** The schemas of a context. Each context counts its ids on its own. */
+/** The schemas of a context. Each context has its own id sequence. */
 interface ContextSchemas {
-  /** An import can give an id to another schema when only deleted versions have the old one. */
+  /** An import can assign an id to another schema when only deleted versions have the old one. */
   readonly byId: Groups<number, StoredSchema>
   /** With the lowest id, if several have the same content. */
   readonly byIdentity: Map<string, StoredSchema>
@@ -20,7 +20,7 @@ export class SchemaIndex {
   /** Versions whose records can't be used. */
   private readonly broken = new Map<string, Set<number>>()
   private readonly contexts = new Map<string, ContextSchemas>()
-  /** The highest ids of deleted contexts, whose names may come again. */
+  /** The highest ids of deleted contexts, whose names may be reused. */
   private readonly formerIds = new Map<string, number>()
   /** Versions that another registry has cleared for an import without deleting their records. */
   private readonly cleared = new Map<string, Set<number>>()
@@ -32,10 +32,10 @@ export class SchemaIndex {
   /** Versions that were deleted permanently while soft deleted ones refer to them. They are in no list and have no id; only references find them. */
   private readonly retained = new Map<string, Version>()
   private sorted: readonly string[] | null = null
-  /** Of all schemas together, because they are kept in memory. */
+  /** The total size of all schemas, because they are kept in memory. */
   characters = 0
   count = 0
-  /** Grows when a reference means another schema than before. What was found out about schemas with references is outdated then. */
+  /** Incremented when a reference resolves to a different schema. Cached results about schemas with references are stale then. */
   meanings = 0
 
   clear(): void {
@@ -48,7 +48,7 @@ export class SchemaIndex {
     this.meanings++
   }
 
-  /** In the order of the alphabet. */
+  /** In alphabetical order. */
   get names(): readonly string[] {
     return (this.sorted ??= [...this.subjects.keys()].sort())
   }
@@ -85,7 +85,7 @@ export class SchemaIndex {
     return this.versionsOf(subject).find((known) => known.version === version) ?? null
   }
 
-  /** What a reference to this version means. */
+  /** What a reference to this version resolves to. */
   referenced(subject: string, version: number): Version | null {
     return this.version(subject, version) ?? this.retained.get(`${version} ${subject}`) ?? null
   }
@@ -94,7 +94,7 @@ export class SchemaIndex {
     return [...this.retained.values()]
   }
 
-  /** Old topics can have several schemas with one id. Then that of the subject counts, if it has one. */
+  /** Old topics can have several schemas with one id. Then that of the subject applies, if it has one. */
   byIdIn(context: string, id: number, subject: string | null = null): StoredSchema | null {
     const all = this.contexts.get(context)?.byId.get(id) ?? NONE
     const own = all.length < 2 ? all : all.filter((one) => this.usesOf(one).some((use) => use.subject === subject))
@@ -109,7 +109,7 @@ export class SchemaIndex {
     return (this.contexts.get(context)?.byId.get(id).length ?? 0) > 1
   }
 
-  /** The schema with this content, unless its id means another one now. */
+  /** The schema with this content, unless its id now resolves to another one. */
   sameAs(context: string, identity: string): StoredSchema | null {
     const same = this.contexts.get(context)?.byIdentity.get(identity) ?? null
     return same !== null && this.byIdIn(context, same.id) === same ? same : null
@@ -154,7 +154,7 @@ export class SchemaIndex {
     return [...this.contexts].filter(([, { byId }]) => byId.size > 0).map(([name]) => name)
   }
 
-  /** Ids that were given away before must not get another schema, because records in topics still have them. */
+  /** Ids that were assigned before must not be reused, because records in topics still have them. */
   raiseHighestId(context: string, id: number): void {
     const schemas = this.context(context)
     // No client can use a larger one, after which none would be left.
@@ -166,7 +166,7 @@ export class SchemaIndex {
     this.context(context).highestId = id
   }
 
-  /** Forgets a context that has no schemas, except for its highest id. */
+  /** Removes a context that has no schemas, except for its highest id. */
   forgetContext(context: string): void {
     if (this.contexts.get(context)?.byId.size !== 0) return
     this.formerIds.set(context, this.highestId(context))

@@ -8,7 +8,7 @@ import type { RegistryState } from './state.ts'
 /** Settings that are complete, because there is a default. */
 export type FullConfig = Config & { readonly compatibilityLevel: Level }
 
-/** Where settings for a subject can stand: for itself, for its context, and for all contexts. */
+/** The scopes of the settings for a subject: itself, its context, and all contexts. */
 function scopesOf(subject: string): readonly string[] {
   const own = writeSubject({ context: parseSubject(subject).context, name: '' })
   return [...new Set([subject, own, writeSubject({ context: GLOBAL_CONTEXT, name: '' })])]
@@ -23,7 +23,7 @@ export function configFor({ configs }: RegistryState, subject: string): FullConf
   return { ...config, ...(alias !== undefined && { alias }) }
 }
 
-/** The mode that counts. READONLY_OVERRIDE for the whole registry is stronger than the mode of a subject. */
+/** The effective mode. READONLY_OVERRIDE for the whole registry takes precedence over the mode of a subject. */
 export function modeFor({ modes }: RegistryState, subject: string): Mode {
   if (modes.get('') === 'READONLY_OVERRIDE') return 'READONLY_OVERRIDE'
   for (const scope of scopesOf(subject)) {
@@ -33,7 +33,7 @@ export function modeFor({ modes }: RegistryState, subject: string): Mode {
   return 'READWRITE'
 }
 
-/** The subject that is meant: an alias stands for another one, but not for an alias of this. */
+/** Resolves an alias. Aliases are not followed transitively. */
 export function withoutAlias({ configs }: RegistryState, subject: string): string {
   const { context, name } = parseSubject(subject)
   const alias = configs.get(subject)?.alias
@@ -67,7 +67,7 @@ function settingRecord(keytype: Setting, subject: string, value: object): NewRec
   return { key: settingKey(keytype, subject), value: { ...(subject !== '' && { subject }), ...value } }
 }
 
-/** Takes settings back, also those that were written with other bytes in their key. */
+/** Deletes settings, including those whose key was written with different bytes. */
 export function settingDeletion(state: RegistryState, keytype: Setting, subject: string): readonly NewRecord[] {
   return state.keysOf(settingKey(keytype, subject)).map((key) => ({ key, value: null }))
 }
@@ -113,7 +113,7 @@ export function changeMode(
   const mode = modeOf(request['mode'])
   if (mode === 'IMPORT' && !force && modeFor(state, subject) !== 'IMPORT' && hasSchemas(state, subject))
     throw refusals.notPermitted(
-      `${placeOf(subject)} has schemas already, which an import could replace. Delete them first, or use force=true.`,
+      `${placeOf(subject)} already has schemas, which an import could replace. Delete them first, or use force=true.`,
     )
   checkRoom(state, state.modes.has(subject), limits)
   return { records: [settingRecord('MODE', subject, { mode })], answer: mode }

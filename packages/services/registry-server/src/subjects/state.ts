@@ -10,14 +10,14 @@ import { checkedReferences, type SchemaContent, type Version } from './stored-sc
 export interface BrokenRecord {
   readonly offset: number
   readonly reason: string
-  /** Of the schema in it, if it has one. */
+  /** The id of the schema in it, if it has one. */
   readonly id?: number
   readonly subject?: string
 }
 
 const MAX_BROKEN = 1000
 
-/** What the records of `_schemas` say. Only its records change it. */
+/** The state that results from the records of `_schemas`. Only these records change it. */
 export class RegistryState {
   readonly schemas = new SchemaIndex()
   /** By subject or context. The empty name stands for the default context. */
@@ -26,7 +26,7 @@ export class RegistryState {
   readonly namedContexts = new Set<string>()
   /** So that the operator finds them; the others are still served. */
   readonly broken: BrokenRecord[] = []
-  /** How often the topic was replaced, and the state began anew. */
+  /** How often the topic was replaced, and the state was reset. */
   restarts = 0
   /** The highest ids that `NOOP` records have, by the context in their key. */
   readonly recordedIds = new Map<string | null, Readonly<Record<string, unknown>>>()
@@ -49,7 +49,7 @@ export class RegistryState {
     }
   }
 
-  /** The topic is another one now, whose records follow. */
+  /** Resets the state, because the topic was replaced. Its records follow. */
   readonly restart = (): void => {
     this.restarts++
     this.schemas.clear()
@@ -57,7 +57,7 @@ export class RegistryState {
     this.broken.length = 0
   }
 
-  /** See `Preview`. Most changes add one version, so only these are taken back. */
+  /** See `Preview`. Most changes add one version, so only these are rolled back. */
   readonly preview = (records: readonly NewRecord[], offset: number): (() => void) | null => {
     const [{ key, value } = { key: null, value: null }] = records
     if (records.length !== 1 || key === null || key instanceof Uint8Array || key.keytype !== 'SCHEMA') return null
@@ -65,7 +65,7 @@ export class RegistryState {
     const { version } = key
     const subject = plainSubject(key.subject)
     if (value === null || version <= schemas.latestNumber(subject)) return null
-    // What stood in its place would not come back.
+    // What it replaced could not be restored.
     if (schemas.referenced(subject, version) !== null || schemas.clearedOf(subject).includes(version)) return null
     const { context } = parseSubject(subject)
     const highestId = schemas.highestId(context)
@@ -93,7 +93,7 @@ export class RegistryState {
   }
 
   /**
-   * The bytes of all records that have this key. Old releases wrote the members in another order, and compaction keeps such a record for ever unless a deletion
+   * The bytes of all records that have this key. Old releases wrote the members in another order, and compaction keeps such a record for ever unless a tombstone
    * has the same bytes.
    */
   keysOf(key: SchemaKey): readonly (SchemaKey | Uint8Array)[] {
@@ -155,7 +155,7 @@ export class RegistryState {
     if (!Number.isSafeInteger(id)) throw new Error(`version ${version} of subject '${subject}' has no id`)
     if (retained === true)
       return this.schemas.retain({ subject, version, offset, deleted: true }, id as number, contentOf(value))
-    // Also if the rest can't be used, so that no other schema gets this id.
+    // Even if the rest can't be used, so that no other schema gets this id.
     this.schemas.raiseHighestId(parseSubject(subject).context, id as number)
     const place = { subject, version, offset, deleted: deleted === true, ...(meant === true && { isMeant: true }) }
     this.schemas.put(place, id as number, contentOf(value))
@@ -174,7 +174,7 @@ function replace<T>(settings: Map<string, T>, subject: string | null, value: T |
   else settings.set(name, value)
 }
 
-/** Metadata and rules that another registry took are not judged again. */
+/** Metadata and rules that another registry has accepted are not validated again. */
 function contentOf(value: Record<string, unknown>): SchemaContent {
   const { schema, schemaType, references, metadata, ruleSet } = value
   if (typeof schema !== 'string') throw new Error('the record has no schema')

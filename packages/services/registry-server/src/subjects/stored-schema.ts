@@ -3,14 +3,14 @@ import type { SchemaType } from '../languages/language.ts'
 import { type Contract, type Metadata, partsOfContract, type RuleSet } from './contract.ts'
 import { refusals } from './refusal.ts'
 
-/** Of a schema, with those of its references. */
+/** The maximum per schema, including transitive references. */
 export const MAX_REFERENCES = 1000
 
 /** Clients write the id into each record with four bytes. */
 export const HIGHEST_ID = 2 ** 31 - 1
 
 export interface Reference {
-  /** What the schema calls it: a type, a file or an address. */
+  /** What the schema calls it: a type, a file or a URL. */
   readonly name: string
   readonly subject: string
   readonly version: number
@@ -28,7 +28,7 @@ export interface SchemaContent extends Contract {
 export interface StoredSchema extends SchemaContent {
   readonly id: number
   readonly context: string
-  /** The same in all registries, because it comes from the content. */
+  /** The same in all registries, because it is derived from the content. */
   readonly guid: string
   readonly identity: string
 }
@@ -39,16 +39,16 @@ export interface NewVersion {
   readonly version: number
   readonly schema: StoredSchema
   readonly deleted: boolean
-  /** Whether all that refer to it mean this one, although its record was written again after theirs. */
+  /** Whether all references to it resolve to this one, although its record was rewritten after theirs. */
   readonly isMeant?: boolean
 }
 
 export interface Version extends NewVersion {
-  /** Of its record. */
+  /** The offset of its record. */
   readonly offset: number
 }
 
-/** Throws if something else stands where references should. */
+/** Throws if the value is not a valid list of references. */
 export function checkedReferences(value: unknown): readonly Reference[] {
   if (!Array.isArray(value)) throw refusals.invalidSchema('The references must be a list.')
   if (value.length > MAX_REFERENCES)

@@ -3,14 +3,14 @@ import type { Clock } from './clock.ts'
 
 const SHORTEST_MS = 1_000
 
-/** Tells whether a reader was last known to be at the end of the log so long ago that compaction may have removed deletions which it has not read. */
+/** Detects whether a reader was last caught up so long ago that compaction may have removed tombstones which it has not read. */
 export class Absence {
   isLong = false
   /** `delete.retention.ms` of the topic. */
   retentionMs = Infinity
   private readonly clock: Clock
   private timer: ReturnType<Clock['after']> | null = null
-  /** Doubles with each reading from the start, so that one comes to its end however short the retention is. */
+  /** Doubles with each read from the start, so that one of them completes however short the retention is. */
   private shortestMs = SHORTEST_MS
 
   constructor(clock: Clock) {

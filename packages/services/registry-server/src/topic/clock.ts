@@ -1,6 +1,6 @@
 import { LONGEST_TIMER_MS, type PauseRules, growingPause } from '@millrace/base'
 
-/** Timers and chance. The log has no others, so that a simulator can run it on virtual time. */
+/** Timers and randomness. The log has no others, so that a simulator can run it on virtual time. */
 export interface Clock {
   after(ms: number, run: () => void): { cancel(): void }
   /** At least 0 and below 1. */
@@ -30,7 +30,7 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<vo
   })
 }
 
-/** The pause after so many failures in a row. */
+/** The backoff after this many consecutive failures. */
 export function pauseAfter(clock: Clock, rules: PauseRules, failures: number, signal: AbortSignal): Promise<void> {
   return pause(
     clock,

@@ -2,7 +2,7 @@ import type { Decision, NewRecord, Preview } from './registry-log.ts'
 
 export type Decide = () => Decision<unknown>
 
-/** What a decision comes to when its records are committed: returns the answer, or throws what `decide` has thrown. */
+/** The outcome of a decision once its records are committed: returns the result, or throws what `decide` has thrown. */
 export type Outcome = () => unknown
 
 export interface Decided {
@@ -24,8 +24,8 @@ export function decided(decide: Decide): Decided {
 }
 
 /**
- * Decides each as if the records of those before it were written, the first at this offset. Ends early behind records that the state can't preview. Nobody
- * else sees what is not committed yet, because the state is as before when this function returns.
+ * Decides each as if the records of the previous ones were written, the first at this offset. Stops early after records that the state can't preview.
+ * Uncommitted changes are never visible, because the state is rolled back before this function returns.
  */
 export function decidedTogether(
   decides: readonly Decide[],

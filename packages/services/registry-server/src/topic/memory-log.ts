@@ -18,7 +18,7 @@ export class MemoryTopic {
     for (const read of this.readers) read()
   }
 
-  /** Keeps only the last record of each key, as the cleaner does, and drops deletions. Offsets stay. */
+  /** Keeps only the last record of each key, as the cleaner does, and drops tombstones. Offsets are preserved. */
   compact(): void {
     const keys = this.records.map((record) => (record === null ? null : new TextDecoder().decode(record.key)))
     const last = new Map(keys.map((key, offset) => [key, offset]))
@@ -75,5 +75,5 @@ class MemoryLog implements RegistryLog {
   }
 }
 
-/** A log without a cluster, which is empty at the start and forgotten at the end. */
+/** A log without a cluster, which starts empty and is not persisted. */
 export const openMemoryLog: OpenRegistryLog = (apply, broken) => new MemoryTopic().open(apply, broken)

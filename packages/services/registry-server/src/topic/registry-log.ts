@@ -3,17 +3,17 @@ import { encodeKey, type SchemaKey } from './schema-key.ts'
 /** A record of `_schemas`. */
 export interface LoggedRecord {
   readonly offset: number
-  /** The very bytes of the key, because compaction and deletions compare them. */
+  /** The exact bytes of the key, because compaction and tombstones compare them. */
   readonly keyBytes: Uint8Array
   readonly key: SchemaKey
-  /** Parsed JSON; null for a deletion. */
+  /** Parsed JSON; null for a tombstone. */
   readonly value: unknown
 }
 
 export interface NewRecord {
   /** Bytes if the record must replace one whose key was written in another way. */
   readonly key: SchemaKey | Uint8Array
-  /** Becomes JSON; null deletes. */
+  /** Serialized as JSON; null writes a tombstone. */
   readonly value: unknown
 }
 
@@ -34,8 +34,8 @@ export interface RegistryLog {
   /** Resolves when everything that was written before this call was applied. */
   current(): Promise<void>
   /**
-   * Calls `decide` when everything that was written before is applied and no other instance can write. Writes what it returns, all or nothing, and resolves
-   * with `answer` when the own reader has applied it. `decide` may be called again, when another instance has fenced this one, and may see changes that
+   * Calls `decide` when everything that was written before is applied and no other instance can write. Writes what it returns atomically, and resolves
+   * with `answer` when this instance's reader has applied it. `decide` may be called again, when another instance has fenced this one, and may see changes that
    * are only written together with its own. If it throws, nothing is written, and `write` rejects with its error.
    */
   write<T>(decide: () => Decision<T>): Promise<T>
@@ -47,14 +47,14 @@ export type BrokenListener = (offset: number, reason: string, key: SchemaKey | n
 
 /**
  * Changes the state as if these records were applied, the first at this offset, for decisions that are written together. The function that it returns
- * takes that back. Null, without any change, if it can't be taken back.
+ * rolls that back. Null, without any change, if it can't be rolled back.
  */
 export type Preview = (records: readonly NewRecord[], offset: number) => (() => void) | null
 
 /**
- * `apply` gets every record in order, also those of other instances; `broken` those that can't be read. `restarted` is called when the log is another one,
- * because its topic was deleted and created again, or has lost records that were applied, and when deletions may have been missed: the state forgets everything, and gets all records that are there
- * now. Without this function all calls fail from then on. Without `preview` each change is written on its own.
+ * `apply` gets every record in order, also those of other instances; `broken` those that can't be read. `restarted` is called if the topic was recreated or
+ * has lost applied records, and if tombstones may have been missed: the state is reset, and all records that exist now are
+ * replayed. Without this function all calls fail from then on. Without `preview` each change is written on its own.
  */
 export type OpenRegistryLog = (
   apply: (record: LoggedRecord) => void,

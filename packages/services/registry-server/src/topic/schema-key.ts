@@ -14,7 +14,7 @@ export function encodeKey(key: SchemaKey): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(key))
 }
 
-/** Takes the members in any order, as old releases wrote them. Throws an `Error` that says what is wrong. */
+/** Accepts the members in any order, as old releases wrote them. Throws an `Error` that says what is wrong. */
 export function decodeKey(bytes: Uint8Array): SchemaKey {
   const { keytype, subject = null, version, tenant = 'default', context } = membersOf(bytes)
   if (keytype === 'NOOP') return { keytype, ...(typeof context === 'string' && { context }), magic: 0 }
@@ -33,7 +33,7 @@ export function decodeKey(bytes: Uint8Array): SchemaKey {
   return { keytype: keytype as SubjectKeyType, subject, magic: 0 }
 }
 
-/** Null for bytes that are no key. */
+/** Null for an invalid key. */
 export function keyIn(bytes: Uint8Array): SchemaKey | null {
   try {
     return decodeKey(bytes)

@@ -1,10 +1,10 @@
 import { ErrorCode, MillraceError } from '@millrace/base'
 import { type Admin, type CallOptions, KafkaError, type TopicMetadata } from '@millrace/client'
 
-/** Where the log ends, and in which topic of this name. */
+/** The end of the log, and the ID of its topic. */
 export interface LogEnd {
   readonly topicId: string
-  /** The offset after the last record whose transaction has ended. */
+  /** The offset after the last record whose transaction has completed. */
   readonly offset: number
 }
 
@@ -15,7 +15,7 @@ export interface OpenedTopic {
 
 const DEFAULT_DELETE_RETENTION_MS = 86_400_000
 
-/** The topic with the schemas: it is created when it is missing, and checked, because records would be lost or in no order with other settings. */
+/** The topic with the schemas. It is created if it is missing, and validated, because other settings would lose records or their order. */
 export class SchemasTopic {
   readonly name: string
   private readonly admin: Admin
@@ -27,7 +27,7 @@ export class SchemasTopic {
     this.transactionalId = transactionalId
   }
 
-  /** The id of the topic: another topic with the same name has another one. */
+  /** The topic ID, which changes when the topic is recreated. */
   async id(limits: CallOptions): Promise<string> {
     return (await this.describe(limits)).topicId
   }
@@ -73,11 +73,11 @@ export class SchemasTopic {
   }
 
   /**
-   * As many as the topic with the state of transactions has, without which nothing can be written here: the cluster gives it as many as its settings
-   * say and its brokers allow, and waits for brokers that are only starting. Null, which is the default of the cluster, if this user may not see it.
+   * The replication factor of the transaction state topic, without which nothing can be written here: the cluster derives it from its settings and
+   * brokers, and waits for brokers that are still starting. Null, which means the cluster default, if this user is not authorized to see it.
    */
   private async replicas(limits: CallOptions): Promise<number | null> {
-    // Looking for the coordinator of the transactions creates that topic.
+    // Looking up the transaction coordinator creates that topic.
     await this.admin.transactions.describe([this.transactionalId], limits).catch(() => undefined)
     const state = await this.admin.describeTopic('__transaction_state', limits).catch(nullFor(UNSEEN))
     const replicas = state?.partitions[0]?.replicas.length
@@ -87,7 +87,7 @@ export class SchemasTopic {
     return Math.min(replicas, brokers.length)
   }
 
-  /** The usual ones if this user may not see them. */
+  /** The defaults if this user is not authorized to see them. */
   private async settings(limits: CallOptions): Promise<{ policy: string; deleteRetentionMs: number }> {
     const configs = await this.admin.topicConfigs(this.name, limits).catch(nullFor(UNSEEN))
     const valueOf = (wanted: string): string | null => configs?.find(({ name }) => name === wanted)?.value ?? null

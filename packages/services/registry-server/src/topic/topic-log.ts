@@ -11,7 +11,7 @@ export interface TopicLogOptions {
   readonly client: Client
   /** Default `_schemas`. */
   readonly topic?: string
-  /** Instances with the same topic must have the same group. Default `schema-registry`, as in the original. */
+  /** Instances with the same topic must have the same group. Default `schema-registry`, as in Confluent's registry. */
   readonly group?: string
   /** After this time without a new record `current` and `write` fail. Default 10 s. */
   readonly timeoutMs?: number
@@ -23,7 +23,7 @@ export interface TopicLogOptions {
 }
 
 const DEFAULT_TOPIC = '_schemas'
-/** Who writes when many others do waits for them so many times as long. The clients of registries wait for up to a minute. */
+/** The factor by which the timeout of a write grows under contention. Registry clients wait for up to a minute. */
 const MAX_WAITS = 5
 
 /** The log of a registry in a topic of the cluster. */
@@ -84,7 +84,7 @@ class TopicLog implements RegistryLog {
     })
   }
 
-  /** Resolves when the topic was read. If the cluster does not answer in time, the log goes on trying. Rejects if the topic can't be used. */
+  /** Resolves when the topic has been read. If the cluster does not respond in time, the log keeps retrying. Rejects if the topic can't be used. */
   async open(): Promise<void> {
     try {
       await this.inTime(async (signal) => {
@@ -104,7 +104,7 @@ class TopicLog implements RegistryLog {
 
   write<T>(decide: () => Decision<T>): Promise<T> {
     return this.inTime(async (signal) => {
-      // Most programs register schemas that are there already. What changes nothing needs no transaction, which would interrupt those of other instances.
+      // Most clients register schemas that already exist. A request that changes nothing needs no transaction, which would fence those of other instances.
       await this.reader.readToEnd(signal)
       const { records, answer } = decide()
       return records.length === 0 ? answer : this.writer.write(decide, signal)
@@ -139,9 +139,9 @@ class TopicLog implements RegistryLog {
 
   private timedOut(afterMs: number): MillraceError {
     const failure = this.reader.failure ?? this.writer.failure
-    const why = failure === null ? 'it did not answer' : failure.message
+    const why = failure === null ? 'it did not respond' : failure.message
     const what = `The schema registry could not use its topic ${this.topic} within ${afterMs} ms: ${why}.`
-    const fix = `Check that the brokers are running and that the topic has a leader: millrace topic describe ${this.topic}. If it was deleted, restore it, or restart the registry, which then begins with an empty one.`
+    const fix = `Check that the brokers are running and that the topic has a leader: millrace topic describe ${this.topic}. If it was deleted, restore it, or restart the registry, which then starts with an empty one.`
     return new MillraceError('TIMED_OUT', what, { retriable: true, fix, ...(failure !== null && { cause: failure }) })
   }
 }
@@ -149,7 +149,7 @@ class TopicLog implements RegistryLog {
 function refuseOther(topic = DEFAULT_TOPIC): never {
   throw new MillraceError(
     'STORE_DAMAGED',
-    `The topic ${topic} of the schema registry was deleted and created again, or has lost records.`,
+    `The topic ${topic} of the schema registry was deleted and recreated, or has lost records.`,
     { fix: 'Restart the registry, which then reads the topic as it is now.' },
   )
 }

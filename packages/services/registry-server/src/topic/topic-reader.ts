@@ -6,15 +6,15 @@ import type { BrokenListener, LoggedRecord } from './registry-log.ts'
 import { decodeKey, keyIn } from './schema-key.ts'
 import type { LogEnd, SchemasTopic } from './schemas-topic.ts'
 
-/** What a reader tells; see `OpenRegistryLog`. */
+/** The callbacks of a reader; see `OpenRegistryLog`. */
 export interface ReaderListener {
   readonly apply: (record: LoggedRecord) => void
   readonly broken: BrokenListener
-  /** Throws if the state can't begin anew. */
+  /** Throws if the state can't be reset. */
   readonly restarted: (cause: RestartCause) => void
 }
 
-/** `replaced`: the records that were applied are not those of the log any more. `compacted`: deletions may be gone that were not applied. */
+/** `replaced`: the applied records are no longer those of the log. `compacted`: tombstones may have been removed before they were applied. */
 export type RestartCause = 'replaced' | 'compacted'
 
 export interface ReaderParts {
@@ -25,18 +25,18 @@ export interface ReaderParts {
   readonly listener: ReaderListener
 }
 
-/** After a failure of reading. The client itself repeats what is temporary. */
+/** The backoff after a failed read. The client itself retries retriable errors. */
 const PAUSES = { first: 100, longest: 5_000 }
-/** After a failed question for the end of the log, while somebody waits for the answer. */
+/** The backoff after a failed request for the end offset, while a caller waits for it. */
 const SHORT_PAUSES = { first: 20, longest: 1_000 }
-/** When the position is looked at while somebody waits for it: the client passes the end of a transaction without telling. */
+/** How often the position is polled while a caller waits for it: the client skips transaction markers silently. */
 const LOOKS = { first: 5, longest: 200 }
-/** How often the end of the log is asked for again while somebody waits for it. An answer may come from a broker that has missed the latest changes. */
+/** How often the end offset is requested again while a caller waits for it. A response may come from a broker that has missed the latest changes. */
 const ASK_AGAIN_MS = 1_000
-/** Then the question is asked again, because its broker may have died. */
+/** After this timeout the request is retried, because its broker may have died. */
 const ANSWER_MS = 3_000
 
-/** Records that are applied before others have their turn. A node that opens a large registry must go on answering its cluster. */
+/** How many records are applied before yielding. A node that opens a large registry must keep responding to its cluster. */
 const MAX_AT_ONCE = 500
 
 /** Reads the topic as long as the registry runs, and passes its committed records on. */
@@ -54,11 +54,11 @@ export class TopicReader {
   private next = 0
   private isApplying = false
   private failures = 0
-  /** Why the topic is not read at present. */
+  /** Why the topic is currently not being read. */
   private lastError: Error | null = null
-  /** Why the last question for its end had no answer. */
+  /** Why the last request for the end offset failed. */
   private lastRefusal: Error | null = null
-  /** Resolves when the present question for the end of the log was answered. */
+  /** Resolves when the current request for the end offset has completed. */
   private question: Promise<unknown> = Promise.resolve()
   private nextQuestion: Promise<LogEnd> | null = null
   private readonly waiting = new Set<() => void>()
@@ -78,12 +78,12 @@ export class TopicReader {
     return this.hasReachedEnd && this.restartCause === null
   }
 
-  /** What keeps the log from being read at present. */
+  /** What currently prevents the log from being read. */
   get failure(): Error | null {
     return this.lastError ?? this.lastRefusal
   }
 
-  /** Begins to read, and does so until `close`. Resolves when the topic was found for the first time. Rejects if it can't be used. */
+  /** Reads until `close`. Resolves when the topic was found for the first time. Rejects if it can't be used. */
   async start(signal: AbortSignal): Promise<void> {
     this.reading = this.read()
     await this.until(() => this.topicId !== null, signal)
@@ -100,7 +100,7 @@ export class TopicReader {
   async readToEnd(signal: AbortSignal): Promise<void> {
     for (;;) {
       const end = await this.end(signal)
-      // The consumer learns of another topic only when a broker refuses its next request.
+      // The consumer detects a recreated topic only when a broker rejects its next request.
       if (this.topicId !== null && this.topicId !== end.topicId) this.consumer?.close()
       let isOutdated = false
       const timer = this.parts.clock.after(ASK_AGAIN_MS, () => (isOutdated = true))
@@ -114,8 +114,8 @@ export class TopicReader {
   }
 
   /**
-   * Resolves when the condition holds, which is looked at after each change of the position. Rejects with the reason of the signal, and if the topic
-   * can't be read as long as nobody changes something.
+   * Resolves when the condition holds, which is checked after each change of the position. Rejects with the reason of the signal, and if the topic
+   * can't be read until an operator intervenes.
    */
   async until(isTrue: () => boolean, signal: AbortSignal): Promise<void> {
     for (let looks = 0; !isTrue(); looks++) {
@@ -125,7 +125,7 @@ export class TopicReader {
     }
   }
 
-  /** Asks until there is an answer: elections of leaders take a moment. */
+  /** Retries until there is a response: leader elections take a moment. */
   private async end(signal: AbortSignal): Promise<LogEnd> {
     for (let failures = 0; ; failures++) {
       try {
@@ -141,7 +141,7 @@ export class TopicReader {
     }
   }
 
-  /** One question at a time. All who come during one share the next: its answer has everything that was written before they came. */
+  /** One request at a time. Callers that arrive during one share the next: its response covers everything that was written before they arrived. */
   private askEnd(): Promise<LogEnd> {
     this.nextQuestion ??= this.question.then(() => {
       this.nextQuestion = null
@@ -178,13 +178,13 @@ export class TopicReader {
         await this.follow()
       } catch (error) {
         if (signal.aborted) return
-        // Another topic has the name now, or an unclean election has lost records.
+        // The topic was recreated, or an unclean leader election has lost records.
         if (error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE) this.restartCause = 'replaced'
         else this.lastError = error as Error
         this.changed()
         await pauseAfter(clock, PAUSES, this.failures++, signal)
-        // Meanwhile a registry that has just started ends if its topic can't be used.
-        if (!signal.aborted) log?.warn({ topic: topic.name, error }, 'schemas cannot be read, trying again')
+        // Meanwhile a registry that has just started stops if its topic can't be used.
+        if (!signal.aborted) log?.warn({ topic: topic.name, error }, 'cannot read the schemas, retrying')
       }
     }
   }
@@ -192,13 +192,13 @@ export class TopicReader {
   private async open(): Promise<void> {
     const { listener, log, topic } = this.parts
     const limits = { signal: this.closing.signal }
-    // A topic that was deleted while the registry runs is not replaced by an empty one: ids of schemas would be given a second time.
+    // A topic that was deleted while the registry runs is not replaced by an empty one: schema ids would be reused.
     if (this.topicId === null) await topic.create(limits)
     const { topicId, deleteRetentionMs } = await topic.open(limits)
     const cause = this.topicId !== null && this.topicId !== topicId ? 'replaced' : this.restartCause
     if (cause !== null) {
       listener.restarted(cause)
-      log?.[cause === 'replaced' ? 'warn' : 'info']({ topic: topic.name, cause }, 'all schemas are read again')
+      log?.[cause === 'replaced' ? 'warn' : 'info']({ topic: topic.name, cause }, 'reloading all schemas')
       this.next = 0
       this.consumer = null
       this.hasReachedEnd = false
@@ -219,9 +219,9 @@ export class TopicReader {
     this.isApplying = false
     let isChecked = false
     for await (const records of consumer.batches()) {
-      // Stays set if this loop ends early: the position of the consumer has passed records then that were not applied.
+      // Stays set if this loop exits early: the position of the consumer has passed records then that were not applied.
       this.isApplying = true
-      // The topic may have been replaced before the consumer asked for it, which then reads the new one from the old place on.
+      // The topic may have been replaced before the consumer asked for it, which then reads the new one from the old offset.
       if (!isChecked && (await topic.id({ signal: this.closing.signal })) !== this.topicId) return
       isChecked = true
       for (const [at, record] of records.entries()) {
@@ -236,7 +236,7 @@ export class TopicReader {
     }
   }
 
-  /** A gap of more than the end of one transaction has aborted or compacted records. After a long absence, deletions may have been among them. */
+  /** A gap of more than one transaction marker has aborted or compacted records. After a long absence, tombstones may have been among them. */
   private mayPassTo(offset: number): boolean {
     if (this.absence.isLong && this.next > 0 && offset > this.next + 1) this.restartCause ??= 'compacted'
     return this.restartCause === null
@@ -257,7 +257,7 @@ export class TopicReader {
   }
 
   /**
-   * Takes over the position of the consumer. Only timers may call this: while promises are being settled, the position is ahead of the records that were
+   * Adopts the position of the consumer. Only timers may call this: while promises are being settled, the position is ahead of the records that were
    * applied.
    */
   private look(): void {
@@ -282,7 +282,7 @@ function readRecord({ offset, key, value }: ConsumedRecord): LoggedRecord {
     offset,
     keyBytes: detachedBytes(key),
     key: decodeKey(key),
-    // Karapace deletes with an empty value instead of none.
+    // Karapace deletes with an empty value instead of null.
     value: value === null || value.length === 0 ? null : JSON.parse(UTF8.decode(value)),
   }
 }

@@ -15,11 +15,11 @@ export interface WriterParts {
   readonly transactionTimeoutMs: number
 }
 
-/** Records that were sent in a transaction whose commit was asked for. */
+/** Records that were sent in a transaction whose commit was requested. */
 interface Written {
   readonly first: number
   readonly last: number
-  /** `lost`: the topic is another one now, or has lost them. */
+  /** `lost`: the topic was recreated, or has lost them. */
   state: 'unknown' | 'committed' | 'lost'
 }
 
@@ -29,35 +29,35 @@ interface Call {
   readonly signal: AbortSignal
   readonly settled: PromiseWithResolvers<unknown>
   turn: Turn | null
-  /** Whether it gets a transaction of its own, because one that it shared was refused. */
+  /** Whether it gets a transaction of its own, because one that it shared was rejected. */
   isAlone: boolean
 }
 
-/** Calls with one transaction. An attempt that was given up may still run, so it must not touch the state of the next turn. */
+/** Calls that share one transaction. An abandoned attempt may still run, so it must not touch the state of the next turn. */
 interface Turn {
   calls: Call[]
-  /** What each call comes to when the transaction is committed. */
+  /** The outcome of each call once the transaction is committed. */
   outcomes: readonly Outcome[]
   written: Written | null
-  /** Aborted when nobody waits for one of the calls any more. */
+  /** Aborted when one of the calls is abandoned. */
   readonly abandoned: AbortController
 }
 
-/** Calls that share a transaction. They are decided without a pause for other requests. */
+/** The maximum number of calls per transaction. They are decided without yielding to other requests. */
 const MAX_CALLS = 50
 
-/** How long an instance that was interrupted waits for a record of the other one, which may have died. Random, so that those who wait do not begin in step. */
+/** How long a fenced instance waits for a record of the other one, which may have died. With jitter, so that waiting instances do not retry together. */
 const PAUSES = { first: 200, longest: 2_000, spread: 2 }
 
 /**
- * Writes in transactions, under a transactional id that all instances share. To begin one ends those of the others, so that nothing is left open by an
- * instance that has died. That no decision is made on an old state follows from the offsets: the records must be directly behind the last one that was
- * applied when it was made, otherwise they are not committed. Calls that come during a transaction share the next one.
+ * Writes in transactions, under a transactional id that all instances share. Beginning one aborts those of the others, so that nothing is left open by an
+ * instance that has died. The offsets ensure that no decision rests on stale state: the records must directly follow the last one that was
+ * applied when it was made, otherwise they are not committed. Calls that arrive during a transaction share the next one.
  */
 export class TopicWriter {
   private readonly parts: WriterParts
   private producer: Producer | null = null
-  /** Whether another instance has written since this one, so that the epoch of the producer is outdated. */
+  /** Whether another instance has written since this one, so that the producer epoch is stale. */
   private isOutdated = false
   private waiting: Call[] = []
   private turn: Turn | null = null
@@ -127,7 +127,7 @@ export class TopicWriter {
     this.turn = null
   }
 
-  /** What one call wants to write must not keep the others from writing. */
+  /** The records of one call must not keep the others from writing. */
   private fail({ calls, abandoned }: Turn, error: unknown): void {
     if (abandoned.signal.aborted) return
     if (calls.length === 1) return calls[0]?.settled.reject(error)
@@ -135,7 +135,7 @@ export class TopicWriter {
     this.waiting.unshift(...calls)
   }
 
-  /** Resolves with false if another attempt may succeed, after a pause. */
+  /** Resolves with false if a retry may succeed, after a backoff. */
   private async tried(turn: Turn, failures: number): Promise<boolean> {
     const { signal } = turn.abandoned
     signal.throwIfAborted()
@@ -146,7 +146,7 @@ export class TopicWriter {
       return true
     } catch (error) {
       this.renew()
-      // After a commit was asked for, the next attempt finds out what has become of it, whatever the error was.
+      // After a commit was requested, the next attempt determines its outcome, whatever the error was.
       if (signal.aborted || !(turn.written !== null || isRetriable(error) || isFenced(error))) throw error
       this.lastError = isFenced(error) ? interrupted('other instances were writing') : (error as Error)
       await this.giveWay(failures, signal)
@@ -154,7 +154,7 @@ export class TopicWriter {
     }
   }
 
-  /** Takes in those who wait, but answers the first of them at once if they need no records: others may have written the same meanwhile. */
+  /** Admits the waiting calls, but completes the first ones at once if they need no records: others may have written the same in the meantime. */
   private join(turn: Turn): void {
     const calls = [...turn.calls, ...this.waiting].filter(isAwaited)
     while (calls[0] !== undefined && this.parts.reader.isWhole) {
@@ -168,7 +168,7 @@ export class TopicWriter {
     for (const call of turn.calls) call.turn = turn
   }
 
-  /** Who begins again at once interrupts the other instance, which does the same. */
+  /** An immediate retry would fence the other instance, which would do the same. */
   private async giveWay(failures: number, signal: AbortSignal): Promise<void> {
     const { clock, reader } = this.parts
     const { seen } = this
@@ -197,15 +197,15 @@ export class TopicWriter {
     await reader.readToEnd(turn.abandoned.signal)
     const { written } = turn
     if (written?.state === 'committed') return
-    // The producer of this transaction has ended the one before, but its end may not be in the log yet.
+    // The producer of this transaction has completed the previous one, but its marker may not be in the log yet.
     if (written?.state === 'unknown' && reader.position <= written.last)
-      throw interrupted('the transaction before has not ended')
+      throw interrupted('the previous transaction has not completed')
     turn.written = null
     const records = this.decide(turn)
     if (records.length > 0) turn.written = { ...(await this.send(transaction, records)), state: 'unknown' }
   }
 
-  /** Those behind a change that can't be previewed wait for the next transaction. */
+  /** Calls after a change that can't be previewed wait for the next transaction. */
   private decide(turn: Turn): readonly NewRecord[] {
     const { preview, reader } = this.parts
     turn.calls = turn.calls.filter(isAwaited)
@@ -229,11 +229,11 @@ export class TopicWriter {
     const sent = await transaction.sendAll(records.map((record) => ({ topic, partition: 0, ...encodeRecord(record) })))
     if (this.restarts !== restarts) throw interrupted('the topic was deleted')
     if (sent.some(({ offset }, at) => offset !== first + at))
-      throw interrupted('another program has written to the topic meanwhile')
+      throw interrupted('another client has written to the topic meanwhile')
     return { first, last: first + records.length - 1 }
   }
 
-  /** Ends the producer without waiting for it. The next one ends its transaction, or finds out that it was committed. */
+  /** Closes the producer without waiting for it. The next one aborts its transaction, or finds out that it was committed. */
   private renew(): void {
     void this.producer?.close({ timeoutMs: 0 })
     this.producer = null

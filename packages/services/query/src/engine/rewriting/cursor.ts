@@ -20,7 +20,7 @@ export class Cursor {
     return this.next.kind === 'end' || this.word() === ')' || this.word() === ';'
   }
 
-  /** The next keyword or sign, or a later one; empty for any other token. */
+  /** The next keyword or operator, or a later one; empty for any other token. */
   word(ahead = 0): string {
     const token = this.tokens[this.at + ahead]
     return token?.kind === 'name' || token?.kind === 'sign' ? token.text : ''
@@ -34,7 +34,7 @@ export class Cursor {
     return this.source.slice(at, end)
   }
 
-  /** Goes on if these keywords or signs come next. */
+  /** Consumes these keywords or operators if they come next. */
   takes(...words: readonly string[]): boolean {
     if (!words.every((word, ahead) => this.word(ahead) === word)) return false
     this.at += words.length
@@ -45,14 +45,14 @@ export class Cursor {
     if (!this.takes(word)) throw new Error(`"${word}" is expected at character ${this.next.at + 1}`)
   }
 
-  /** Reads things with commas between them. */
+  /** Reads a comma-separated list. */
   list<T>(read: () => T): readonly T[] {
     const all = [read()]
     while (this.takes(',')) all.push(read())
     return all
   }
 
-  /** What was taken from this token on, as it is written. */
+  /** What was consumed from this token on, as it is written. */
   since({ at }: Token): string {
     return this.source.slice(at, this.tokens[this.at - 1]?.end)
   }

@@ -29,7 +29,7 @@ export interface Surroundings {
   isIndexed(a: Term, b: Term): boolean
 }
 
-/** The operators of SQLite, from the one that binds least (https://sqlite.org/lang_expr.html). */
+/** The operators of SQLite, from the lowest precedence (https://sqlite.org/lang_expr.html). */
 const LEVELS = [
   'or',
   'and',
@@ -57,7 +57,7 @@ export class Expressions {
     this.around = around
   }
 
-  /** Ends before an operator that binds less than `least`. */
+  /** Stops before an operator with a lower precedence than `least`. */
   read(least = 0): Term {
     let term = this.operand()
     for (;;) {
@@ -88,7 +88,7 @@ export class Expressions {
     return { sql, isCollated }
   }
 
-  /** `=` and the operators that bind as much. */
+  /** `=` and the operators of the same precedence. */
   private test(left: Term): string {
     const { cursor } = this
     const right = (): Term => this.read(EQUALITY + 1)
@@ -116,7 +116,7 @@ export class Expressions {
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
     if (sign !== '!=' && this.around.isIndexed(a, b)) return `((${a.sql}) ${sign} (${b.sql}))`
     const sql = sign === 'is' ? same(a, b) : compared(a, sign, b)
-    // `is true` is no comparison.
+    // `is true` is not a comparison.
     const isKeyed = sign !== '!=' && this.around.isKeyed(a, b) && !/^(?:true|false)$/i.test(b.sql)
     return isKeyed ? `(${joinKeyOf(a)} ${sign} ${joinKeyOf(b)} and ${sql})` : sql
   }
@@ -143,7 +143,7 @@ export class Expressions {
     if (cursor.takes('case')) return { sql: this.choice() }
     if (cursor.takes('(')) return this.enclosed()
     if (kind !== 'sign') return this.named()
-    if (!/^[-+~]$/.test(word)) throw new Error(`"${word}" stands where a value is expected`)
+    if (!/^[-+~]$/.test(word)) throw new Error(`expected a value, found "${word}"`)
     cursor.take()
     if (word === '-' && cursor.next.kind === 'number') return numberTerm(`-${cursor.take()}`)
     return { sql: `${word} ${this.operand().sql}` }

@@ -4,7 +4,7 @@ import { pathIn } from '../../search/field-path.ts'
 import type { ShownNames } from '../messages.ts'
 import { onlyJson, type Term } from './terms.ts'
 
-/** Text, and maybe a collation, which SQLite takes for a part of the path. */
+/** Text, and maybe a collation, which SQLite treats as part of the path. */
 const WRITTEN = /^'((?:[^']|'')*)'( collate \S+)?$/
 const MAX_SPELLINGS = 64
 

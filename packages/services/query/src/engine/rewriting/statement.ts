@@ -1,4 +1,4 @@
-// SQLite compares text byte by byte, and Node lets nobody give it a collation. So a statement is read once more, and whatever compares, sorts or groups in it
+// SQLite compares text byte by byte, and Node has no API for custom collations. So a statement is parsed again, and whatever compares, sorts or groups in it
 // is handed to the functions of `functions.ts`. All else is copied, and the values stay as the records have them.
 import type { ShownNames } from '../messages.ts'
 import { Cursor } from './cursor.ts'
@@ -14,8 +14,8 @@ export interface Rewritten {
 }
 
 /**
- * Rewrites a statement that SQLite has accepted. An equality with one of the `indexed` columns stays, because without its index a join compares each record
- * with each. One with a `keyed` column can use an index and is exact. Throws for what it cannot read.
+ * Rewrites a statement that SQLite has accepted. An equality with one of the `indexed` columns stays, because without its index a join compares all pairs of
+ * records. One with a `keyed` column can use an index and is exact. Throws for what it cannot read.
  */
 export function rewritten(
   sql: string,
@@ -121,7 +121,7 @@ class Statement implements Surroundings {
     return `${start} ${items.map(({ sql }) => sql).join(', ')}`
   }
 
-  /** A column without a name is called as it was written, not as it is rewritten. */
+  /** An unnamed column is named after its original text, not the rewritten one. */
   private item(): { readonly sql: string; readonly item: Item } {
     const { cursor } = this
     if (cursor.takes('*')) return { sql: '*', item: null }
@@ -197,7 +197,7 @@ function keyOfItem(term: Term, item: Item | undefined): string {
   return item.term.isCollated === true || isRandom(item.term) ? term.sql : sortKeyOf(item.term)
 }
 
-/** The name of the column that a term stands for; null if no name tells it. */
+/** The name of the column that a term stands for; null if it has none. */
 function columnOfCompound(term: Term, { first }: Query): string | null {
   const items = first ?? []
   const item = /^\d+$/.test(term.literal ?? '')

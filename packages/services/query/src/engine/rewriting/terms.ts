@@ -1,11 +1,11 @@
-// What an expression that compares becomes. Each result is a call or stands in parentheses, so it fits wherever the expression stood.
+// Rewrites expressions that compare. Each result is a call or is parenthesized, so it can replace the expression anywhere.
 import type { Operator } from '../../comparing/comparison.ts'
 import { FUNCTIONS } from '../functions.ts'
 
 /** An expression, rewritten. */
 export interface Term {
   readonly sql: string
-  /** If it is only a column: its name in small letters. */
+  /** If it is only a column: its name in lower case. */
   readonly column?: string
   /** If it is only a literal: what is compared. A number that SQLite would round is text here. */
   readonly literal?: string
@@ -23,7 +23,7 @@ export interface Term {
 
 const LIST = '"the list"'
 
-/** Whether it has another value each time, so that it must not be written twice. */
+/** Whether it is non-deterministic, so that it must not be evaluated twice. */
 export function isRandom({ sql }: Term): boolean {
   return /\brandom(?:blob)?\(/.test(sql)
 }
@@ -67,7 +67,7 @@ export function joinKeyOf({ sql, literal }: Term): string {
   return `${FUNCTIONS.joinKey}(${literal ?? sql})`
 }
 
-/** A field that becomes text keeps all its digits, and a value is the text that people see. */
+/** A field that becomes text keeps all its digits, and a value is the displayed text. */
 export function asText({ sql, isField, column }: Term): string {
   return isField === true || column === 'value' ? `${FUNCTIONS.text}(${sql})` : sql
 }
@@ -82,7 +82,7 @@ function rowKeys({ sql, parts }: Term, width: number, keyOf: KeyOf = sortKeyOf):
   return `(with ${LIST}(${names.join()}) as (select * from ${sql}) select ${keys.join()} from ${LIST})`
 }
 
-/** So many values are compared one by one. SQLite looks the others up. */
+/** Up to this many values are compared one by one. SQLite looks the others up. */
 const MAX_COMPARED = 8
 
 export function inList(term: Term, list: readonly Term[]): string {
@@ -121,10 +121,10 @@ function rowInQuery(row: Term, width: number, query: string): string {
   return `(${among(sortKeyOf)} or ${among(joinKeyOf)} and (${others.join(' or ')}))`
 }
 
-/** Accepts JSON as RFC 8259 has it, and SQLite's binary form of it. */
+/** Accepts JSON as defined by RFC 8259, and SQLite's binary form of it. */
 const JSON_FORMS = 5
 
-/** SQLite ends a statement with an error when it looks for a field in text that is no JSON. One such record must not hide the others. */
+/** SQLite aborts a statement when it looks up a field in text that is not JSON. One such record must not hide the others. */
 export function onlyJson({ sql, literal, isJson }: Term): string {
   return literal !== undefined || isJson === true ? sql : `iif(json_valid(${sql}, ${JSON_FORMS}), ${sql}, null)`
 }
@@ -133,7 +133,7 @@ export interface Call {
   readonly name: string
   readonly isDistinct: boolean
   readonly values: readonly Term[]
-  /** What stands after the last argument, such as `order by` or the type of a cast. */
+  /** What follows the last argument, such as `order by` or the type of a cast. */
   readonly rest: string
   /** `filter` and `over`. */
   readonly clauses: string

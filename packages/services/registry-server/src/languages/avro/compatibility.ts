@@ -63,7 +63,7 @@ export function branchFor(
   return same !== undefined && reads(same) ? same : reader.branches.find(reads)
 }
 
-/** Any branch may have been written, so that the reader must know all of them. */
+/** Any branch may have been written, so the reader must know all of them. */
 function compareBranches(types: Comparison<AvroType>, reader: AvroType, writer: UnionType, path: string): Problems {
   const found = writer.branches.map((branch, index) =>
     types.problems(reader, branch, reader.type === 'union' ? `${path}/${index}` : path),

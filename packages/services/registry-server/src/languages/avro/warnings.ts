@@ -2,7 +2,7 @@ import { type AvroType, integerOf } from '@millrace/schema-model'
 import { Comparison, joined, NONE, type Problems } from '../comparison.ts'
 import { branchFor, problem, resolution, sourcesOf } from './compatibility.ts'
 
-/** Where the reader takes the same bytes for another value than the writer meant. Confluent's registry does not compare logical types. */
+/** Where the reader interprets the same bytes as a different value than the writer. Confluent's registry does not compare logical types. */
 export function avroWarnings(reader: AvroType, writer: AvroType): Problems {
   const types = resolution()
   const pairs: Comparison<AvroType> = new Comparison((reader, writer, path) => {
@@ -43,7 +43,7 @@ function compareDecimals(reader: Extras, writer: Extras, path: string): Problems
   const both = (name: string): readonly [number, number] => [numberOf(reader[name]), numberOf(writer[name])]
   const [scale, oldScale] = both('scale')
   if (!Object.is(scale, oldScale)) {
-    const what = `a decimal has scale ${scale} in the reader and ${oldScale} in the writer, so a program that takes the scale from its own schema reads values that are wrong by a factor of 1e${Math.abs(scale - oldScale)}`
+    const what = `a decimal has scale ${scale} in the reader and ${oldScale} in the writer, so a client that takes the scale from its own schema reads values that are wrong by a factor of 1e${Math.abs(scale - oldScale)}`
     return [problem('DECIMAL_SCALE_CHANGED', path, what)]
   }
   const [precision, oldPrecision] = both('precision')

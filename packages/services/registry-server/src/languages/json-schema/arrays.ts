@@ -6,7 +6,7 @@ import { type Arrays, type Part, resolved } from './parts.ts'
 export function compareArrays(parts: Parts, reader: Arrays, writer: Arrays, path: string): Problems {
   const found = [compareLimits(reader.limits, writer.limits, path)]
   if (reader.unique && !writer.unique)
-    found.push([problem('UNIQUE_ITEMS_ADDED', `${path}/uniqueItems`, 'the reader refuses arrays with equal elements')])
+    found.push([problem('UNIQUE_ITEMS_ADDED', `${path}/uniqueItems`, 'the reader rejects arrays with duplicate elements')])
   const count = Math.max(reader.first.length, writer.first.length)
   parts.step(count)
   for (let at = 0; at < count; at++) found.push(compareElement(parts, reader, writer, at, `${path}/items/${at}`))
@@ -14,7 +14,7 @@ export function compareArrays(parts: Parts, reader: Arrays, writer: Arrays, path
   return joined(...found)
 }
 
-/** An element that only one of both describes is compared with what the other one says about all further elements. */
+/** An element that only one schema describes is compared with the other schema's rule for additional elements. */
 function compareElement(parts: Parts, reader: Arrays, writer: Arrays, at: number, path: string): Problems {
   const now = reader.first[at]
   const before = writer.first[at]
@@ -25,13 +25,13 @@ function compareElement(parts: Parts, reader: Arrays, writer: Arrays, at: number
   const model = modelOf(isAdded ? writer.others : reader.others)
   const what = isAdded
     ? 'the reader describes an element that may be anything else for the writer'
-    : "the reader's schema for further elements does not allow this one of the writer"
+    : "the reader's schema for additional elements does not allow this one of the writer"
   return joined(model.endsWith('PARTIALLY_OPEN') ? found : NONE, [
     problem(`ITEM_${isAdded ? 'ADDED' : 'REMOVED'}_${preposition(isAdded, model)}${model}_CONTENT_MODEL`, path, what),
   ])
 }
 
-/** `OPEN`: anything may follow; `CLOSED`: nothing; `PARTIALLY_OPEN`: what fits a schema. */
+/** `OPEN`: anything may follow; `CLOSED`: nothing; `PARTIALLY_OPEN`: what matches a schema. */
 export function modelOf(others: Part): string {
   const { kind } = resolved(others)
   return kind === 'anything' ? 'OPEN' : kind === 'nothing' ? 'CLOSED' : 'PARTIALLY_OPEN'
@@ -47,7 +47,7 @@ function compareOthers(parts: Parts, reader: Arrays, writer: Arrays, path: strin
   const [now, before] = [modelOf(reader.others), modelOf(writer.others)]
   if (now === 'PARTIALLY_OPEN' && before === 'PARTIALLY_OPEN') return compare(parts, reader.others, writer.others, at)
   if (now === 'OPEN' || before === 'CLOSED') return NONE
-  const what = 'the reader does not allow all further elements that the writer allows'
+  const what = 'the reader does not allow all additional elements that the writer allows'
   if (reader.keyword === 'items') return [problem('SCHEMA_ADDED', at, what)]
   return [problem(now === 'CLOSED' ? 'ADDITIONAL_ITEMS_REMOVED' : 'ADDITIONAL_ITEMS_NARROWED', at, what)]
 }

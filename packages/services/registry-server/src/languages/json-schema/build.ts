@@ -19,7 +19,7 @@ const OF_TEXT = ['minLength', 'maxLength']
 const OF_NUMBERS = ['minimum', 'maximum', 'exclusiveMinimum', 'exclusiveMaximum']
 const OF_OBJECTS = ['minProperties', 'maxProperties']
 const OF_ARRAYS = ['minItems', 'maxItems']
-/** The keywords that tell what a schema without `type` describes. */
+/** The keywords that imply the type of a schema without `type`. */
 const SIGNS = {
   string: [...OF_TEXT, 'pattern'],
   number: [...OF_NUMBERS, 'multipleOf'],
@@ -46,12 +46,12 @@ const UNCOMPARED = {
   format: { schemas: [], values: ['format'] },
 } as const
 
-/** Who reads a schema. Confluent's registry overlooks some of what a validator demands, and takes a schema without `type` for one with it. Some validators know all keywords, others only those of the draft that a schema names. */
+/** Who interprets a schema. Confluent's registry ignores some constraints, and infers a missing `type`. Some validators apply all keywords, others only those of the schema's draft. */
 export type Reading = 'registry' | 'validator' | 'validator of its draft'
 
 /**
- * Turns JSON into parts. It refuses only what it can't understand. Unknown keywords are ignored, and so are limits and patterns whose value has the wrong type,
- * but these still tell the type of a schema without `type`.
+ * Turns JSON into parts. It rejects only what it can't understand. Unknown keywords are ignored, and so are limits and patterns whose value has the wrong type,
+ * but these still imply the type of a schema without `type`.
  */
 export class PartBuilder {
   private readonly documents: Documents
@@ -110,7 +110,7 @@ export class PartBuilder {
         return signs.map(([type]) => this.ofType(type, schema, place))
       return [{ kind: 'anyOf', parts: TYPES.map((one) => this.ofType(one, schema, place)) }]
     }
-    // A keyword of OpenAPI, which ajv knows.
+    // A keyword of OpenAPI, which ajv supports.
     const types = this.isExact && schema['nullable'] === true ? [type, 'null'].flat() : type
     if (!Array.isArray(types)) return [this.ofType(types, schema, place)]
     return [{ kind: 'anyOf', parts: Array.from(new Set(types), (one) => this.ofType(one, schema, place)) }]
@@ -169,7 +169,7 @@ export class PartBuilder {
           parts,
         )
       })
-    // What these demand depends on all other keywords, and on the schemas that those refer to.
+    // What these require depends on all other keywords, and on the schemas that those refer to.
     const open = UNEVALUATED.filter((keyword) => keyword in schema && unevaluated(schema, keyword) === undefined)
     const beside = (): readonly Part[] => [
       ...this.references(schema, place),
@@ -254,7 +254,7 @@ function unevaluated(schema: Json, keyword: string): unknown {
   return BESIDE.some((other) => other in schema) ? undefined : schema[keyword]
 }
 
-/** Builds everything that a schema uses, so that mistakes in schemas that it refers to are found as well. */
+/** Builds everything that a schema uses, so that errors in referenced schemas are found as well. */
 export function checkReferences(root: Part): void {
   const seen = new Set<Part>()
   const open = [root]
@@ -306,7 +306,7 @@ function isLimit(entry: readonly [string, unknown]): entry is [string, number | 
 
 function list(schema: Json, keyword: string): readonly unknown[] {
   const value = schema[keyword]
-  if (!Array.isArray(value)) throw new InvalidSchema(`"${keyword}" of a JSON schema must be a list`)
+  if (!Array.isArray(value)) throw new InvalidSchema(`"${keyword}" of a JSON schema must be an array`)
   return value
 }
 
@@ -321,7 +321,7 @@ function textsOf(value: unknown, keyword: string): readonly string[] {
   // Drafts before 4 had a flag at the property itself.
   if (typeof value === 'boolean') return []
   if (!Array.isArray(value) || !value.every((one) => typeof one === 'string'))
-    throw new InvalidSchema(`"${keyword}" of a JSON schema must be a list of names`)
+    throw new InvalidSchema(`"${keyword}" of a JSON schema must be an array of names`)
   return value
 }
 

@@ -25,7 +25,7 @@ function compareWriterParts(parts: Parts, reader: Part, writer: Combination, pat
   const found = writer.parts.map((part) => compare(parts, reader, part, path))
   if (writer.kind !== 'allOf') return joined(...found)
   if (found.some((problems) => problems.length === 0)) return NONE
-  // The problems with a part of the same kind tell what has changed.
+  // The problems with a part of the same kind show what has changed.
   return found[writer.parts.findIndex((part) => resolved(part).kind === reader.kind)] ?? joined(...found)
 }
 
@@ -43,7 +43,7 @@ function compareAll(parts: Parts, reader: Combination, writer: Part, path: strin
   if (problems.length === 0 || !isCombination(writer)) return problems
   if (problems.every(({ type }) => type === 'CONDITION_CHANGED')) return problems
   if (!isWider(reader, writer)) return [otherKind(reader, writer, path)]
-  const what = 'the reader demands something that the writer does not'
+  const what = 'the reader requires something that the writer does not'
   return [problem(countOf(reader) > countOf(writer) ? 'PRODUCT_TYPE_EXTENDED' : CHANGED, path, what)]
 }
 
@@ -67,9 +67,9 @@ function compareSums(parts: Parts, reader: Combination, writer: Combination, pat
 /** What a writer allows: values of any of these schemas. */
 interface Values {
   readonly branches: readonly Part[]
-  /** No value fits two of them. */
+  /** No value matches two of them. */
   readonly isExclusive?: boolean
-  /** All values fit this schema, too. */
+  /** All values match this schema, too. */
   readonly within?: Part
 }
 
@@ -85,7 +85,7 @@ function compareBranches(parts: Parts, reader: Combination, values: Values, path
   /** For each branch the number of the reader's schema that allows it. */
   const readers: number[] = []
   for (const branch of branches) {
-    // Most versions have their schemas in the same order, so that the search goes on where the last one ended. There can be hundreds.
+    // Most versions have their schemas in the same order, so the search resumes where the last one stopped. There can be hundreds.
     const next = (readers.at(-1) ?? -1) + 1
     const step = read.findIndex((_, offset) => allows(read[(next + offset) % read.length] as Part, branch))
     if (step < 0) return null
@@ -94,14 +94,14 @@ function compareBranches(parts: Parts, reader: Combination, values: Values, path
   if (reader.kind !== 'oneOf') return NONE
   const overlapping = read.findIndex((one, at) => {
     const own = branches[readers.indexOf(at)]
-    // It allows no more than before, when the values of the other branches did not fit it.
+    // It allows no more than before, when the values of the other branches did not match it.
     if (isExclusive && own !== undefined && allows(own, one)) return false
     if (within !== undefined && areDisjoint(parts, within, one)) return false
     return branches.some((branch, index) => readers[index] !== at && !areDisjoint(parts, branch, one))
   })
   if (overlapping < 0) return NONE
   const what =
-    'values of the writer may fit this schema and another one, which oneOf refuses: use anyOf, or tell them apart by a required property with a const'
+    'values of the writer may match this schema and another one, which oneOf rejects: use anyOf, or distinguish them by a required property with a const'
   return [problem('ONE_OF_OVERLAPS', `${path}/oneOf/${overlapping}`, what)]
 }
 

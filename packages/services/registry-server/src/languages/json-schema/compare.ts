@@ -4,7 +4,7 @@ import { type Part, resolved } from './parts.ts'
 
 export type Parts = Comparison<Part>
 
-/** Why values that fit `writer` may not fit `reader`. */
+/** Why values that match `writer` may not match `reader`. */
 export function compare(parts: Parts, reader: Part, writer: Part, path: string): Problems {
   return parts.problems(resolved(reader), resolved(writer), path)
 }

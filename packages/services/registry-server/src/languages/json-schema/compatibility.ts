@@ -7,8 +7,8 @@ import { compareObjects } from './objects.ts'
 import { type Condition, type Enumeration, isCombination, type Limits, NAMES, type Part } from './parts.ts'
 
 /**
- * Why values that fit `writer` may not fit `reader`, by the rules of Confluent's registry. They are stricter than it seems at first: an object may have any
- * further property unless its schema says otherwise, so that a new property may already be in use for something else.
+ * Why values that match `writer` may not match `reader`, by the rules of Confluent's registry. They are stricter than they seem: an object may have any
+ * additional property unless its schema forbids it, so a new property may already be in use for something else.
  */
 export function jsonProblems(reader: Part, writer: Part): Problems {
   const parts: Parts = new Comparison((reader, writer, path) => compareParts(parts, reader, writer, path))
@@ -31,9 +31,9 @@ function comparePlain(parts: Parts, reader: Part, writer: Part, path: string): P
   if (reader.kind === 'arrays' && writer.kind === 'arrays') return compareArrays(parts, reader, writer, path)
   if (reader.kind === 'enumeration' && writer.kind === 'enumeration') return compareValues(parts, reader, writer, path)
   if (reader.kind === 'not' && writer.kind === 'not') {
-    // What the reader refuses must have been refused by the writer, too.
+    // What the reader rejects must have been rejected by the writer, too.
     if (compare(parts, writer.part, reader.part, `${path}/not`).length === 0) return NONE
-    return [problem('NOT_TYPE_EXTENDED', `${path}/not`, 'the reader refuses values that the writer allows')]
+    return [problem('NOT_TYPE_EXTENDED', `${path}/not`, 'the reader rejects values that the writer allows')]
   }
   if (reader.kind === writer.kind) return NONE
   return [
@@ -51,7 +51,7 @@ function compareCondition(parts: Parts, { keyword, text, schemas }: Condition, w
     problem(
       'CONDITION_CHANGED',
       at,
-      `the reader has a new or changed "${keyword}", which may refuse values of the writer`,
+      `the reader has a new or changed "${keyword}", which may reject values of the writer`,
     ),
   ]
 }
@@ -62,7 +62,7 @@ function allFit(parts: Parts, { values }: Enumeration, part: Part): boolean {
   return true
 }
 
-/** Whether the part surely allows this value. */
+/** Whether the part certainly allows this value. */
 function fits(parts: Parts, value: unknown, part: Part): boolean {
   parts.lookUp(1)
   const isWithout = (limits: Limits): boolean => Object.keys(limits).length === 0

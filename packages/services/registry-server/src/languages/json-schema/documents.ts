@@ -1,7 +1,7 @@
 import { allReferences, parseExactJson } from '@millrace/schema-model'
 import { InvalidSchema, type ResolvedReference } from '../parsed-schema.ts'
 
-/** A place in one of the documents. */
+/** A location in one of the documents. */
 export interface Place {
   readonly schema: unknown
   readonly document: Document
@@ -37,11 +37,11 @@ export class Documents {
     this.byName.set(withoutFragment(main.uri), main)
   }
 
-  /** What a `$ref` means; null for a schema that was not given, such as one on the web. */
+  /** Resolves a `$ref`; null for a schema that was not provided, such as a remote one. */
   find(reference: string, from: Place): Place | null {
     const [file = '', fragment = ''] = reference.split('#', 2)
     const uri = withoutFragment(absolute(file, from.base))
-    // A part with an `$id` counts as a schema of its own, but some refer to the whole from inside of it.
+    // A part with an `$id` is a schema of its own, but some refer to the whole document from inside it.
     const inside = namedIn(from.document).get(uri)
     const document = file === '' ? from.document : (this.byName.get(uri) ?? this.byName.get(file))
     const outside = document === undefined ? null : { schema: document.root, document, base: document.uri }
@@ -65,7 +65,7 @@ export function idOf(schema: unknown): string | null {
   return typeof $id === 'string' ? $id : typeof id === 'string' ? id : null
 }
 
-/** References are resolved against the URI around them, which takes long if that is very long. */
+/** References are resolved against the enclosing URI, which is slow if that is very long. */
 const MAX_IN_URI = 4000
 
 export function absolute(reference: string, base: string): string {

@@ -6,7 +6,7 @@ export function compareText(reader: Text, writer: Text, path: string): Problems 
   const limits = compareLimits(reader.limits, writer.limits, path)
   if (reader.pattern === null || reader.pattern === writer.pattern) return limits
   const type = writer.pattern === null ? 'PATTERN_ADDED' : 'PATTERN_CHANGED'
-  return joined(limits, [problem(type, `${path}/pattern`, `the reader demands the pattern ${reader.pattern}`)])
+  return joined(limits, [problem(type, `${path}/pattern`, `the reader requires the pattern ${reader.pattern}`)])
 }
 
 export function compareNumbers(reader: Numbers, writer: Numbers, path: string): Problems {
@@ -15,7 +15,7 @@ export function compareNumbers(reader: Numbers, writer: Numbers, path: string): 
     compareMultiples(reader, writer, `${path}/multipleOf`),
   ]
   if (reader.whole && !writer.whole)
-    found.push([problem('TYPE_NARROWED', path, 'the reader expects whole numbers, the writer has any')])
+    found.push([problem('TYPE_NARROWED', path, 'the reader expects integers, the writer allows any number')])
   return joined(...found)
 }
 
@@ -42,7 +42,7 @@ export function compareLimits(reader: Limits, writer: Limits, path: string): Pro
     if (before !== undefined && (isLeast ? now <= before : now >= before)) return []
     const change = before === undefined ? 'ADDED' : isLeast ? 'INCREASED' : 'DECREASED'
     const type = `${keyword.replaceAll(/[A-Z]/g, '_$&').toUpperCase()}_${change}`
-    const what = `the reader demands ${keyword} ${now}, the writer ${before === undefined ? 'has no such limit' : before}`
+    const what = `the reader requires ${keyword} ${now}, the writer ${before === undefined ? 'has no such limit' : before}`
     return [problem(type, `${path}/${keyword}`, what)]
   })
 }

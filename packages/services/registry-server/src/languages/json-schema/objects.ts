@@ -28,7 +28,7 @@ function compareRequired(parts: Parts, reader: Objects, writer: Objects, name: s
   if (writer.required.has(name) || reader.defaulted.has(name)) return NONE
   const isNew = !writer.properties.has(name)
   if (isNew && !reader.properties.has(name) && !reader.requiresUndescribed) return NONE
-  const what = `the reader demands the property ${name}, which the writer ${isNew ? 'does not know' : 'may leave out'}`
+  const what = `the reader requires the property ${name}, which the writer ${isNew ? 'does not know' : 'may leave out'}`
   return isNew && modelOf(othersFor(parts, writer, name)) !== 'OPEN'
     ? [problem('REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL', `${path}/properties/${name}`, what)]
     : [problem('REQUIRED_ATTRIBUTE_ADDED', `${path}/required/${name}`, what)]
@@ -57,13 +57,13 @@ function removedProperty(parts: Parts, reader: Objects, writer: Objects, name: s
   ])
 }
 
-/** What a schema says about a property that it does not name. */
+/** The schema that applies to a property that is not listed. */
 function othersFor(parts: Parts, { patterns, others }: Objects, name: string): Part {
   for (const [pattern, part] of patterns) if (matches(parts, pattern, name) === true) return part
   return others
 }
 
-/** The schemas that the value of a property surely fits. */
+/** The schemas that the value of a property certainly matches. */
 export function schemasOf(parts: Parts, { properties, patterns, others }: Objects, name: string): readonly Part[] {
   const own = properties.get(name)
   if (own !== undefined) return [own]
@@ -71,7 +71,7 @@ export function schemasOf(parts: Parts, { properties, patterns, others }: Object
   return verdicts.every((one) => one === false) ? [others] : [...patterns.values()].filter((_, at) => verdicts[at])
 }
 
-/** The highest length of a pattern in characters, and its highest `patternCost`. */
+/** The maximum length of a pattern in characters, and its maximum `patternCost`. */
 const MAX_PATTERN = 2000
 /** For each unit of a pattern's cost. */
 const STEPS_TO_COMPILE = 5
@@ -89,7 +89,7 @@ function matches(parts: Parts, pattern: string, name: string): boolean | null {
   }
 }
 
-/** What only one of both says about properties with such a name is compared with what the other one says about all further properties. */
+/** A pattern that only one schema has is compared with the other schema's rule for additional properties. */
 function comparePatterns(parts: Parts, reader: Objects, writer: Objects, path: string): Problems {
   const patterns = new Set([...reader.patterns.keys(), ...writer.patterns.keys()])
   const found = Array.from(patterns, (pattern) => {
@@ -109,7 +109,7 @@ function describedWithin(parts: Parts, { properties, patterns }: Objects, patter
   return [...named, ...others].map(([, part]) => part)
 }
 
-/** Whether surely no text matches both patterns, because they demand different beginnings. */
+/** Whether no string can match both patterns, because they require different prefixes. */
 export function haveNoCommonText(some: string, other: string): boolean {
   const beginning = (pattern: string): string =>
     pattern.includes('|') ? '' : (/^\^((?:[\w:/@-](?![?*{]))*)/.exec(pattern.slice(0, MAX_PATTERN))?.[1] ?? '')
@@ -122,7 +122,7 @@ function compareOthers(parts: Parts, reader: Objects, writer: Objects, path: str
   const [now, before] = [resolved(reader.others).kind, resolved(writer.others).kind]
   if (now === 'anything' || before === 'nothing') return NONE
   if (now !== 'nothing' && before !== 'anything') return compare(parts, reader.others, writer.others, at)
-  const what = 'the reader does not allow all further properties that the writer allows'
+  const what = 'the reader does not allow all additional properties that the writer allows'
   return [problem(now === 'nothing' ? 'ADDITIONAL_PROPERTIES_REMOVED' : 'ADDITIONAL_PROPERTIES_NARROWED', at, what)]
 }
 
@@ -135,7 +135,7 @@ function compareDependencies(parts: Parts, reader: Objects, writer: Objects, pat
     if (added.length === 0) continue
     const isExtended = before !== undefined && [...before].every((one) => needed.has(one))
     const type = before === undefined ? 'ADDED' : isExtended ? 'EXTENDED' : 'CHANGED'
-    const what = `with the property ${name} the reader also demands ${added.slice(0, 10).join(', ')}`
+    const what = `with the property ${name} the reader also requires ${added.slice(0, 10).join(', ')}`
     found.push([problem(`DEPENDENCY_ARRAY_${type}`, `${path}/dependencies/${name}`, what)])
   }
   for (const [name, part] of reader.dependents) {

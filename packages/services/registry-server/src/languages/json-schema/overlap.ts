@@ -2,10 +2,10 @@ import { compare, type Parts } from './compare.ts'
 import { haveNoCommonText, schemasOf } from './objects.ts'
 import { isCombination, type Limits, type Objects, type Part, resolved } from './parts.ts'
 
-/** What tells schemas apart is near their top, and they may contain themselves. */
+/** What distinguishes schemas is near their root, and they may be recursive. */
 const MAX_DEPTH = 12
 
-/** Whether surely no value fits both. Schemas that the registry does not have are not compared. */
+/** Whether certainly no value matches both. Schemas that the registry does not have are not compared. */
 export function areDisjoint(parts: Parts, some: Part, other: Part, depth = 0): boolean {
   parts.lookUp(1)
   const [a, b] = [resolved(some), resolved(other)]
@@ -29,7 +29,7 @@ export function areDisjoint(parts: Parts, some: Part, other: Part, depth = 0): b
   return arePlainDisjoint(parts, a, b)
 }
 
-/** A property that one of both demands, and of which no value fits both. */
+/** A property that either schema requires, and of which no value matches both. */
 function differInProperty(
   parts: Parts,
   [a, b]: readonly [Objects, Objects],

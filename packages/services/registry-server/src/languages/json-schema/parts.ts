@@ -1,5 +1,5 @@
 /**
- * A JSON schema as the comparison sees it: one part for each thing that it demands. `{ "type": "string", "enum": […] }` is text and an enumeration, joined by
+ * A JSON schema as the comparison sees it: one part per constraint. `{ "type": "string", "enum": […] }` is a string and an enumeration, joined by
  * `allOf`, and a list of types is an `anyOf`.
  */
 export type Part =
@@ -21,7 +21,7 @@ interface Anything {
   readonly kind: 'anything'
 }
 
-/** `false`: no value fits. */
+/** `false`: no value matches. */
 interface Nothing {
   readonly kind: 'nothing'
 }
@@ -55,14 +55,14 @@ export interface Objects {
   readonly required: ReadonlySet<string>
   /** The required properties that a writer may leave out: for Confluent's registry those with a default. */
   readonly defaulted: ReadonlySet<string>
-  /** Whether a required property counts that neither schema describes. For Confluent's registry it does not. */
+  /** Whether a required property that neither schema describes is compared. Confluent's registry ignores it. */
   readonly requiresUndescribed: boolean
   readonly patterns: ReadonlyMap<string, Part>
   /** What all other properties must be. */
   readonly others: Part
   /** By the name of a property: the other properties that an object with it must have. */
   readonly needs: ReadonlyMap<string, ReadonlySet<string>>
-  /** By the name of a property: the schema that an object with it must also fit. */
+  /** By the name of a property: the schema that an object with it must also match. */
   readonly dependents: ReadonlyMap<string, Part>
 }
 
@@ -95,7 +95,7 @@ export interface Combination {
   readonly parts: readonly Part[]
 }
 
-/** A keyword such as `if` or `format`, of which it is only known that it demands the same if its text and its schemas are the same. */
+/** A keyword such as `if` or `format`, which is only known to be equivalent if its text and its schemas are the same. */
 export interface Condition {
   readonly kind: 'condition'
   readonly keyword: string
@@ -105,11 +105,11 @@ export interface Condition {
 
 export interface Reference {
   readonly kind: 'reference'
-  /** Found when it is asked for, because schemas may contain themselves. */
+  /** Resolved lazily, because schemas may be recursive. */
   readonly target: () => Part
 }
 
-/** A reference to a schema that the registry does not have, such as one on the web. */
+/** A reference to a schema that the registry does not have, such as a remote one. */
 interface Elsewhere {
   readonly kind: 'elsewhere'
 }
@@ -131,7 +131,7 @@ export const NAMES: Readonly<Record<Part['kind'], string>> = {
   oneOf: 'one of several schemas',
   condition: 'what depends on a condition',
   reference: 'a reference',
-  elsewhere: 'a schema from elsewhere',
+  elsewhere: 'a remote schema',
 }
 
 export function isCombination(part: Part): part is Combination {
@@ -146,7 +146,7 @@ const MAX_REFERENCES_TO_REFERENCES = 100
 export function resolved(part: Part): Part {
   let found = part
   for (let count = 0; found.kind === 'reference'; count++) {
-    // References that only lead to each other demand nothing.
+    // A cycle of references imposes no constraint.
     if (count > MAX_REFERENCES_TO_REFERENCES) return ANYTHING
     found = found.target()
   }

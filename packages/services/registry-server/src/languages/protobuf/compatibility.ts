@@ -82,7 +82,7 @@ function compareMessages(messages: Messages, reader: Declared, writer: Declared,
   return joined(...found, compareOneofs(reader.type, writer.type, path))
 }
 
-/** At most one field of a oneof can be set. The last one that was written counts, and the others are lost. */
+/** At most one field of a oneof can be set. The last one that was written wins, and the others are lost. */
 function compareOneofs(reader: Message, writer: Message, path: string): Problems {
   const found: Incompatibility[] = []
   const oneofOf = new Map(writer.oneofs.flatMap(({ name, fields }) => fields.map(({ number }) => [number, name])))
@@ -105,7 +105,7 @@ function removedFromOneofs(reader: Message, writer: Message, path: string): Prob
   const inOneofs = numbersOf(reader.oneofs.flatMap(({ fields }) => fields))
   const all = numbersOf(fieldsOf(reader))
   return writer.oneofs.flatMap(({ name, fields }) => {
-    // Without any of its fields in a oneof it was removed as a whole, which the reader's program knows.
+    // Without any of its fields in a oneof it was removed as a whole, which the reading application knows.
     const isThere = same.has(name) || fields.some(({ number }) => inOneofs.has(number))
     const known = same.get(name) ?? all
     const missing = isThere ? fields.filter(({ number }) => !known.has(number)) : []
@@ -138,10 +138,10 @@ function compareFields(messages: Messages, reader: Place, writer: Place, path: s
   const types = joined(
     ...now.types.map((type, at) => compareTypes(messages, type, before.types[at] ?? type, name, path)),
   )
-  // A list of numbers is written in another way than a single one.
+  // A repeated numeric field is encoded differently from a single one.
   const isNumeric = now.kind === 'scalar' && !['string', 'bytes'].includes(now.text)
   if (!isNumeric || (reader[1].label === 'repeated') === (writer[1].label === 'repeated')) return types
-  const what = `the field ${name} is a list for only one of reader and writer`
+  const what = `the field ${name} is repeated for only one of reader and writer`
   return joined(types, [problem('FIELD_NUMERIC_LABEL_CHANGED', path, what)])
 }
 
@@ -182,7 +182,7 @@ function compareTypes(
     problem('FIELD_NAMED_TYPE_CHANGED', path, `the field ${field} ${what}`)
   if (typeof reader === 'string' || typeof writer === 'string')
     return [changed('has another type for the reader than for the writer')]
-  // Packages of other files may differ.
+  // The packages of other files may differ.
   if (reader.name !== writer.name)
     return [changed(`is a ${reader.name} for the reader and a ${writer.name} for the writer`)]
   if (!reader.isImported && !writer.isImported) return NONE

@@ -33,7 +33,7 @@ function set(message: Record<string, unknown>, type: Type, path: readonly string
   }
   const values = (value.kind === 'list' ? value.values : [value]).map((one) => valueOf(field, one))
   const fitting = values.filter((one) => one !== undefined)
-  // An option for a list may be given several times.
+  // A repeated option may be set several times.
   if (field.repeated) for (const one of fitting) ((message[name] ??= []) as unknown[]).push(one)
   else if (fitting.length > 0) message[name] = fitting.at(-1)
 }

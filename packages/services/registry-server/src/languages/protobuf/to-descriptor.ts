@@ -72,7 +72,7 @@ class Compiler {
     const scope = join(around, message.name)
     const fields = this.placed(message)
     const nestedType = fields.flatMap(({ field }) => this.declaredBy(field, scope))
-    // Records name a message by its index, so that it must stand where the producer's file has it.
+    // Records name a message by its index, so it must be where the producer's file has it.
     for (const one of messages(message))
       nestedType.splice(notedIndex(one) ?? nestedType.length, 0, this.message(one, scope))
     return {
@@ -134,7 +134,7 @@ class Compiler {
     if (isScalar(type)) return { type: `TYPE_${type.toUpperCase()}` }
     if (group !== null) return { type: 'TYPE_GROUP', typeName: `.${join(scope, type)}` }
     const found = this.schema.resolve(type, scope)
-    // Whether an unknown type is a message or an enum can't be told.
+    // It cannot be determined whether an unknown type is a message or an enum.
     if (found === null) return { typeName: type }
     return { type: found.type.kind === 'enum' ? 'TYPE_ENUM' : 'TYPE_MESSAGE', typeName: `.${found.fullName}` }
   }

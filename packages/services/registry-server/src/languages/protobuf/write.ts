@@ -14,7 +14,7 @@ import {
   withoutIndexes,
 } from '@millrace/schema-model'
 
-/** Spaces before the lines of a file: twice what the largest record can have. */
+/** The maximum total indentation of a file: twice the size of the largest record. */
 const MAX_INDENTATION = 2 << 20
 
 /** The text of a file in the form in which Confluent's registry stores it: a fixed order of declarations, two spaces for each level. */
@@ -38,7 +38,7 @@ export function writeProto(file: ProtoFile): string {
   )
 }
 
-/** The text that earlier releases wrote: without notes of indexes, with letters for bytes, and indented after Unicode's separators of lines. */
+/** The text that earlier releases wrote: without notes of indexes, with letters for bytes, and indented after Unicode line separators. */
 export function formerProto(file: ProtoFile): string {
   const plain = JSON.stringify(file, (key, value: unknown) => (key === 'bytes' ? undefined : value))
   return withoutIndexes(writeProto(JSON.parse(plain) as ProtoFile)).replaceAll(
@@ -67,7 +67,7 @@ function members<T>(parts: readonly T[], text: (part: T) => string): string {
   return parts.length === 0 ? '' : `\n${indented(parts.map(text).join(''))}`
 }
 
-/** Also indents the empty lines, as the original does. Unicode's separators of lines may stand within quotes, and don't count. */
+/** Also indents the empty lines, as Confluent's registry does. Unicode line separators may occur within quotes, and are ignored. */
 function indented(text: string): string {
   return text.replaceAll(/(?<![^\n\r])(?=[^])/g, '  ')
 }
