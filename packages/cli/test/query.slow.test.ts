@@ -77,12 +77,12 @@ describe('millrace query', () => {
     [['select * from ordes'], 1, /no topic ordes\.\nSimilar topics: orders, "page.views"/],
     [['select * from page.views'], 1, /page\.views needs quotation marks/],
     [['select status from orders'], 1, /no such column: status\n.*value->>'name'/],
-    [['delete from orders'], 1, /no query/],
+    [['delete from orders'], 1, /not a query/],
     [['select 1; select 2'], 1, /more than one statement/],
     [['select * from orders', '--max-bytes', '100B'], 1, /reads more than .* of topic orders\.\n.*--max-bytes/],
     [['select * from orders', '--since', 'monday'], 2, /--since: "monday"/],
     [['select * from orders', '--since', '1m', '--from', 'earliest'], 2, /cannot be used with/],
-    [['select count(*) from orders', '--follow'], 1, /cannot follow a topic\. It computes/],
+    [['select count(*) from orders', '--follow'], 1, /cannot follow a topic\. It aggregates/],
     [['select * from orders order by key', '--follow'], 1, /cannot follow a topic\. It has "order"/],
   ])('%j is refused', async (args, code, problem) => {
     const ended = await query(...args)

@@ -97,7 +97,7 @@ describe('a page of the console', () => {
     const answer = await fetch(`${url}/topics`, { ...form({}), headers: { origin: 'https://example.com' } })
     expect([answer.status, await answer.text()]).toEqual([
       403,
-      expect.stringContaining('Pages of https://example.com may not'),
+      expect.stringContaining('Cross-origin requests from https://example.com are not allowed'),
     ])
   })
 })

@@ -49,7 +49,7 @@ it.each([
     { host: 'evil.kafka', 'accept-language': '*', 'sec-fetch-mode': 'cors', 'sec-fetch-site': 'same-origin' },
     /Set the names/,
   ],
-  [{ host: 'evil.example:8083' }, /does not know the name evil.example. Set the names/],
+  [{ host: 'evil.example:8083' }, /does not accept the host name evil.example. Set the names/],
   [{ host: 'evil.example:8083', origin: 'http://evil.example:8083' }, /Set the names/],
   [{ host: '10.0.0.5:8083', origin: 'http://evil.example' }, /Set the origins/],
   [{ host: '10.0.0.5:8083', origin: 'http://10.0.0.5:3000' }, /Set the origins/],

@@ -47,7 +47,7 @@ describe('a topic that is created again', () => {
       await cluster.client.admin.deleteTopic(topic)
       await fill(topic, 'new')
     })
-    await expect(read(client, topic)).rejects.toThrow('deleted and created again')
+    await expect(read(client, topic)).rejects.toThrow('deleted and recreated')
   })
 })
 

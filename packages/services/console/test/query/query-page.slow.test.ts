@@ -72,7 +72,7 @@ describe('the page of queries', () => {
 
   it('says what may be wrong with a result', async () => {
     const page = await resultOf(await run("select count(*) from orders where value->>'country' > 5"))
-    expect(textOf(page)).toContain('is no number, so it is neither less nor greater than 5.')
+    expect(textOf(page)).toContain('is not a number, so it is neither less nor greater than 5.')
     expect(page.data).toMatchObject({ notes: [{ kind: 'inexact' }] })
   })
 

@@ -119,7 +119,7 @@ describe('the messages of a topic', () => {
   it('say what a null does, and show what cannot be decoded as an error in its row', async () => {
     const page = textOf(await open('strange'))
     expect(page).toContain('null: deletes this key')
-    expect(page).toContain('Not decoded: it was written with schema 812, and no schema registry is given. 6 B')
+    expect(page).toContain('Not decoded: it was written with schema 812, and no schema registry is configured. 6 B')
   })
 
   it('are text, whatever they contain', async () => {

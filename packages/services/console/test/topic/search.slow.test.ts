@@ -109,6 +109,6 @@ describe('a search', () => {
 
   it('says what is wrong with a condition, and where', async () => {
     const page = await open({ filter: 'value.total >' })
-    expect(textOf(page)).toContain('The condition ends where a column or value is expected (at character 14)')
+    expect(textOf(page)).toContain('Expected a column or value, but found the end of the condition (at character 14)')
   })
 })

@@ -105,7 +105,7 @@ describe('a rewritten statement', () => {
     rows("select at > 1769860800, at = '2026-02-30', at = 'other', 'n/a' = 1 from times where n = 1")
     expect(doubts).toEqual([
       expect.stringContaining('not as seconds'),
-      expect.stringContaining('"2026-02-30" is no time'),
+      expect.stringContaining('"2026-02-30" is not a valid time'),
     ])
   })
 

@@ -95,12 +95,16 @@ describe('a condition', () => {
   it.each([
     ["status = 'new'", /no column status \(at character 1\)/, /value\.status/],
     ["value.status = 'new' and total > 5", /no column total \(at character 26\)/, /value\.total/],
-    ['value.status =', /ends where a column or value is expected \(at character 15\)/, /Write a condition/],
-    ['key = 5 5', /"5" stands where "and", "or" or the end is expected \(at character 9\)/, /Write/],
-    ['(key = 5', /ends where "\)" is expected/, /Write/],
-    ["time > 'noon'", /"noon" is no time \(at character 8\)/, /2026-/],
-    ["time > '2026-02-30'", /"2026-02-30" is no time/, /2026-/],
-    ["value->>'$items' = 1", /is no path/, /items\[0\]/],
+    [
+      'value.status =',
+      /Expected a column or value, but found the end of the condition \(at character 15\)/,
+      /Write a condition/,
+    ],
+    ['key = 5 5', /Expected "and", "or" or the end, but found "5" \(at character 9\)/, /Write/],
+    ['(key = 5', /Expected "\)", but found the end/, /Write/],
+    ["time > 'noon'", /"noon" is not a valid time \(at character 8\)/, /2026-/],
+    ["time > '2026-02-30'", /"2026-02-30" is not a valid time/, /2026-/],
+    ["value->>'$items' = 1", /is not a valid path/, /items\[0\]/],
     ['headers = 5', /name of a header/, /Write/],
     [`${'('.repeat(5_000)}key = 1`, /too long/, /Write/],
   ])('says where %s is wrong', (text, problem, fix) => {
@@ -112,7 +116,7 @@ describe('a condition', () => {
 
   it('with many signs for any text takes no longer than others', () => {
     expect(matches(`value like '${'%a'.repeat(49)}b'`, { value: Buffer.from('a'.repeat(1_000_000)) })).toBe(false)
-    expect(() => compileFilter(`value like '${'%a'.repeat(51)}'`)).toThrow(/at most 100 signs/)
+    expect(() => compileFilter(`value like '${'%a'.repeat(51)}'`)).toThrow(/at most 100 characters/)
   })
 })
 

@@ -120,6 +120,6 @@ describe('a search', () => {
   it('does not go on in another topic of the same name', async () => {
     await cluster.client.admin.createTopic({ name: 'again', partitions: 1 })
     const position = { topicId: 'another', before: {} }
-    await expect(search('tea', 1, { topic: 'again', position }).run(NEVER)).rejects.toThrow(/deleted and created again/)
+    await expect(search('tea', 1, { topic: 'again', position }).run(NEVER)).rejects.toThrow(/deleted and recreated/)
   })
 })

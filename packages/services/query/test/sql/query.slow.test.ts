@@ -68,9 +68,10 @@ describe('a query', () => {
     const seconds = await query("select datetime((1769860800001 + (value->>'id')) / 1000, 'unixepoch') from orders")
     expect(seconds.notes).toEqual([])
     const { notes } = await query("select value->>'id' / 2, time > 1769860800 from orders")
-    expect(notes.map(({ message }) => /whole numbers|not as seconds/.exec(message)?.[0] ?? message).toSorted()).toEqual(
-      ['not as seconds', 'whole numbers'],
-    )
+    expect(notes.map(({ message }) => /integers|not as seconds/.exec(message)?.[0] ?? message).toSorted()).toEqual([
+      'integers',
+      'not as seconds',
+    ])
   })
 
   it('finds fields of JSON, counts, and says what it has read', async () => {

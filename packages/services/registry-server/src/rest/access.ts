@@ -113,7 +113,11 @@ export class Rights {
   /** For operations that affect all subjects, or those of a context. */
   checkCluster(): void {
     if (!this.user.may(Operation.ALTER_CONFIGS, ResourceType.CLUSTER, 'kafka-cluster'))
-      throw new RegistryRefusal(40301, 403, `${this.user.name} needs the ALTER_CONFIGS permission on the cluster for this request.`)
+      throw new RegistryRefusal(
+        40301,
+        403,
+        `${this.user.name} needs the ALTER_CONFIGS permission on the cluster for this request.`,
+      )
   }
 
   checkSettings(right: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS', subject: string): void {

@@ -75,7 +75,7 @@ function isId(text: string): boolean {
 
 export function bodyOf({ body }: FastifyRequest): Members {
   if (typeof body === 'object' && body !== null && !Array.isArray(body)) return body as Members
-  throw new RegistryRefusal(422, 422, 'The body of the request must be a JSON object.')
+  throw new RegistryRefusal(422, 422, 'The request body must be a JSON object.')
 }
 
 export function givenSchema(body: Members): GivenSchema {

@@ -52,7 +52,10 @@ describe('the text of a schema', () => {
     ['{"type":', 'the schema is not JSON'],
     ['5', 'a JSON schema must be an object, true or false, not 5'],
     ['{"$ref":"#/definitions/a"}', 'the schema has no part "#/definitions/a"'],
-    ['{"properties":{"a":{"$ref":"#/$defs/a"}},"$defs":{"a":{"allOf":{}}}}', '"allOf" of a JSON schema must be a list'],
+    [
+      '{"properties":{"a":{"$ref":"#/$defs/a"}},"$defs":{"a":{"allOf":{}}}}',
+      '"allOf" of a JSON schema must be an array',
+    ],
   ])('%s is refused', (text, error) => {
     expect(() => jsonSchema.parse(text, [])).toThrow(error)
   })

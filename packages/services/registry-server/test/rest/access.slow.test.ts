@@ -264,6 +264,6 @@ test('a refusal says who needs which right on what', async () => {
   await using cluster = await opened()
   const login = { authorization: `Basic ${btoa('bob:x')}` }
   expect(await cluster.registry.send('GET /subjects/:.test:orders-value/versions', undefined, login)).toMatchObject({
-    body: { error_code: 40301, message: expect.stringMatching(/bob .* DESCRIBE on the topic 'orders'/) },
+    body: { error_code: 40301, message: expect.stringMatching(/bob .* DESCRIBE permission on the topic 'orders'/) },
   })
 })

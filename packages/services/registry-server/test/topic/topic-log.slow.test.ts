@@ -271,7 +271,7 @@ describe('a topic that is deleted and created again', () => {
     await log.write(() => ({ records: [schema('orders', 1)], answer: null }))
     await replace('confusing')
     const error = await errorOf(log.current())
-    expect(error.message).toContain('was deleted and created again')
+    expect(error.message).toContain('was deleted and recreated')
     expect(error.fix).toContain('Restart the registry')
     await log.close()
   })

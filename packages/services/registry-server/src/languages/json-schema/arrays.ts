@@ -6,7 +6,9 @@ import { type Arrays, type Part, resolved } from './parts.ts'
 export function compareArrays(parts: Parts, reader: Arrays, writer: Arrays, path: string): Problems {
   const found = [compareLimits(reader.limits, writer.limits, path)]
   if (reader.unique && !writer.unique)
-    found.push([problem('UNIQUE_ITEMS_ADDED', `${path}/uniqueItems`, 'the reader rejects arrays with duplicate elements')])
+    found.push([
+      problem('UNIQUE_ITEMS_ADDED', `${path}/uniqueItems`, 'the reader rejects arrays with duplicate elements'),
+    ])
   const count = Math.max(reader.first.length, writer.first.length)
   parts.step(count)
   for (let at = 0; at < count; at++) found.push(compareElement(parts, reader, writer, at, `${path}/items/${at}`))
