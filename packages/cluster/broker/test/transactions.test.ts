@@ -1,7 +1,7 @@
 // Brokers that coordinate transactions, lead their partitions, or both.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, type Reply, TRANSACTION_STATE_TOPIC } from '@millrace/base'
-import type { InitProducerIdAnswer, ProducerIdentity, TransactionRequest } from '@millrace/transactions'
+import type { InitProducerIdResult, ProducerIdentity, TransactionRequest } from '@millrace/transactions'
 import { describe, expect, it } from 'vitest'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
 import { batchOf, Cluster, eventually, type TestBroker } from './cluster.ts'
@@ -31,10 +31,10 @@ function ask<R>(cluster: Cluster, request: (reply: Reply<R>) => TransactionReque
   )
 }
 
-async function init(cluster: Cluster): Promise<InitProducerIdAnswer> {
+async function init(cluster: Cluster): Promise<InitProducerIdResult> {
   return eventually(async () => {
     const nobody = { producerId: -1, producerEpoch: -1 }
-    const answer = await ask<InitProducerIdAnswer>(cluster, (reply) => ({
+    const answer = await ask<InitProducerIdResult>(cluster, (reply) => ({
       kind: 'initProducer',
       transactionalId: 'x',
       ...nobody,
@@ -50,7 +50,7 @@ function end(
   cluster: Cluster,
   { producerId, producerEpoch }: ProducerIdentity,
   commit: boolean,
-): Promise<InitProducerIdAnswer> {
+): Promise<InitProducerIdResult> {
   return ask(cluster, (reply) => ({
     kind: 'endTransaction',
     transactionalId: 'x',

@@ -98,7 +98,7 @@ export class BrokerSessions implements SessionHandler {
         protocolVersion: frame.version,
         previousIsLive,
       },
-      (answer, index) => this.registered(session, frame, answer, index),
+      (response, index) => this.registered(session, frame, response, index),
     )
     // An incarnation excludes others as soon as its registration is decided, even before it is committed.
     if (machine.image.brokers.get(frame.brokerId)?.incarnationId !== session.incarnationId) return
@@ -109,19 +109,19 @@ export class BrokerSessions implements SessionHandler {
 
   heartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
     const { proposals } = this.parts
-    proposals.submit({ ...frame, brokerId: session.brokerId }, (answer, index) => {
-      if (answer === null || !session.isOpen) return
-      if (answer.handedOver > 0) {
-        const fields = { broker: session.brokerId, leaderships: answer.handedOver }
+    proposals.submit({ ...frame, brokerId: session.brokerId }, (response, index) => {
+      if (response === null || !session.isOpen) return
+      if (response.handedOver > 0) {
+        const fields = { broker: session.brokerId, leaderships: response.handedOver }
         this.parts.world.log.warn(
           fields,
           'a disk of a broker is full or does not respond: other in-sync replicas now lead its partitions',
         )
       }
-      if (answer.shuttingDown && !answer.fenced) session.leavingSince ??= index
-      const mayShutDown = answer.fenced && answer.shuttingDown
-      this.replyHeartbeat(session, frame.brokerEpoch, answer, mayShutDown)
-      if (session.leavingSince !== null && !answer.fenced) this.finishShutdown(session)
+      if (response.shuttingDown && !response.fenced) session.leavingSince ??= index
+      const mayShutDown = response.fenced && response.shuttingDown
+      this.replyHeartbeat(session, frame.brokerEpoch, response, mayShutDown)
+      if (session.leavingSince !== null && !response.fenced) this.finishShutdown(session)
     })
     const { brokerEpoch, stamps, missingAtLeaders } = frame
     if (stamps.length > 0)
@@ -170,29 +170,32 @@ export class BrokerSessions implements SessionHandler {
 
   allocateProducerIds(session: BrokerSession, frame: Frame<'allocateProducerIds'>): void {
     const { requestId, brokerEpoch } = frame
-    this.parts.proposals.submit({ kind: 'allocateProducerIds', brokerId: session.brokerId, brokerEpoch }, (answer) => {
-      const { error, first, count } = answer ?? { error: ErrorCode.NOT_CONTROLLER, first: -1, count: 0 }
-      session.send({ kind: 'producerIds', requestId, error, first, count })
-    })
+    this.parts.proposals.submit(
+      { kind: 'allocateProducerIds', brokerId: session.brokerId, brokerEpoch },
+      (response) => {
+        const { error, first, count } = response ?? { error: ErrorCode.NOT_CONTROLLER, first: -1, count: 0 }
+        session.send({ kind: 'producerIds', requestId, error, first, count })
+      },
+    )
   }
 
   private registered(
     session: BrokerSession,
     frame: Register,
-    answer: ResponseOf<'registerBroker'> | null,
+    response: ResponseOf<'registerBroker'> | null,
     index: number,
   ): void {
     const { clusterId, liveness, term, world } = this.parts
-    if (answer === null || !session.isOpen) return
-    if (answer.error !== ErrorCode.NONE) {
-      const event = `the registration of broker ${session.brokerId} was rejected: ${answer.message ?? errorName(answer.error)}`
-      world.log.warn({ broker: session.brokerId, error: answer.error }, event)
-      session.send(refusal(answer.error, answer.message))
-      session.close(answer.message ?? 'refused')
+    if (response === null || !session.isOpen) return
+    if (response.error !== ErrorCode.NONE) {
+      const event = `the registration of broker ${session.brokerId} was rejected: ${response.message ?? errorName(response.error)}`
+      world.log.warn({ broker: session.brokerId, error: response.error }, event)
+      session.send(refusal(response.error, response.message))
+      session.close(response.message ?? 'refused')
       this.remove(session)
       return
     }
-    session.brokerEpoch = answer.brokerEpoch ?? index
+    session.brokerEpoch = response.brokerEpoch ?? index
     session.send({ kind: 'registered', brokerEpoch: session.brokerEpoch, clusterId, term })
     liveness.reconnected(session.brokerId)
     if (this.reportedLost.delete(session.brokerId)) this.sendLostBrokers(this.byBroker.values())
@@ -244,9 +247,9 @@ export class BrokerSessions implements SessionHandler {
     for (const other of this.byBroker.values()) if (other !== session && other.feed.sentIndex < since) return
     session.leavingSince = null
     const brokerEpoch = session.brokerEpoch
-    this.parts.proposals.submit({ kind: 'fenceBroker', brokerId: session.brokerId, brokerEpoch }, (answer) => {
-      if (answer === null) return
-      this.replyHeartbeat(session, brokerEpoch, { error: answer.error, fenced: true }, true)
+    this.parts.proposals.submit({ kind: 'fenceBroker', brokerId: session.brokerId, brokerEpoch }, (response) => {
+      if (response === null) return
+      this.replyHeartbeat(session, brokerEpoch, { error: response.error, fenced: true }, true)
     })
   }
 

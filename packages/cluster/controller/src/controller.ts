@@ -142,11 +142,11 @@ class ControllerNode implements Controller, QuorumListener {
     const { clusterId } = this.quorum
     if (hello.clusterId !== '' && clusterId !== null && hello.clusterId !== clusterId)
       return { refused: `this node belongs to cluster ${clusterId}, not ${hello.clusterId}` }
-    if (clusterId === null) this.quorum.calledByBroker?.(hello)
+    if (clusterId === null) this.quorum.contactedByBroker?.(hello)
     const problem = this.versionProblem(hello)
     const handler =
       problem !== null
-        ? this.answerOnly(stream, problem)
+        ? this.respondAndClose(stream, problem)
         : (this.activeController?.accept(hello, stream) ?? this.redirect(stream))
     return { hello: this.ownHello(), handler }
   }
@@ -259,10 +259,10 @@ class ControllerNode implements Controller, QuorumListener {
   private redirect(stream: PeerStream): PeerHandler {
     const { leadershipState } = this
     const leader = leadershipState.kind === 'leader' ? null : leadershipState.leader
-    return this.answerOnly(stream, { kind: 'notLeader', leaderId: leader ?? -1, term: leadershipState.term })
+    return this.respondAndClose(stream, { kind: 'notLeader', leaderId: leader ?? -1, term: leadershipState.term })
   }
 
-  private answerOnly(stream: PeerStream, frame: ControllerFrame): PeerHandler {
+  private respondAndClose(stream: PeerStream, frame: ControllerFrame): PeerHandler {
     this.world.timers.endOfTurn(() => {
       stream.send(ControllerFrame.encode(frame))
       stream.close('this node is not the active controller')
@@ -285,7 +285,7 @@ class ControllerNode implements Controller, QuorumListener {
       leaderId: leader,
       term: leadershipState.term,
       address: null,
-      controllers: flatAddresses(quorum.presentControllers),
+      controllers: flatAddresses(quorum.currentControllers),
       processId: null,
       user: null,
       votersAt: null,

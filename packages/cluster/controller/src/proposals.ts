@@ -5,12 +5,12 @@ import type { Quorum } from './quorum/types.ts'
 
 /**
  * Gets the response when it is committed; `index` is the last entry on which it depends. Null: another controller takes over. Then `index` is that
- * of the entry with the decision, which the next controller may still commit, or {@link NOT_CARRIED_OUT}.
+ * of the entry with the decision, which the next controller may still commit, or {@link NOT_APPLIED}.
  */
 export type ResponseCallback<R> = (response: R | null, index: number) => void
 
 /** The index of a null response when nothing was written, so that the request can be retried. */
-export const NOT_CARRIED_OUT = -1
+export const NOT_APPLIED = -1
 
 /** Called when the quorum rejects an entry although this node was the leader. `proposedIndex` is that of the last accepted one. */
 export type Rejected = (proposedIndex: number) => void
@@ -71,11 +71,11 @@ export class Proposals {
    * Decides at once; the response comes at the end of this turn at the earliest. Throws {@link DecisionTooLarge}, and errors of the
    * machine.
    */
-  submit<K extends RequestKind>(request: RequestOf<K>, answered: ResponseCallback<ResponseOf<K>>): void {
+  submit<K extends RequestKind>(request: RequestOf<K>, callback: ResponseCallback<ResponseOf<K>>): void {
     // The broker epoch is the index of the registration's entry. So this entry is proposed at once and contains nothing else.
     const alone = request.kind === 'registerBroker'
     if (alone) this.flush()
-    if (this.ended) return this.respondLost(answered)
+    if (this.ended) return this.respondLost(callback)
     const { records, response } = this.machine.handle(request, this.world.clock.wallMs())
     // The records are encoded before they are replayed, so that nothing is replayed that cannot be proposed.
     const run = encodeRecords(records)
@@ -84,10 +84,10 @@ export class Proposals {
         `the decision about ${request.kind} has ${run.length} bytes, the limit is ${DECISION_BYTES}`,
       )
     if (this.runBytes > 0 && this.runBytes + run.length > LIMITS.metadataEntryBytes) this.flush()
-    if (this.ended) return this.respondLost(answered)
+    if (this.ended) return this.respondLost(callback)
     const changes = records.length > 0
     this.undecided.push((committed, index) =>
-      committed ? answered(response, index) : answered(null, changes ? index : NOT_CARRIED_OUT),
+      committed ? callback(response, index) : callback(null, changes ? index : NOT_APPLIED),
     )
     if (changes) this.add(records, run, alone)
     this.scheduleFlush()
@@ -117,11 +117,11 @@ export class Proposals {
     this.undecided = []
     this.discard()
     // Those that wait for an entry know its index themselves.
-    for (const run of lost) run(false, NOT_CARRIED_OUT)
+    for (const run of lost) run(false, NOT_APPLIED)
   }
 
-  private respondLost(answered: ResponseCallback<never>): void {
-    this.world.timers.endOfTurn(() => answered(null, NOT_CARRIED_OUT))
+  private respondLost(callback: ResponseCallback<never>): void {
+    this.world.timers.endOfTurn(() => callback(null, NOT_APPLIED))
   }
 
   private scheduleFlush(): void {
@@ -140,18 +140,18 @@ export class Proposals {
     const index = alone ? this.propose() : this.lastIndex
     if (index === null) return
     for (const record of records) this.machine.replay(record, index)
-    if (alone) this.queueAnswers({ isConfirmed: true })
+    if (alone) this.queueResponses({ isConfirmed: true })
   }
 
   /** Proposes the decisions of this turn and queues their responses. */
   private flush(): void {
     if (this.ended) return
     if (this.runs.length === 0) this.queueUntilConfirmed()
-    else if (this.propose() !== null) this.queueAnswers({ isConfirmed: true })
+    else if (this.propose() !== null) this.queueResponses({ isConfirmed: true })
   }
 
   private queueUntilConfirmed(): void {
-    const queued = this.queueAnswers({ isConfirmed: false })
+    const queued = this.queueResponses({ isConfirmed: false })
     if (queued.length === 0) return
     this.confirm((leads) => {
       for (const one of queued) one.isConfirmed = leads
@@ -177,7 +177,7 @@ export class Proposals {
     this.records = 0
   }
 
-  private queueAnswers({ isConfirmed }: Pick<Waiting, 'isConfirmed'>): readonly Waiting[] {
+  private queueResponses({ isConfirmed }: Pick<Waiting, 'isConfirmed'>): readonly Waiting[] {
     const index = this.lastIndex
     const queued = this.undecided.map((run): Waiting => ({
       index,

@@ -21,7 +21,7 @@ export class FakeQuorum implements Quorum {
   confirms = true
   readonly raft = null
   readonly controllers = []
-  readonly presentControllers = []
+  readonly currentControllers = []
   /** Connected controllers of an older release. */
   outdated: readonly number[] = []
   readonly entries: Pending[] = []

@@ -6,7 +6,7 @@ import type { Group, Registry } from './registry.ts'
 import type { DeleteGroup, DescribeConsumerGroup, DescribeGroup, ListGroups } from './requests.ts'
 
 /** The requests of operators: describe, list and delete groups. */
-export function answerAdmin(
+export function handleAdmin(
   registry: Registry,
   request: DescribeGroup | ListGroups | DeleteGroup | DescribeConsumerGroup,
   out: GroupDecisionBuilder,

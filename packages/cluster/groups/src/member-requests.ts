@@ -4,7 +4,7 @@ import type { ClassicGroup } from './classic/group.ts'
 import { joinGroup } from './classic/join.ts'
 import { heartbeat, leaveGroup, leaveFailed, syncGroup } from './classic/membership.ts'
 import { joinFailed, syncFailed } from './classic/responses.ts'
-import { refused } from './consumer/heartbeats.ts'
+import { rejected } from './consumer/heartbeats.ts'
 import { downgrade } from './migration/downgrade.ts'
 import { upgrade, upgradeProblem } from './migration/upgrade.ts'
 import type { Registry } from './registry.ts'
@@ -101,7 +101,7 @@ export class MemberRequests {
     const created = this.registry.newConsumer(groupId)
     const hasMembers = group !== null && group.state !== 'Empty'
     const problem = hasMembers ? upgradeProblem(group, created, request) : null
-    if (problem !== null) return out.answer(groupId, request.reply, refused(problem))
+    if (problem !== null) return out.answer(groupId, request.reply, rejected(problem))
     this.registry.put(created)
     if (hasMembers) upgrade(group, created, nowMs, out)
     created.heartbeat(request, nowMs, out)

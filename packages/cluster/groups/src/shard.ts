@@ -1,5 +1,5 @@
 import type { CoordinatorHeader, Random } from '@millrace/base'
-import { answerAdmin } from './admin.ts'
+import { handleAdmin } from './admin.ts'
 import { DueGroups } from './due-groups.ts'
 import { MemberRequests } from './member-requests.ts'
 import { OffsetExpiry } from './offsets/expiry.ts'
@@ -195,7 +195,7 @@ class Shard implements GroupShard {
       case 'consumerHeartbeat':
         return this.members.consumerHeartbeat(request, turn)
       default:
-        return answerAdmin(this.registry, request, turn.out)
+        return handleAdmin(this.registry, request, turn.out)
     }
   }
 }

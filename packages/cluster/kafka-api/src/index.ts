@@ -5,9 +5,9 @@ export type { Traffic } from './traffic/traffic.ts'
 export type { KafkaListener } from './kafka-listener.ts'
 export { Authenticator } from './authentication/authenticator.ts'
 export type { ListenerSecurity } from './authentication/listener-security.ts'
-export { RefusedLogins } from './authentication/refused-logins.ts'
+export { AuthenticationFailures } from './authentication/authentication-failures.ts'
 export {
-  type LoginSettings,
+  type SaslSettings,
   type Mechanism,
   MECHANISMS,
   type TokenUser,

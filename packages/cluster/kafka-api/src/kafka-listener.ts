@@ -11,7 +11,7 @@ import { Referrals } from './cluster/referrals.ts'
 import { Connection } from './connections/connection.ts'
 import type { ConnectionHost, ConnectionLimits } from './connections/connection-host.ts'
 import type { Exchange } from './connections/exchange.ts'
-import { Login } from './connections/login.ts'
+import { SaslSession } from './connections/sasl-session.ts'
 import { type BudgetWaiter, RequestBudget } from './connections/request-budget.ts'
 import { ResponseBudget } from './connections/response-budget.ts'
 import { MetadataRefresh } from '@millrace/broker'
@@ -130,11 +130,11 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   }
 
   accept(connection: Connection, frame: Uint8Array): void {
-    if (connection.login?.admits(frame) !== false) dispatch(connection, frame, this.services)
+    if (connection.sasl?.admits(frame) !== false) dispatch(connection, frame, this.services)
   }
 
-  answered(exchange: Exchange): void {
-    this.services.traffic.answered(exchange)
+  responded(exchange: Exchange): void {
+    this.services.traffic.responded(exchange)
   }
 
   closed(connection: Connection): void {
@@ -144,7 +144,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
 
   /** The principal comes from the client's certificate, unless the client authenticates with SASL. */
   opened(connection: Connection, subject: string | undefined): void {
-    const { authenticator, certificates, refusedLogins } = this.security
+    const { authenticator, certificates, authenticationFailures } = this.security
     if (authenticator !== null || subject === undefined) return
     const { host } = connection.caller
     const name = certificates.nameOf(subject)
@@ -153,7 +153,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       return
     }
     const reason = 'no rule in ssl.principal.mapping.rules matches the certificate'
-    refusedLogins.add({ listener: this.config.name, host, mechanism: 'certificate', user: subject, reason })
+    authenticationFailures.add({ listener: this.config.name, host, mechanism: 'certificate', user: subject, reason })
     connection.close()
   }
 
@@ -161,9 +161,9 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   private connect(stream: ByteStream): Connection {
     const connection = new Connection(stream, this)
     this.admit(connection)
-    const { authenticator, refusedLogins } = this.security
+    const { authenticator, authenticationFailures } = this.security
     if (authenticator !== null)
-      connection.login = new Login(connection, { world: this.world, authenticator, refusedLogins })
+      connection.sasl = new SaslSession(connection, { world: this.world, authenticator, authenticationFailures })
     return connection
   }
 
@@ -171,8 +171,8 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     if (this.stopped) return this.world.timers.endOfTurn(() => connection.close())
     const { host } = connection.caller
     const { connectionQuotas } = this.services
-    if (this.security.refusedLogins.turnsAway(host)) {
-      connectionQuotas?.countRefused('failed logins')
+    if (this.security.authenticationFailures.blocks(host)) {
+      connectionQuotas?.countRejected('failed logins')
       return this.world.timers.endOfTurn(() => connection.close())
     }
     const admission = connectionQuotas?.admit(this.config.name, host) ?? { waitMs: 0 }
@@ -192,7 +192,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     const now = this.world.clock.monotonicUs()
     for (const connection of this.connections) {
       connection.checkTimeouts(now)
-      connection.login?.checkTimeout()
+      connection.sasl?.checkTimeout()
     }
     this.services.referrals.sweep(this.connections)
     this.services.buffers.trim()
@@ -255,7 +255,7 @@ function accessControl({ world, image, config }: BrokerContext): AccessControl {
   let isCurrent = false
   return {
     authorizer: createAuthorizer(config.properties, image.acls),
-    hasCurrentRules: () => (isCurrent ||= image.brokers.get(config.nodeId)?.incarnationId === config.incarnationId),
+    hasCurrentAcls: () => (isCurrent ||= image.brokers.get(config.nodeId)?.incarnationId === config.incarnationId),
     audit: new AuditLog(world),
   }
 }

@@ -34,7 +34,7 @@ export interface AccessControl {
   /** Null: every request is allowed. */
   readonly authorizer: Authorizer | null
   /** Whether this node has read the metadata log since its start, so that the authorizer knows all ACLs. */
-  hasCurrentRules(): boolean
+  hasCurrentAcls(): boolean
   readonly audit: AuditLog
 }
 

@@ -170,8 +170,8 @@ test.each([
   const { access } = API_TABLE.find((one) => one.api === api) as (typeof API_TABLE)[number]
   const ids = Array.from({ length: 100_000 }, (_, at) => String(at))
   const isAllowed = (_operation: Operation, id: string): boolean => id !== '7'
-  const rights = { mayGroup: isAllowed, mayTransactionalId: isAllowed } as never
-  const verdict = access({ request: { [field]: ids }, version: 0, rights, services: {} as never })
+  const permissions = { mayGroup: isAllowed, mayTransactionalId: isAllowed } as never
+  const verdict = access({ request: { [field]: ids }, version: 0, permissions, services: {} as never })
   expect((verdict as { request: Record<string, unknown> }).request[field]).toHaveLength(ids.length - 1)
 })
 

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { type PartitionImage, UNASSIGNED } from './image.ts'
 import type { MachineContext } from './machine.ts'
-import { Refused, succeeded } from './outcome.ts'
+import { Rejected, succeeded } from './outcome.ts'
 import { type Assignment, assigned, isReassigning, originOf, settled, targetOf, towards } from './reassignment.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
 import type { ResponseOf, RequestOf, Decision, Reassignment, ReassignmentResult } from './requests.ts'
@@ -27,13 +27,13 @@ export function alterReassignments(
     const { topic, partition } = wanted
     try {
       const found = existing(state, wanted)
-      if (decided.has(found)) throw new Refused(ErrorCode.INVALID_REQUEST, 'the request names this partition twice')
+      if (decided.has(found)) throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this partition twice')
       decided.add(found)
       const record = reassign(decider, found, assignmentFor(state, found, wanted, mayChangeFactor))
       if (record !== null) records.push(record)
       return { ...succeeded, topic, partition }
     } catch (error) {
-      return { ...Refused.outcome(error), topic, partition }
+      return { ...Rejected.outcome(error), topic, partition }
     }
   })
   return { records, response }
@@ -42,7 +42,7 @@ export function alterReassignments(
 function existing(state: ImageState, { topic, partition }: Reassignment): PartitionImage {
   const found = state.topicByName(topic)?.partitions[partition]
   if (found !== undefined) return found
-  throw new Refused(
+  throw new Rejected(
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
     `partition ${partition} of topic "${topic.slice(0, 249)}" does not exist`,
   )
@@ -57,12 +57,12 @@ function assignmentFor(
 ): Assignment {
   if (replicas === null) {
     if (isReassigning(partition)) return settled(originOf(partition))
-    throw new Refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'no reassignment of this partition is in progress')
+    throw new Rejected(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'no reassignment of this partition is in progress')
   }
   checkTarget(state, replicas)
   const factor = targetOf(partition).length
   if (!mayChangeFactor && replicas.length !== factor)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_REPLICATION_FACTOR,
       `the replication factor would change from ${factor} to ${replicas.length}, which the request does not allow`,
     )
@@ -71,12 +71,12 @@ function assignmentFor(
 
 /** As in Kafka a broker of the target may be fenced. The reassignment then waits until it is back, or until it is cancelled. */
 function checkTarget(state: ImageState, target: readonly number[]): void {
-  const refuse = (message: string): never => {
-    throw new Refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
+  const reject = (message: string): never => {
+    throw new Rejected(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
   }
-  if (target.length === 0) refuse('the new assignment names no broker')
-  if (new Set(target).size !== target.length) refuse('the new assignment names a broker twice')
-  for (const id of target) if (!state.brokers.has(id)) refuse(`broker ${id} is not registered`)
+  if (target.length === 0) reject('the new assignment names no broker')
+  if (new Set(target).size !== target.length) reject('the new assignment names a broker twice')
+  for (const id of target) if (!state.brokers.has(id)) reject(`broker ${id} is not registered`)
 }
 
 function reassign(decider: PartitionDecider, partition: PartitionImage, assignment: Assignment): MetadataRecord | null {
@@ -85,7 +85,7 @@ function reassign(decider: PartitionDecider, partition: PartitionImage, assignme
   const record = decider.change(partition, { assignment })
   const change = record?.value as RecordValue<'partitionChange'> | undefined
   if (change?.leader === -1 && partition.leader !== -1)
-    throw new Refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, 'the partition would have no leader')
+    throw new Rejected(ErrorCode.INVALID_REPLICA_ASSIGNMENT, 'the partition would have no leader')
   return record
 }
 
@@ -97,7 +97,7 @@ function checkDropped(partition: PartitionImage, assignment: Assignment): void {
     (broker, at) => !next.replicas.includes(broker) && partition.directories[at] !== UNASSIGNED,
   )
   if (lost.length === 0) return
-  throw new Refused(
+  throw new Rejected(
     ErrorCode.INVALID_REPLICA_ASSIGNMENT,
     `this would remove the replica of broker ${lost.join(' or ')}, which may be the only one with all records: wait until another replica is in sync`,
   )
@@ -109,7 +109,7 @@ function checkCompared(decider: PartitionDecider, partition: PartitionImage, { r
     (broker) => !replicas.includes(broker) && mayBeBestCopy(partition, broker, decider),
   )
   if (best === undefined) return
-  throw new Refused(
+  throw new Rejected(
     ErrorCode.INVALID_REPLICA_ASSIGNMENT,
     `this would remove the replica of broker ${best}, which may have records that the leader lacks since a restore: wait until it is in sync, or unregister that broker`,
   )

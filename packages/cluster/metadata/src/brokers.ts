@@ -4,7 +4,7 @@ import { outdatedDirectories, updatedStamps, stampsAfter } from './directory-sta
 import { type BrokerImage, type PartitionImage, UNASSIGNED } from './image.ts'
 import type { MachineContext } from './machine.ts'
 import { isOffline, withOffline } from './offline-directories.ts'
-import { Refused, succeeded } from './outcome.ts'
+import { Rejected, succeeded } from './outcome.ts'
 import type { RequestedChange } from './partition-change.ts'
 import type { MetadataRecord } from './records.ts'
 import type { ResponseOf, RequestOf, Decision, RegisterBroker, ReplicaName } from './requests.ts'
@@ -38,7 +38,7 @@ export function registerBroker(
   try {
     checkRegistration(context, request, old)
   } catch (error) {
-    return { records: [], response: { ...Refused.outcome(error), brokerEpoch: null } }
+    return { records: [], response: { ...Rejected.outcome(error), brokerEpoch: null } }
   }
   const outdated = outdatedDirectories(request, old)
   const stamps = stampsAfter(request, old, context.state.partitionsOf(request.brokerId))
@@ -59,38 +59,38 @@ function skippedProducerIds({ state }: MachineContext, request: RegisterBroker):
 
 function checkRegistration({ state }: MachineContext, request: RegisterBroker, old: BrokerImage | undefined): void {
   const { brokerId, directories, endpoints } = request
-  const refuse = (message: string): never => {
-    throw new Refused(ErrorCode.INVALID_REGISTRATION, message)
+  const reject = (message: string): never => {
+    throw new Rejected(ErrorCode.INVALID_REGISTRATION, message)
   }
-  if (brokerId < 0) refuse(`the broker id must not be negative: ${brokerId}`)
-  if (!isUuid(request.incarnationId)) refuse('the incarnation id is not a valid UUID')
-  if (directories.length === 0) refuse('no log directory is online')
+  if (brokerId < 0) reject(`the broker id must not be negative: ${brokerId}`)
+  if (!isUuid(request.incarnationId)) reject('the incarnation id is not a valid UUID')
+  if (directories.length === 0) reject('no log directory is online')
   if (!directories.every((id) => isUuid(id) && id !== UNASSIGNED) || new Set(directories).size !== directories.length)
-    refuse('the directory ids must be valid and all different')
+    reject('the directory ids must be valid and all different')
   if (peerEndpointOf(endpoints) === undefined)
-    refuse(`the endpoint ${PEER_LISTENER}, where other nodes connect, is missing`)
+    reject(`the endpoint ${PEER_LISTENER}, where other nodes connect, is missing`)
   if (endpoints.some(({ host, port }) => host === '' || !(port > 0 && port <= 65535)))
-    refuse('an endpoint has no host or no valid port')
+    reject('an endpoint has no host or no valid port')
   const { offlineDirectories = [], offlinePaths = [] } = request
   if (endpoints.length > 100 || directories.length + offlineDirectories.length > 1000)
-    refuse('a broker can have at most 100 endpoints and 1000 log directories')
+    reject('a broker can have at most 100 endpoints and 1000 log directories')
   const texts = [request.rack ?? '', ...endpoints.flatMap((one) => [one.name, one.host, one.securityProtocol])]
   if (texts.some((text) => text.length > 1000))
-    refuse('the rack or a part of an endpoint is longer than 1000 characters')
+    reject('the rack or a part of an endpoint is longer than 1000 characters')
   if (!offlineDirectories.every(isUuid) || offlinePaths.some((path) => path.length > 5000))
-    refuse('an offline directory has no valid id, or a path of more than 5000 characters')
+    reject('an offline directory has no valid id, or a path of more than 5000 characters')
   if (request.protocolVersion < OLDEST_PROTOCOL || request.protocolVersion > 0x7fff)
-    refuse(
+    reject(
       `inter-node protocol ${request.protocolVersion} is not supported; the oldest supported one is ${OLDEST_PROTOCOL}`,
     )
   if (old !== undefined && request.previousIsLive)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.DUPLICATE_BROKER_REGISTRATION,
       `broker ${brokerId} is already running; every node needs its own node.id`,
     )
   for (const other of state.brokers.values())
     if (other.id !== brokerId && other.directories.some((directory) => directories.includes(directory)))
-      refuse(
+      reject(
         `one of the log directories belongs to broker ${other.id}; a copy of a log directory cannot be used by another broker`,
       )
 }

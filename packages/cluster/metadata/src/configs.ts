@@ -24,7 +24,7 @@ import type { ConfigKey, Properties } from '@millrace/settings'
 import type { ConfigResource, PartitionImage } from './image.ts'
 import { withCompaction } from './internal-topics.ts'
 import type { MachineContext } from './machine.ts'
-import { duplicates, Refused, succeeded } from './outcome.ts'
+import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { ResponseOf, RequestOf, ConfigOperation, ConfigTarget, Decision, Outcome } from './requests.ts'
 import { PartitionDecider } from './partition-decider.ts'
@@ -44,7 +44,7 @@ const MAX_GROUP_ID_LENGTH = 32767
 const KEYS = { topic: TOPIC_KEYS, broker: BROKER_KEYS, group: GROUP_KEYS } as const
 const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
 
-/** The settings of a new topic. Throws `Refused` if one is invalid or if they contradict each other. */
+/** The settings of a new topic. Throws `Rejected` if one is invalid or if they contradict each other. */
 export function topicSettings(
   context: MachineContext,
   configs: readonly { readonly name: string; readonly value: string | null }[],
@@ -52,8 +52,8 @@ export function topicSettings(
   const settings = new Map<string, string>()
   const resource = { kind: 'topic', name: '' } as const
   for (const { name, value } of configs) {
-    if (value === null) throw new Refused(ErrorCode.INVALID_CONFIG, `${name} needs a value`)
-    if (settings.has(name)) throw new Refused(ErrorCode.INVALID_REQUEST, `the request sets ${name} twice`)
+    if (value === null) throw new Rejected(ErrorCode.INVALID_CONFIG, `${name} needs a value`)
+    if (settings.has(name)) throw new Rejected(ErrorCode.INVALID_REQUEST, `the request sets ${name} twice`)
     checkValue(context, resource, name, value)
     settings.set(name, storedValue(name, value))
   }
@@ -110,11 +110,11 @@ function alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
     const { kind, name } = target
     try {
       if (twice.has(keyOfTarget(target)))
-        throw new Refused(ErrorCode.INVALID_REQUEST, 'the request names this resource twice')
+        throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this resource twice')
       const resource = resourceOf(context, target)
       // A broker has several names, such as "1" and "01".
       if (altered.has(`${resource.kind}/${resource.name}`))
-        throw new Refused(ErrorCode.INVALID_REQUEST, 'the request names this resource twice')
+        throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this resource twice')
       checkNamedOnce(target)
       const wanted = nextOf(resource, target)
       for (const dropped of DROPPED_TOPIC_KEYS) if (resource.kind === 'topic') wanted.delete(dropped)
@@ -125,7 +125,7 @@ function alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
       altered.set(`${resource.kind}/${resource.name}`, { resource, next })
       return { ...succeeded, kind, name }
     } catch (error) {
-      return { ...Refused.outcome(error), kind, name }
+      return { ...Rejected.outcome(error), kind, name }
     }
   })
   return { records: validateOnly ? [] : recordsFor(context, altered), response }
@@ -134,7 +134,7 @@ function alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
 /** A mirror topic deletes what its source has deleted, and would do so to the records that clients have written at these offsets. */
 function checkBecomesNoCopy(old: Properties, next: Properties): void {
   if (mirrorSource(old) === null && mirrorSource(next) !== null)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_CONFIG,
       'only a new topic can be a mirror topic, and a promotion cannot be undone: delete the topic and mirror it again',
     )
@@ -168,35 +168,35 @@ function resourceOf({ state }: MachineContext, { kind: number, name }: ConfigTar
       return { kind, name: brokerName(state, name) }
     case 'group':
       if (name !== '' && name.length <= MAX_GROUP_ID_LENGTH) return { kind, name }
-      throw new Refused(ErrorCode.INVALID_REQUEST, `a group id must have 1 to ${MAX_GROUP_ID_LENGTH} characters`)
+      throw new Rejected(ErrorCode.INVALID_REQUEST, `a group id must have 1 to ${MAX_GROUP_ID_LENGTH} characters`)
     case null:
-      throw new Refused(ErrorCode.INVALID_REQUEST, UNCHANGEABLE.get(number) ?? `unknown resource type ${number}`)
+      throw new Rejected(ErrorCode.INVALID_REQUEST, UNCHANGEABLE.get(number) ?? `unknown resource type ${number}`)
     default:
       return unreachable(kind, 'kind of resource')
   }
 }
 
-function noTopic(name: string): Refused {
+function noTopic(name: string): Rejected {
   const problem = topicNameProblem(name)
-  if (problem === null) return new Refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic "${name}" does not exist`)
-  return new Refused(name === '' ? ErrorCode.INVALID_REQUEST : ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
+  if (problem === null) return new Rejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic "${name}" does not exist`)
+  return new Rejected(name === '' ? ErrorCode.INVALID_REQUEST : ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
 }
 
 function brokerName(state: ImageState, name: string): string {
   if (name === '') return name
   if (!/^\d{1,10}$/.test(name))
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_REQUEST,
       `${JSON.stringify(name.slice(0, 100))} is not a broker id; use an empty name for all brokers`,
     )
   if (state.brokers.has(Number(name))) return String(Number(name))
-  throw new Refused(ErrorCode.BROKER_ID_NOT_REGISTERED, `broker ${name} is not registered`)
+  throw new Rejected(ErrorCode.BROKER_ID_NOT_REGISTERED, `broker ${name} is not registered`)
 }
 
 function checkNamedOnce(target: HasOperations | HasConfigs): void {
   const names = ('operations' in target ? target.operations : target.configs).map(({ name }) => name)
   const [twice] = duplicates(names)
-  if (twice !== undefined) throw new Refused(ErrorCode.INVALID_REQUEST, `the request sets ${twice} twice`)
+  if (twice !== undefined) throw new Rejected(ErrorCode.INVALID_REQUEST, `the request sets ${twice} twice`)
 }
 
 function applyOperation(
@@ -209,14 +209,14 @@ function applyOperation(
   if (resource.kind === 'broker' || operation !== 'delete') checkMayChange(resource, name)
   if (operation === 'delete') {
     if (isClusterWide(resource) && name === MIN_ISR)
-      throw new Refused(
+      throw new Rejected(
         ErrorCode.INVALID_CONFIG,
         `the cluster-wide ${MIN_ISR} cannot be removed: set it to another value`,
       )
     settings.delete(name)
     return
   }
-  if (value === null) throw new Refused(ErrorCode.INVALID_REQUEST, `${name}: ${operation} needs a value`)
+  if (value === null) throw new Rejected(ErrorCode.INVALID_REQUEST, `${name}: ${operation} needs a value`)
   const next = operation === 'set' ? value : edited(context, resource, settings, { name, operation, value })
   checkValue(context, resource, name, next)
   settings.set(name, storedValue(name, next))
@@ -236,7 +236,7 @@ function edited(
 ): string {
   const key = keyOf(resource, name)
   if (key?.type !== 'list')
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_CONFIG,
       `${name} is not a list, so nothing can be appended or subtracted: set the full value`,
     )
@@ -255,23 +255,23 @@ function inherited(context: MachineContext, resource: ConfigResource, key: Confi
 function checkMayChange(resource: ConfigResource, name: string): void {
   if (resource.kind === 'topic') {
     if (!TOPIC_KEYS.has(name) && !DROPPED_TOPIC_KEYS.has(name))
-      throw new Refused(ErrorCode.INVALID_CONFIG, topicConfigProblem(name, '') ?? name)
+      throw new Rejected(ErrorCode.INVALID_CONFIG, topicConfigProblem(name, '') ?? name)
     return
   }
   if (resource.kind === 'group') {
     if (!GROUP_KEYS.has(name))
-      throw new Refused(ErrorCode.INVALID_CONFIG, groupConfigProblem(name, '', new Map()) ?? name)
+      throw new Rejected(ErrorCode.INVALID_CONFIG, groupConfigProblem(name, '', new Map()) ?? name)
     return
   }
   if (name === '' || name.length > 249)
-    throw new Refused(ErrorCode.INVALID_REQUEST, 'the name of a setting must have 1 to 249 characters')
+    throw new Rejected(ErrorCode.INVALID_REQUEST, 'the name of a setting must have 1 to 249 characters')
   if (BROKER_KEYS.get(withoutListener(name))?.dynamic === false)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_REQUEST,
       `${name} cannot be changed while the broker runs: change it in server.properties and restart the broker`,
     )
   if (name === MIN_ISR && !isClusterWide(resource))
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_CONFIG,
       `${MIN_ISR} cannot be set for one broker: set it for all brokers or for a topic`,
     )
@@ -279,12 +279,12 @@ function checkMayChange(resource: ConfigResource, name: string): void {
 
 function checkValue(context: MachineContext, resource: ConfigResource, name: string, value: string): void {
   if (value.length > SHORT_LENGTH && bytesOf(value) > MAX_VALUE_BYTES)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_CONFIG,
       `the value of ${name} is too long: the limit is ${MAX_VALUE_BYTES} bytes`,
     )
   const problem = valueProblem(context, resource.kind, name, value)
-  if (problem !== null) throw new Refused(ErrorCode.INVALID_CONFIG, problem)
+  if (problem !== null) throw new Rejected(ErrorCode.INVALID_CONFIG, problem)
 }
 
 function valueProblem(
@@ -316,10 +316,10 @@ function bytesOf(text: string): number {
   return bytes
 }
 
-/** Throws `Refused` if settings of a resource contradict each other. */
+/** Throws `Rejected` if settings of a resource contradict each other. */
 function checkTogether(context: MachineContext, resource: ConfigResource, settings: Properties): void {
   const problem = problemTogether(context, resource, settings)
-  if (problem !== null) throw new Refused(ErrorCode.INVALID_CONFIG, problem)
+  if (problem !== null) throw new Rejected(ErrorCode.INVALID_CONFIG, problem)
 }
 
 function problemTogether(context: MachineContext, resource: ConfigResource, settings: Properties): string | null {

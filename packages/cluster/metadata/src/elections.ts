@@ -49,20 +49,20 @@ interface Elected {
 
 function electOne(decider: PartitionDecider, partition: PartitionImage, election: 'preferred' | 'unclean'): Elected {
   const needed = election === 'preferred' ? partition.leader !== partition.replicas[0] : partition.leader === -1
-  if (!needed) return refused(ErrorCode.ELECTION_NOT_NEEDED, 'the partition needs no election')
+  if (!needed) return rejected(ErrorCode.ELECTION_NOT_NEEDED, 'the partition needs no election')
   const record = decider.change(partition, { election })
   const leader = (record?.value as RecordValue<'partitionChange'> | undefined)?.leader ?? partition.leader
   if (election === 'preferred' && leader !== partition.replicas[0])
-    return refused(
+    return rejected(
       ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
       `the preferred leader, broker ${partition.replicas[0]}, is not in sync`,
     )
   if (leader === -1)
-    return refused(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'no broker with a replica of the partition is running')
+    return rejected(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'no broker with a replica of the partition is running')
   return { outcome: succeeded, record }
 }
 
-function refused(error: ErrorCode, message: string): Elected {
+function rejected(error: ErrorCode, message: string): Elected {
   return { outcome: { error, message }, record: null }
 }
 

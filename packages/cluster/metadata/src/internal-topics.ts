@@ -1,6 +1,6 @@
 import { ErrorCode, INTERNAL_TOPICS, OFFSETS_TOPIC } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
-import { Refused } from './outcome.ts'
+import { Rejected } from './outcome.ts'
 
 const CLEANUP_POLICY = 'cleanup.policy'
 const COMPACT = 'compact'
@@ -11,19 +11,19 @@ function contentOf(topic: string): string {
 }
 
 /**
- * Throws `Refused` if no partitions may be added to the topic. The number of partitions decides where a coordinator looks for a group or a
+ * Throws `Rejected` if no partitions may be added to the topic. The number of partitions decides where a coordinator looks for a group or a
  * transactional id, so with another number it would not find them.
  */
 export function checkMayGrow(topic: string): void {
   if (!INTERNAL_TOPICS.has(topic)) return
-  throw new Refused(
+  throw new Rejected(
     ErrorCode.INVALID_TOPIC_EXCEPTION,
     `no partitions can be added to ${topic}: the brokers would no longer find ${contentOf(topic)}`,
   )
 }
 
 /**
- * The settings of a topic, where internal topics are always compacted: retention would delete state that is still in use. Throws `Refused` if
+ * The settings of a topic, where internal topics are always compacted: retention would delete state that is still in use. Throws `Rejected` if
  * a request specifies otherwise. `before` are the stored settings: earlier releases accepted any policy.
  */
 export function withCompaction(topic: string, settings: Properties, before?: Properties): Properties {
@@ -32,7 +32,7 @@ export function withCompaction(topic: string, settings: Properties, before?: Pro
   if (policy === COMPACT) return settings
   if (policy === undefined || policy === before?.get(CLEANUP_POLICY))
     return new Map(settings).set(CLEANUP_POLICY, COMPACT)
-  throw new Refused(
+  throw new Rejected(
     ErrorCode.INVALID_CONFIG,
     `${CLEANUP_POLICY} of ${topic} must be ${COMPACT}, not "${policy}": retention would delete ${contentOf(topic)}`,
   )

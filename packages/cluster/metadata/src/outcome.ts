@@ -8,8 +8,8 @@ export const succeeded: Outcome = Object.freeze({ error: ErrorCode.NONE, message
 const MAX_MESSAGE_LENGTH = 8000
 
 /** Thrown to reject one part of a request; it never leaves this package. */
-export class Refused extends Error {
-  override readonly name = 'Refused'
+export class Rejected extends Error {
+  override readonly name = 'Rejected'
   readonly code: ErrorCode
 
   constructor(code: ErrorCode, message: string) {
@@ -19,7 +19,7 @@ export class Refused extends Error {
 
   /** The outcome to return for a caught error. Errors of other classes are bugs and are rethrown. */
   static outcome(error: unknown): Outcome {
-    if (error instanceof Refused) return { error: error.code, message: error.message }
+    if (error instanceof Rejected) return { error: error.code, message: error.message }
     throw error
   }
 }

@@ -1,7 +1,7 @@
 import { ErrorCode, type Random } from '@millrace/base'
 import type { BrokerImage } from './image.ts'
 import type { MachineContext } from './machine.ts'
-import { Refused } from './outcome.ts'
+import { Rejected } from './outcome.ts'
 import { isActive, takesReplicas } from './partition-decider.ts'
 import { isCordoned } from './settings.ts'
 import type { ImageState } from './state.ts'
@@ -23,7 +23,7 @@ export function placeReplicas(
   request: PlacementRequest,
 ): readonly (readonly number[])[] {
   if (request.factor < 1)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_REPLICATION_FACTOR,
       `the replication factor must be at least 1, or -1 for the default, not ${request.factor}`,
     )
@@ -31,13 +31,13 @@ export function placeReplicas(
   if (brokers.length < request.factor) {
     const cordoned = state.brokers.size - brokers.length
     const others = cordoned === 0 ? '' : `; ${cordoned} more take no new partitions (cordoned.log.dirs)`
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_REPLICATION_FACTOR,
       `the replication factor ${request.factor} is larger than the number of registered brokers, ${brokers.length}${others}`,
     )
   }
   if (!brokers.some(isActive))
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_REPLICATION_FACTOR,
       'no broker can lead a new partition: all brokers are stopped or shutting down',
     )
@@ -46,7 +46,7 @@ export function placeReplicas(
   return Array.from({ length: request.count }, () => placement.next(request.factor))
 }
 
-/** Checks the replicas that a client assigned. Throws `Refused` if one partition cannot be created like this. */
+/** Checks the replicas that a client assigned. Throws `Rejected` if one partition cannot be created like this. */
 export function checkedAssignments(
   state: ImageState,
   assignments: readonly (readonly number[])[],
@@ -55,7 +55,7 @@ export function checkedAssignments(
   for (const [at, replicas] of assignments.entries()) {
     const problem = assignmentProblem(state, replicas, factor)
     if (problem !== null)
-      throw new Refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `replica assignment ${at}: ${problem}`)
+      throw new Rejected(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `replica assignment ${at}: ${problem}`)
   }
   return assignments
 }

@@ -1,7 +1,7 @@
 import { ErrorCode, plainAddress } from '@millrace/base'
 import { QUOTA_ENTITY_TYPES, type QuotaEntity, quotaEntityOf, quotaKey, type QuotaName } from '@millrace/security'
 import type { MachineContext } from './machine.ts'
-import { duplicates, Refused, succeeded } from './outcome.ts'
+import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, QuotaChange, RequestOf, ResponseOf } from './requests.ts'
 import { withSecurityLevel } from './security-level.ts'
@@ -31,36 +31,36 @@ export function alterQuotas(
     try {
       const entity = storedEntity(entityOf(change), state, known)
       const key = quotaKey(entity)
-      if (seen.has(key)) throw refused('the request changes this quota twice')
+      if (seen.has(key)) throw rejected('the request changes this quota twice')
       seen.add(key)
       records.push(...recordsFor(state, entity, change))
       return succeeded
     } catch (error) {
-      return Refused.outcome(error)
+      return Rejected.outcome(error)
     }
   })
   return { records: validateOnly ? [] : withSecurityLevel(state, records), response }
 }
 
-function refused(message: string): Refused {
-  return new Refused(ErrorCode.INVALID_REQUEST, message)
+function rejected(message: string): Rejected {
+  return new Rejected(ErrorCode.INVALID_REQUEST, message)
 }
 
 function entityOf({ entity: parts }: QuotaChange): QuotaEntity {
-  if (parts.length === 0) throw refused('the quota has no entity; name a user, a client-id or an ip')
+  if (parts.length === 0) throw rejected('the quota has no entity; name a user, a client-id or an ip')
   for (const { entityType, entityName } of parts) {
     if (!QUOTA_ENTITY_TYPES.includes(entityType))
-      throw refused(`unknown entity type ${quoted(entityType)}; use ${QUOTA_ENTITY_TYPES.join(', ')}`)
+      throw rejected(`unknown entity type ${quoted(entityType)}; use ${QUOTA_ENTITY_TYPES.join(', ')}`)
     if (entityName === '' || (entityName?.length ?? 0) > MAX_NAME_LENGTH)
-      throw refused(`the name of the ${entityType} must have 1 to ${MAX_NAME_LENGTH} characters`)
+      throw rejected(`the name of the ${entityType} must have 1 to ${MAX_NAME_LENGTH} characters`)
   }
   const [twice] = duplicates(parts.map(({ entityType }) => entityType))
-  if (twice !== undefined) throw refused(`the entity type ${twice} is specified twice`)
+  if (twice !== undefined) throw rejected(`the entity type ${twice} is specified twice`)
   const entity = quotaEntityOf(parts)
   if (entity.ip === undefined) return entity
-  if (parts.length > 1) throw refused('an ip quota cannot be combined with a user or a client-id')
+  if (parts.length > 1) throw rejected('an ip quota cannot be combined with a user or a client-id')
   if (entity.ip !== null && !/^[0-9a-f.:]+$/i.test(entity.ip))
-    throw refused(`${quoted(entity.ip)} is not an IP address`)
+    throw rejected(`${quoted(entity.ip)} is not an IP address`)
   return entity
 }
 
@@ -88,13 +88,13 @@ function recordsFor(state: ImageState, entity: QuotaEntity, { ops }: QuotaChange
   const old = state.quotas.get(quotaKey(entity))?.limits
   const seen = new Set<string>()
   return ops.flatMap(({ key, value, remove }) => {
-    if (seen.has(key)) throw refused(`the request changes ${quoted(key)} twice`)
+    if (seen.has(key)) throw rejected(`the request changes ${quoted(key)} twice`)
     seen.add(key)
     const limit = limits.get(key)
-    if (limit === undefined) throw refused(`unknown quota ${quoted(key)}; use ${[...limits.keys()].join(', ')}`)
+    if (limit === undefined) throw rejected(`unknown quota ${quoted(key)}; use ${[...limits.keys()].join(', ')}`)
     const next = remove ? null : value
     if (next !== null && !(next > 0 && next <= limit.max && (!limit.whole || Number.isInteger(next))))
-      throw refused(`${key} must be ${limit.whole ? 'an integer' : 'a number'} above 0, not ${next}`)
+      throw rejected(`${key} must be ${limit.whole ? 'an integer' : 'a number'} above 0, not ${next}`)
     const name = key as QuotaName
     return (old?.get(name) ?? null) === next ? [] : [quotaRecord(entity, name, next)]
   })

@@ -4,7 +4,7 @@ import type { PartitionImage } from './image.ts'
 import type { MachineContext } from './machine.ts'
 import { succeeded } from './outcome.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
-import type { ResponseOf, RequestOf, Decision, IsrAnswer, IsrProposal } from './requests.ts'
+import type { ResponseOf, RequestOf, Decision, IsrResponse, IsrProposal } from './requests.ts'
 import { type RequestedChange, triedUntil } from './partition-change.ts'
 import { PartitionDecider } from './partition-decider.ts'
 
@@ -18,20 +18,20 @@ export function alterPartitions(
   const decider = new PartitionDecider(state, config.properties)
   const records: MetadataRecord[] = []
   const decided = new Set<PartitionImage>()
-  const response = items.map((item): IsrAnswer => {
+  const response = items.map((item): IsrResponse => {
     const partition = state.partition(item.topicId, item.partition)
-    if (stale !== ErrorCode.NONE) return answer(item, stale, partition)
-    if (partition === null) return answer(item, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, null)
+    if (stale !== ErrorCode.NONE) return toResponse(item, stale, partition)
+    if (partition === null) return toResponse(item, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, null)
     const error = proposalProblem(decider, partition, item, brokerId)
-    if (error !== ErrorCode.NONE) return answer(item, error, partition)
+    if (error !== ErrorCode.NONE) return toResponse(item, error, partition)
     const requested = requestedBy(item, partition)
-    if (requested === null) return answer(item, ErrorCode.NONE, partition)
-    if (decided.has(partition)) return answer(item, ErrorCode.INVALID_REQUEST, partition)
+    if (requested === null) return toResponse(item, ErrorCode.NONE, partition)
+    if (decided.has(partition)) return toResponse(item, ErrorCode.INVALID_REQUEST, partition)
     decided.add(partition)
     const record = decider.change(partition, requested)
-    if (record === null) return answer(item, ErrorCode.NONE, partition)
+    if (record === null) return toResponse(item, ErrorCode.NONE, partition)
     records.push(record)
-    return answer(item, ErrorCode.NONE, after(partition, record.value as RecordValue<'partitionChange'>))
+    return toResponse(item, ErrorCode.NONE, after(partition, record.value as RecordValue<'partitionChange'>))
   })
   return { records, response }
 }
@@ -45,7 +45,11 @@ function requestedBy(item: IsrProposal, partition: PartitionImage): RequestedCha
 
 type IsrState = Pick<PartitionImage, 'isr' | 'leaderEpoch' | 'partitionEpoch'>
 
-function answer({ topicId, partition, requestId }: IsrProposal, error: ErrorCode, state: IsrState | null): IsrAnswer {
+function toResponse(
+  { topicId, partition, requestId }: IsrProposal,
+  error: ErrorCode,
+  state: IsrState | null,
+): IsrResponse {
   return {
     topicId,
     partition,

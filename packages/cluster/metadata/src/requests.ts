@@ -126,7 +126,7 @@ export interface IsrProposal extends ReplicaName {
   readonly resignsTo?: readonly number[]
 }
 
-export interface IsrAnswer extends ReplicaName {
+export interface IsrResponse extends ReplicaName {
   readonly requestId: number
   readonly error: ErrorCode
   readonly isr: readonly number[]
@@ -231,7 +231,7 @@ export interface Requests {
   unregisterBroker: { request: { readonly brokerId: number }; response: Outcome }
   alterPartitions: {
     request: { readonly brokerId: number; readonly brokerEpoch: number; readonly items: readonly IsrProposal[] }
-    response: readonly IsrAnswer[]
+    response: readonly IsrResponse[]
   }
   /** The broker has quarantined some of its replicas. */
   quarantine: {

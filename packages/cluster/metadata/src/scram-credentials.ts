@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import type { ScramMechanism } from '@millrace/security'
 import type { MachineContext } from './machine.ts'
-import { Refused, succeeded } from './outcome.ts'
+import { Rejected, succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import { removalRecords } from './removed-users.ts'
 import type { Decision, RequestOf, ResponseOf, ScramChange } from './requests.ts'
@@ -27,7 +27,7 @@ export function alterScramCredentials(
       if (isRemoved(state, user, ofUser)) removed.push(user)
       return { ...succeeded, user }
     } catch (error) {
-      return { ...Refused.outcome(error), user }
+      return { ...Rejected.outcome(error), user }
     }
   })
   return {
@@ -47,19 +47,19 @@ function recordsFor(state: ImageState, changes: readonly ScramChange[]): readonl
   const seen = new Set<ScramMechanism>()
   return changes.map(({ user, mechanism, credential }) => {
     if (user === '' || user.length > MAX_NAME_LENGTH)
-      throw new Refused(ErrorCode.UNACCEPTABLE_CREDENTIAL, `a user name must have 1 to ${MAX_NAME_LENGTH} characters`)
+      throw new Rejected(ErrorCode.UNACCEPTABLE_CREDENTIAL, `a user name must have 1 to ${MAX_NAME_LENGTH} characters`)
     if (mechanism === null)
-      throw new Refused(
+      throw new Rejected(
         ErrorCode.UNSUPPORTED_SASL_MECHANISM,
         'unknown SCRAM mechanism; use SCRAM-SHA-256 or SCRAM-SHA-512',
       )
     if (seen.has(mechanism))
-      throw new Refused(ErrorCode.DUPLICATE_RESOURCE, `the request changes the ${mechanism} credential twice`)
+      throw new Rejected(ErrorCode.DUPLICATE_RESOURCE, `the request changes the ${mechanism} credential twice`)
     seen.add(mechanism)
     if (credential === null && state.scramCredential(user, mechanism) === null)
-      throw new Refused(ErrorCode.RESOURCE_NOT_FOUND, `the user has no ${mechanism} credential`)
+      throw new Rejected(ErrorCode.RESOURCE_NOT_FOUND, `the user has no ${mechanism} credential`)
     if (credential !== null && (credential.iterations < MIN_ITERATIONS || credential.iterations > MAX_ITERATIONS))
-      throw new Refused(
+      throw new Rejected(
         ErrorCode.UNACCEPTABLE_CREDENTIAL,
         `the iterations must be ${MIN_ITERATIONS} to ${MAX_ITERATIONS}, not ${credential.iterations}`,
       )

@@ -7,7 +7,7 @@ import type { MachineContext } from './machine.ts'
 import { checkedAssignments, placeReplicas } from './placement.ts'
 import { targetOf } from './reassignment.ts'
 import type { MetadataRecord } from './records.ts'
-import { duplicates, Refused, succeeded } from './outcome.ts'
+import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { ResponseOf, RequestOf, Decision, NewTopic, NewTopicResult, Outcome, TopicToDelete } from './requests.ts'
 import { directoryFor, isActive, takesReplicas } from './partition-decider.ts'
 import { configRecord, partitionRecord } from './snapshot.ts'
@@ -24,14 +24,14 @@ export function createTopics(
   const budget = { partitions: context.config.maxPartitionsPerRequest }
   const response = topics.map((topic): NewTopicResult => {
     try {
-      if (twice.has(topic.name)) throw new Refused(ErrorCode.INVALID_REQUEST, 'the request names this topic twice')
+      if (twice.has(topic.name)) throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this topic twice')
       checkName(context, topic.name, created)
       const plan = planTopic(context, topic, budget)
       created.set(topicCollisionKey(topic.name), topic.name)
       if (!validateOnly) records.push(...plan.records)
       return validateOnly ? { ...plan.result, topicId: ZERO_UUID } : plan.result
     } catch (error) {
-      return { ...failed(topic), ...Refused.outcome(error) }
+      return { ...failed(topic), ...Rejected.outcome(error) }
     }
   })
   return { records, response }
@@ -43,12 +43,12 @@ function failed(topic: NewTopic): Omit<NewTopicResult, keyof Outcome> {
 
 function checkName({ state }: MachineContext, name: string, created: ReadonlyMap<string, string>): void {
   const problem = topicNameProblem(name)
-  if (problem !== null) throw new Refused(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
+  if (problem !== null) throw new Rejected(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
   if (state.topicByName(name) !== null)
-    throw new Refused(ErrorCode.TOPIC_ALREADY_EXISTS, `topic "${name}" already exists`)
+    throw new Rejected(ErrorCode.TOPIC_ALREADY_EXISTS, `topic "${name}" already exists`)
   const similar = state.collision(name) ?? created.get(topicCollisionKey(name))
   if (similar !== undefined)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_TOPIC_EXCEPTION,
       `topic name "${name}" collides with "${similar}": names may not differ only in "." and "_", because metric names use the same character for both`,
     )
@@ -98,13 +98,13 @@ function newTopicId({ state, config }: MachineContext): Uuid {
 function assignmentsOf(context: MachineContext, topic: NewTopic, budget: Budget): readonly (readonly number[])[] {
   if (topic.assignments.length > 0) {
     if (topic.partitions !== -1 || topic.replicationFactor !== -1)
-      throw new Refused(
+      throw new Rejected(
         ErrorCode.INVALID_REQUEST,
         'if the request assigns replicas, the number of partitions and the replication factor must be -1',
       )
     const inOrder = [...topic.assignments].sort((a, b) => a.partition - b.partition)
     if (inOrder.some(({ partition }, at) => partition !== at))
-      throw new Refused(
+      throw new Rejected(
         ErrorCode.INVALID_REPLICA_ASSIGNMENT,
         'the assigned partitions must be numbered from 0 without a gap',
       )
@@ -124,19 +124,19 @@ function assignmentsOf(context: MachineContext, topic: NewTopic, budget: Budget)
 /** Checks the number of new partitions against the limits of the request and of the cluster. */
 export function checkCount({ state, config }: MachineContext, count: number, budget: Budget): void {
   if (count < 1)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_PARTITIONS,
       `the number of partitions must be at least 1, or -1 for the default, not ${count}`,
     )
   if (count > budget.partitions)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_PARTITIONS,
       `cannot create ${count} partitions: one request may create at most ${config.maxPartitionsPerRequest}`,
     )
   // The earlier topics of the request are not in the state yet.
   const present = state.partitionCount + config.maxPartitionsPerRequest - budget.partitions
   if (present + count > config.maxPartitions)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_PARTITIONS,
       `cannot create ${count} partitions: the cluster has ${present} and may have at most ${config.maxPartitions}`,
     )
@@ -243,12 +243,12 @@ export function createPartitions(
   const budget = { partitions: context.config.maxPartitionsPerRequest }
   const response = topics.map((wanted) => {
     try {
-      if (twice.has(wanted.topic)) throw new Refused(ErrorCode.INVALID_REQUEST, 'the request names this topic twice')
+      if (twice.has(wanted.topic)) throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this topic twice')
       const more = morePartitions(context, wanted, budget)
       if (!validateOnly) records.push(...more)
       return { ...succeeded, topic: wanted.topic }
     } catch (error) {
-      return { ...Refused.outcome(error), topic: wanted.topic }
+      return { ...Rejected.outcome(error), topic: wanted.topic }
     }
   })
   return { records, response }
@@ -261,16 +261,16 @@ function morePartitions(
 ): readonly MetadataRecord[] {
   const topic = context.state.topicByName(name)
   if (topic === null)
-    throw new Refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic "${name.slice(0, 249)}" does not exist`)
+    throw new Rejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic "${name.slice(0, 249)}" does not exist`)
   checkMayGrow(name)
   const more = count - topic.partitions.length
   if (more <= 0)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_PARTITIONS,
       `topic "${name}" already has ${topic.partitions.length} partitions; the new number must be higher than that, not ${count}`,
     )
   if (assignments !== null && assignments.length !== more)
-    throw new Refused(
+    throw new Rejected(
       ErrorCode.INVALID_REPLICA_ASSIGNMENT,
       `${more} new partitions need ${more} assignments, not ${assignments.length}`,
     )

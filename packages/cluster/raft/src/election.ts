@@ -9,7 +9,7 @@ type Message<K extends RaftMessage['kind']> = Extract<RaftMessage, { kind: K }>
 /** A voter with a stalled disk leaves this many election timeouts to the others. It may be the only one that can win. */
 const STALLED_TIMEOUTS = 5
 /** The maximum number of election timeouts for which a candidate waits for slow disks. */
-const LONGEST_TIMEOUTS = 20
+const MAX_TIMEOUTS = 20
 
 /** A tick of a node that is not the leader. */
 export function tickElection(node: RaftNode): void {
@@ -25,7 +25,7 @@ export function tickElection(node: RaftNode): void {
  */
 export function tickUnwritten(node: RaftNode): void {
   if (node.role !== 'candidate') return
-  node.electionDeadline = Math.min(node.electionDeadline + 2, LONGEST_TIMEOUTS * node.config.electionTicks)
+  node.electionDeadline = Math.min(node.electionDeadline + 2, MAX_TIMEOUTS * node.config.electionTicks)
 }
 
 /**

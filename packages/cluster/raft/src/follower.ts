@@ -40,7 +40,7 @@ export function handleSnapshotOffer(node: RaftNode, from: VoterId, message: Offe
 }
 
 /** The sender is the leader of an older term. Without a response it would not learn of the newer term. */
-export function answerStaleLeader(node: RaftNode, to: VoterId, message: Append | Offer): void {
+export function respondToStaleLeader(node: RaftNode, to: VoterId, message: Append | Offer): void {
   node.outbox.send(to, reply(node, message.round, {}))
 }
 

@@ -3,8 +3,8 @@ import { bestSuccessor, tickTransfer } from './handover.ts'
 import type { Leadership } from './leadership.ts'
 import type { RaftNode } from './node.ts'
 import { Progress } from './progress.ts'
-import { peerAnswered } from './replication.ts'
-import type { LogPosition, RaftMessage, RaftRefusal, VoterChange, VoterSet } from './types.ts'
+import { peerResponded } from './replication.ts'
+import type { LogPosition, RaftMessage, RaftRejection, VoterChange, VoterSet } from './types.ts'
 import { includesVoter, majority, quorumValue, sameVoter, voterKey } from './voters.ts'
 
 type Reply = Extract<RaftMessage, { kind: 'appendReply' }>
@@ -107,11 +107,11 @@ export function handleAppendReply(node: RaftNode, from: VoterId, message: Reply)
     progress.ackedRound = message.round
     confirmRounds(node, leadership)
   }
-  peerAnswered(node, progress, message)
+  peerResponded(node, progress, message)
   advanceLeaderCommit(node)
 }
 
-export function propose(node: RaftNode, payload: Uint8Array): LogPosition | RaftRefusal {
+export function propose(node: RaftNode, payload: Uint8Array): LogPosition | RaftRejection {
   const { leadership } = node
   if (leadership === null) return 'not-leader'
   if (leadership.transfer !== null) return 'transferring'
@@ -133,7 +133,7 @@ export function changeVoters(
   node: RaftNode,
   change: VoterChange,
   addresses: VoterSet['addresses'] = node.membership.addresses,
-): LogPosition | RaftRefusal {
+): LogPosition | RaftRejection {
   const { leadership, membership } = node
   if (leadership === null) return 'not-leader'
   if (leadership.transfer !== null) return 'transferring'
@@ -142,7 +142,7 @@ export function changeVoters(
   return typeof next === 'string' ? next : appendOwn(node, 'voters', membership.encode({ voters: next, addresses }))
 }
 
-function nextVoters(node: RaftNode, leadership: Leadership, change: VoterChange): readonly VoterId[] | RaftRefusal {
+function nextVoters(node: RaftNode, leadership: Leadership, change: VoterChange): readonly VoterId[] | RaftRejection {
   const { voters } = node.membership
   if ('move' in change) return includesVoter(voters, change.move) ? voters : 'no-change'
   if ('add' in change) {
@@ -153,9 +153,9 @@ function nextVoters(node: RaftNode, leadership: Leadership, change: VoterChange)
   if (!includesVoter(voters, change.remove) || voters.length === 1) return 'no-change'
   const left = voters.filter((voter) => !sameVoter(voter, change.remove))
   // A voter whose connection broke counts only when it has responded again: it may have lost its disk.
-  const hasAnswered = (voter: VoterId): boolean => (leadership.progress.get(voterKey(voter))?.match ?? 0) > 0
-  const answered = left.filter((voter) => node.isSelf(voter) || hasAnswered(voter))
-  if (answered.length < majority(left.length) || !hasQuorum(node, leadership, left)) return 'quorum-would-be-lost'
+  const hasResponded = (voter: VoterId): boolean => (leadership.progress.get(voterKey(voter))?.match ?? 0) > 0
+  const responded = left.filter((voter) => node.isSelf(voter) || hasResponded(voter))
+  if (responded.length < majority(left.length) || !hasQuorum(node, leadership, left)) return 'quorum-would-be-lost'
   // The removed peer stays a learner until its connection closes, so that it receives the entry of its removal.
   if (!node.isSelf(change.remove)) node.learners.set(voterKey(change.remove), change.remove)
   return left

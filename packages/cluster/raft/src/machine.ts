@@ -12,7 +12,7 @@ import {
   tickElection,
   tickUnwritten,
 } from './election.ts'
-import { answerStaleLeader, handleAppend, handleSnapshotOffer, snapshotInstalled } from './follower.ts'
+import { respondToStaleLeader, handleAppend, handleSnapshotOffer, snapshotInstalled } from './follower.ts'
 import { startTransfer } from './handover.ts'
 import {
   advanceLeaderCommit,
@@ -135,7 +135,7 @@ function stepMessage(node: RaftNode, from: VoterId, message: RaftMessage): void 
   if (message.kind === 'vote' && ignoresVote(node, message)) return
   const promise = message.kind === 'preVoteReply' && message.granted
   if (message.term > node.term && !promise) node.becomeFollower(message.term, null)
-  if (message.term < node.term) return answerStale(node, from, message)
+  if (message.term < node.term) return respondToStale(node, from, message)
   switch (message.kind) {
     case 'preVoteReply':
       return handlePreVoteReply(node, from, message)
@@ -166,7 +166,7 @@ function fromLeader(
   else handleSnapshotOffer(node, from, message)
 }
 
-function answerStale(node: RaftNode, from: VoterId, message: RaftMessage): void {
-  if (message.kind === 'append' || message.kind === 'snapshotOffer') answerStaleLeader(node, from, message)
+function respondToStale(node: RaftNode, from: VoterId, message: RaftMessage): void {
+  if (message.kind === 'append' || message.kind === 'snapshotOffer') respondToStaleLeader(node, from, message)
   if (message.kind === 'vote') node.outbox.send(from, { kind: 'voteReply', term: node.term, granted: false })
 }

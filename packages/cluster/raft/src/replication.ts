@@ -9,7 +9,7 @@ import { sameVoter } from './voters.ts'
 type Reply = Extract<RaftMessage, { kind: 'appendReply' }>
 
 /** Updates the peer's progress after its response to an append. */
-export function peerAnswered(node: RaftNode, progress: Progress, reply: Reply): void {
+export function peerResponded(node: RaftNode, progress: Progress, reply: Reply): void {
   if (reply.success) {
     if (reply.index > node.log.lastIndex) return // Invalid: this log has never had that entry.
     progress.confirm(reply.index)

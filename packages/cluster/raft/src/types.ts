@@ -187,7 +187,7 @@ export interface LogPosition {
 }
 
 /** Why a proposal or a change of voters is rejected. */
-export type RaftRefusal =
+export type RaftRejection =
   | 'not-leader'
   /** A leadership transfer is in progress. */
   | 'transferring'
@@ -301,12 +301,12 @@ export interface RaftMachine {
    * Appends an entry to the leader's log. It is committed when the committed entry at the returned index has the
    * returned term.
    */
-  propose(payload: Uint8Array): LogPosition | RaftRefusal
+  propose(payload: Uint8Array): LogPosition | RaftRejection
   /**
    * Adds or removes one voter. The new set is in effect as soon as its entry is in the log, and until a truncation
    * removes the entry. Without `addresses` they stay as they are.
    */
-  changeVoters(change: VoterChange, addresses?: VoterSet['addresses']): LogPosition | RaftRefusal
+  changeVoters(change: VoterChange, addresses?: VoterSet['addresses']): LogPosition | RaftRejection
   /**
    * What the node must do since the last call. Writes must be done in order; each token is one higher than the last.
    */

@@ -1,4 +1,4 @@
-import type { LogPosition, RaftMessage, RaftRefusal } from '../src/index.ts'
+import type { LogPosition, RaftMessage, RaftRejection } from '../src/index.ts'
 import { sameVoter } from '../src/index.ts'
 import { entryText, LogImage } from '../src/model/disk.ts'
 import { Group, nameOf, type Envelope } from '../src/model/group.ts'
@@ -168,7 +168,7 @@ export class Scenario {
 
   #syncFastDisks(): void {
     for (const member of this.#group.all) {
-      while (member.up && member.reads.length > 0) member.answerRead()
+      while (member.up && member.reads.length > 0) member.completeRead()
       while (!this.#slowDisks.has(member.voter.id) && member.writes.length > 0) member.sync()
     }
   }
@@ -305,7 +305,7 @@ function logLine(member: Member): string {
   return `${nameOf(member)}: ${before}${parts.join('  ')}`.trimEnd()
 }
 
-function outcome(answer: LogPosition | RaftRefusal | 'down'): string {
+function outcome(answer: LogPosition | RaftRejection | 'down'): string {
   return typeof answer === 'string' ? `refused: ${answer}` : `accepted at index ${answer.index} of term ${answer.term}`
 }
 

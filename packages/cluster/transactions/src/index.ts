@@ -11,7 +11,7 @@ export type {
 export { EndedTransactions } from './ended-transactions.ts'
 export { FirstBatches } from './first-batches.ts'
 export { initIdempotentProducer, nextEpoch, ProducerIds } from './producer-ids.ts'
-export type { InitProducerIdAnswer, ProducerIdentity } from './producer-ids.ts'
+export type { InitProducerIdResult, ProducerIdentity } from './producer-ids.ts'
 export type { Checksum, RunningChecksum, SnapshotSource } from './producer-snapshot.ts'
 export { ProducerStates } from './producer-states.ts'
 export type * from './coordinator/requests.ts'

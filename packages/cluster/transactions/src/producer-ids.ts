@@ -6,7 +6,7 @@ export interface ProducerIdentity {
 }
 
 /** The response to InitProducerId. After an error both fields are -1. */
-export interface InitProducerIdAnswer extends ProducerIdentity {
+export interface InitProducerIdResult extends ProducerIdentity {
   readonly error: ErrorCode
 }
 
@@ -78,7 +78,7 @@ export class ProducerIds {
 export function initIdempotentProducer(
   { producerId, producerEpoch }: ProducerIdentity,
   ids: { take(): number | null },
-): InitProducerIdAnswer {
+): InitProducerIdResult {
   if ((producerId === -1) !== (producerEpoch === -1)) return failure(ErrorCode.INVALID_REQUEST)
   const fresh = ids.take()
   if (fresh === null) return failure(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
@@ -90,6 +90,6 @@ export function nextEpoch({ producerId, producerEpoch }: ProducerIdentity): Prod
   return producerEpoch >= LAST_EPOCH ? null : { producerId, producerEpoch: producerEpoch + 1 }
 }
 
-function failure(error: ErrorCode): InitProducerIdAnswer {
+function failure(error: ErrorCode): InitProducerIdResult {
   return { error, producerId: -1, producerEpoch: -1 }
 }

@@ -2,7 +2,7 @@ import { deepStrictEqual, notStrictEqual } from 'node:assert/strict'
 import type { CoordinatorRecord, Decision, ErrorCode } from '@millrace/base'
 import {
   createTransactionShard,
-  type InitProducerIdAnswer,
+  type InitProducerIdResult,
   type ProducerIdentity,
   type TransactionMarkers,
   type TransactionPartitions,
@@ -64,7 +64,7 @@ export class Coordinator {
     this.done(this.machine.loaded(this.nowMs, this.wallMs))
   }
 
-  init(producer: ProducerIdentity = NOBODY, timeoutMs = 60 * SECOND): InitProducerIdAnswer {
+  init(producer: ProducerIdentity = NOBODY, timeoutMs = 60 * SECOND): InitProducerIdResult {
     const { transactionalId } = this
     return this.ask((reply) => ({ kind: 'initProducer', transactionalId, ...producer, timeoutMs, reply }))
   }
@@ -103,7 +103,7 @@ export class Coordinator {
     }))
   }
 
-  end(producer: ProducerIdentity, commit: boolean, raisesEpoch = true): InitProducerIdAnswer {
+  end(producer: ProducerIdentity, commit: boolean, raisesEpoch = true): InitProducerIdResult {
     const { transactionalId } = this
     return this.ask((reply) => ({
       kind: 'endTransaction',

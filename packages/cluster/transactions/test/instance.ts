@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '@millrace/base'
-import type { InitProducerIdAnswer, ProducerIdentity, TransactionRequest } from '../src/index.ts'
+import type { InitProducerIdResult, ProducerIdentity, TransactionRequest } from '../src/index.ts'
 import type { Partition } from './partition.ts'
 
 export const TIMEOUT_MS = 30_000
@@ -99,7 +99,7 @@ export class Instance {
   private initialize(): void {
     const isNew = this.identity === NOBODY
     const asked = { kind: 'initProducer', transactionalId: '', ...this.identity, timeoutMs: TIMEOUT_MS } as const
-    const answer = (isNew ? this.network.ask(asked, this) : this.network.ask(asked)) as InitProducerIdAnswer | null
+    const answer = (isNew ? this.network.ask(asked, this) : this.network.ask(asked)) as InitProducerIdResult | null
     if (answer === null || RETRIABLE.has(answer.error)) return
     if (answer.error === ErrorCode.NONE) {
       this.use(answer)
@@ -177,7 +177,7 @@ export class Instance {
       commit: transaction.commits,
       raisesEpoch,
     } as const
-    const answer = this.network.ask(asked) as InitProducerIdAnswer | null
+    const answer = this.network.ask(asked) as InitProducerIdResult | null
     if (answer === null) return
     if (answer.error !== ErrorCode.NONE) return this.failed(answer.error)
     transaction.ended = true

@@ -13,7 +13,7 @@ import {
 } from '@millrace/base'
 import { type Broker, createBroker } from '@millrace/broker'
 import { type Controller, createController, createQuorum } from '@millrace/controller'
-import { type ChangeRecord, type KafkaListener, KafkaServer, RefusedLogins } from '@millrace/kafka-api'
+import { type ChangeRecord, type KafkaListener, KafkaServer, AuthenticationFailures } from '@millrace/kafka-api'
 import type { Client } from '@millrace/client'
 import type { ClusterImage } from '@millrace/metadata'
 import { Hello, RpcDecodeError } from '@millrace/rpc'
@@ -90,7 +90,7 @@ class RunningNode implements Node {
   private readonly servedNodes = new Set<Hello['purpose']>()
   private stopping: Promise<void> | null = null
   private closedToClients: Promise<void> | null = null
-  private readonly refusedLogins: RefusedLogins
+  private readonly authenticationFailures: AuthenticationFailures
   private readonly services: NodeServices
   private changes: ChangeLog | null = null
   private cluster: Promise<NodeCluster> | null = null
@@ -101,7 +101,7 @@ class RunningNode implements Node {
     this.world = world
     this.config = config
     this.directories = directories
-    this.refusedLogins = new RefusedLogins(world)
+    this.authenticationFailures = new AuthenticationFailures(world)
     this.services = new NodeServices(config)
     const { nodeId, peer } = config
     this.health = new Health(nodeId)
@@ -155,7 +155,7 @@ class RunningNode implements Node {
     await http?.stop()
     await this.nodeHttp.stop()
     await this.closeToClients()
-    this.refusedLogins.stop()
+    this.authenticationFailures.stop()
     if (controller !== null) await promised<void>((done) => controller.stop(done))
     if (peerListener !== null) await promised<void>((done) => peerListener.close(done))
     this.world.log.info({}, 'node stopped')
@@ -210,8 +210,8 @@ class RunningNode implements Node {
   }
 
   private protectionParts(): ProtectionParts {
-    const { broker, controller, world, refusedLogins } = this
-    return { world, refusedLogins, image: () => (broker?.context.image ?? controller?.image) as ClusterImage }
+    const { broker, controller, world, authenticationFailures } = this
+    return { world, authenticationFailures, image: () => (broker?.context.image ?? controller?.image) as ClusterImage }
   }
 
   private startServices(openSource: StartOptions['openSource']): void {

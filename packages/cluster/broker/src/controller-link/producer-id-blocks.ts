@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import {
   initIdempotentProducer,
-  type InitProducerIdAnswer,
+  type InitProducerIdResult,
   ProducerIds,
   type ProducerIdentity,
 } from '@millrace/transactions'
@@ -24,7 +24,7 @@ export class ProducerIdBlocks {
   }
 
   /** Handles InitProducerId without a transactional id. Until the first block arrives clients get a retriable error, and each of their retries requests a block. */
-  init(identity: ProducerIdentity): InitProducerIdAnswer {
+  init(identity: ProducerIdentity): InitProducerIdResult {
     const result = initIdempotentProducer(identity, { take: () => this.ids.take(this.first()) })
     if (this.ids.wanted) this.ask()
     return result

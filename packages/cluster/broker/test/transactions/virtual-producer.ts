@@ -1,5 +1,5 @@
 import { type ErrorCode, type Reply, TRANSACTION_STATE_TOPIC } from '@millrace/base'
-import type { InitProducerIdAnswer, TransactionRequest } from '@millrace/transactions'
+import type { InitProducerIdResult, TransactionRequest } from '@millrace/transactions'
 import { batchOf } from '../cluster.ts'
 import type { VirtualCluster } from '../virtual-cluster.ts'
 
@@ -10,8 +10,8 @@ export async function producerIn(cluster: VirtualCluster, leader: number) {
   await cluster.topic(TRANSACTION_STATE_TOPIC, [[1]])
   await cluster.topic('t', [[leader]])
   const { transactions } = cluster.broker(1).context
-  const ask = (request: (reply: Reply<InitProducerIdAnswer>) => TransactionRequest) =>
-    cluster.answer<InitProducerIdAnswer>((completed) =>
+  const ask = (request: (reply: Reply<InitProducerIdResult>) => TransactionRequest) =>
+    cluster.answer<InitProducerIdResult>((completed) =>
       transactions.ask({
         transactionalId,
         request,

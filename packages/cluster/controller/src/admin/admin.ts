@@ -5,7 +5,7 @@ import type { ClusterImage } from '@millrace/metadata'
 import { apiByKey } from '@millrace/protocol'
 import type { Api } from '@millrace/protocol'
 import { decode, DecodeError, EncodeError, encodeToBytes } from '@millrace/codec'
-import { DecisionTooLarge, NOT_CARRIED_OUT } from '../proposals.ts'
+import { DecisionTooLarge, NOT_APPLIED } from '../proposals.ts'
 import type { Proposals } from '../proposals.ts'
 import type { Quorum } from '../quorum/types.ts'
 import { createAcls, deleteAcls } from './acls.ts'
@@ -46,7 +46,7 @@ export interface Forwarded {
  * If `error` is not 0, `body` is empty. REQUEST_TIMED_OUT: the next controller may still apply the request. Any other error: nothing was
  * decided. After NOT_CONTROLLER the broker sends the request to the next controller.
  */
-export interface ForwardAnswer {
+export interface ForwardResponse {
   readonly error: ErrorCode
   readonly index: number
   readonly body: Uint8Array
@@ -93,23 +93,23 @@ export class Admin {
     this.mutationQuotas = new MutationQuotas(parts)
   }
 
-  handle(forwarded: Forwarded, answered: (answer: ForwardAnswer) => void): void {
+  handle(forwarded: Forwarded, respond: (response: ForwardResponse) => void): void {
     const { apiKey, apiVersion, body } = forwarded
     const api = apiByKey(apiKey)
     const handler = HANDLERS.get(apiKey)
-    const refuse = (error: ErrorCode): void => answered({ error, index: -1, body: NO_BODY })
+    const refuse = (error: ErrorCode): void => respond({ error, index: -1, body: NO_BODY })
     if (api === undefined || handler === undefined || apiVersion < api.versions[0] || apiVersion > api.versions[1])
       return refuse(ErrorCode.UNSUPPORTED_VERSION)
     const request = decoded(api, apiVersion, body)
     if (request === null) return refuse(ErrorCode.INVALID_REQUEST)
     const reply: Reply<unknown> = (response, index) => {
       // Older releases return NOT_CONTROLLER for undecided requests, too, always with the index -1.
-      if (response === null && index === NOT_CARRIED_OUT)
-        return answered({ error: ErrorCode.NOT_CONTROLLER, index: 0, body: NO_BODY })
+      if (response === null && index === NOT_APPLIED)
+        return respond({ error: ErrorCode.NOT_CONTROLLER, index: 0, body: NO_BODY })
       if (response === null) return refuse(ErrorCode.REQUEST_TIMED_OUT)
-      const answer = this.encoded(api, apiVersion, response)
-      if (answer === null || answer.length > MAX_BODY_BYTES) refuse(ErrorCode.UNKNOWN_SERVER_ERROR)
-      else answered({ error: ErrorCode.NONE, index, body: answer })
+      const encoded = this.encoded(api, apiVersion, response)
+      if (encoded === null || encoded.length > MAX_BODY_BYTES) refuse(ErrorCode.UNKNOWN_SERVER_ERROR)
+      else respond({ error: ErrorCode.NONE, index, body: encoded })
     }
     const run = (): void => {
       try {
@@ -123,7 +123,7 @@ export class Admin {
       }
     }
     if (!ASK_QUORUM.has(handler)) return run()
-    this.parts.proposals.confirm((leads) => (leads ? run() : reply(null, NOT_CARRIED_OUT)))
+    this.parts.proposals.confirm((leads) => (leads ? run() : reply(null, NOT_APPLIED)))
   }
 
   /** Null if a value does not fit into the response. This must not stop the node either. */

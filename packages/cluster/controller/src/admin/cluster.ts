@@ -17,9 +17,9 @@ export const unregisterBroker: AdminHandler<UnregisterBrokerRequest, UnregisterB
   { brokerId },
   reply,
 ) => {
-  parts.proposals.submit({ kind: 'unregisterBroker', brokerId }, (answer, index) => {
-    if (answer === null) return reply(null, index)
-    reply({ throttleTimeMs: 0, errorCode: answer.error, errorMessage: answer.message }, index)
+  parts.proposals.submit({ kind: 'unregisterBroker', brokerId }, (response, index) => {
+    if (response === null) return reply(null, index)
+    reply({ throttleTimeMs: 0, errorCode: response.error, errorMessage: response.message }, index)
   })
 }
 
@@ -90,7 +90,7 @@ interface Problem {
 }
 
 /** The first version with one result for all features. */
-const ONE_ANSWER_SINCE = 2
+const SINGLE_RESULT_SINCE = 2
 /** 1: upgrade, 2: safe downgrade, 3: unsafe downgrade. */
 const UPGRADE_TYPES: ReadonlySet<number> = new Set([1, 2, 3])
 
@@ -102,7 +102,7 @@ export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesR
   version,
 ) => {
   const problem = problemOf(featureUpdates)
-  const done = problem === null && version < ONE_ANSWER_SINCE ? featureUpdates : []
+  const done = problem === null && version < SINGLE_RESULT_SINCE ? featureUpdates : []
   const results = done.map(({ feature }) => ({ feature, errorCode: ErrorCode.NONE, errorMessage: null }))
   const { error, message } = problem ?? { error: ErrorCode.NONE, message: null }
   reply({ throttleTimeMs: 0, errorCode: error, errorMessage: message, results }, -1)

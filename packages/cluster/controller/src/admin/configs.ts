@@ -25,7 +25,7 @@ export const incrementalAlterConfigs: AdminHandler<IncrementalAlterConfigsReques
   }))
   const { validateOnly } = request
   parts.proposals.submit({ kind: 'incrementalAlterConfigs', resources, validateOnly }, (results, index) => {
-    reply(results === null ? null : { throttleTimeMs: 0, responses: results.map(answered) }, index)
+    reply(results === null ? null : { throttleTimeMs: 0, responses: results.map(toResponse) }, index)
   })
 }
 
@@ -37,10 +37,10 @@ export const alterConfigs: AdminHandler<AlterConfigsRequest, AlterConfigsRespons
   }))
   const { validateOnly } = request
   parts.proposals.submit({ kind: 'alterConfigs', resources, validateOnly }, (results, index) => {
-    reply(results === null ? null : { throttleTimeMs: 0, responses: results.map(answered) }, index)
+    reply(results === null ? null : { throttleTimeMs: 0, responses: results.map(toResponse) }, index)
   })
 }
 
-function answered({ kind, name, error, message }: Outcome & ConfigTarget): AlterConfigsResponse['responses'][number] {
+function toResponse({ kind, name, error, message }: Outcome & ConfigTarget): AlterConfigsResponse['responses'][number] {
   return { errorCode: error, errorMessage: message, resourceType: kind, resourceName: name }
 }

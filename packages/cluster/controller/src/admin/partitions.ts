@@ -70,8 +70,8 @@ export const listPartitionReassignments: AdminHandler<
       addingReplicas: partition.addingReplicas,
       removingReplicas: partition.removingReplicas,
     }))
-    const answer = reassignments.map(([name, partitions]) => ({ name, partitions }))
-    reply({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null, topics: answer }, index)
+    const topicResults = reassignments.map(([name, partitions]) => ({ name, partitions }))
+    reply({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null, topics: topicResults }, index)
   })
 }
 

@@ -144,11 +144,11 @@ export const createPartitions: AdminHandler<CreatePartitionsRequest, CreateParti
     if (outcomes === null) return reply(null, index)
     settle(outcomes)
     const results = [...outcomes, ...refused.map(({ name }) => ({ topic: name, ...OVER_QUOTA }))]
-    const answers = results.map(({ topic, error, message }) => ({
+    const topicResults = results.map(({ topic, error, message }) => ({
       name: topic,
       errorCode: error,
       errorMessage: message,
     }))
-    reply({ throttleTimeMs: mutationQuota.throttleTimeMs, results: answers }, index)
+    reply({ throttleTimeMs: mutationQuota.throttleTimeMs, results: topicResults }, index)
   })
 }

@@ -33,7 +33,7 @@ export const addRaftVoter: AdminHandler<AddRaftVoterRequest, AddRaftVoterRespons
   const timeoutMs = Math.max(0, request.timeoutMs / 2)
   const voter = voterOf(request)
   parts.quorum.changeVoters({ kind: 'add', voter, timeoutMs, untilCommitted }, (outcome) =>
-    answer(parts, { voter, outcome }, reply),
+    respond(parts, { voter, outcome }, reply),
   )
 }
 
@@ -47,7 +47,7 @@ export const removeRaftVoter: AdminHandler<RemoveRaftVoterRequest, RemoveRaftVot
   if (problem !== null) return refuse(reply, problem)
   const voter = voterOf(request)
   parts.quorum.changeVoters({ kind: 'remove', voter, timeoutMs: REMOVAL_TIMEOUT_MS }, (outcome) =>
-    answer(parts, { voter, outcome }, reply),
+    respond(parts, { voter, outcome }, reply),
   )
 }
 
@@ -89,7 +89,7 @@ function directoryProblem({ quorum }: AdminParts, { voterId, voterDirectoryId }:
   return { error: ErrorCode.INVALID_VOTER_KEY, message }
 }
 
-function answer(
+function respond(
   parts: AdminParts,
   { voter, outcome }: { readonly voter: VoterId; readonly outcome: ChangeOutcome },
   reply: Reply<Response>,

@@ -63,7 +63,8 @@ export class AbsentNodes {
       if (seen === 'refused') this.#resting.delete(id)
       else if (seen === 'unknown') rest(PAUSE)
       // A node that is starting on a busy machine must be dialed again as soon as it accepts the connection.
-      else ask(this.#world, address, this.#hooks.hello(), (resident) => rest(typeof resident === 'string' ? 0 : PAUSE))
+      else
+        ask(this.#world, address, this.#hooks.hello(), (responder) => rest(typeof responder === 'string' ? 0 : PAUSE))
     })
   }
 }

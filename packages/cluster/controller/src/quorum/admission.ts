@@ -21,7 +21,7 @@ export interface Host {
 }
 
 /** The reason to reject a connection with the controller that responds as node `id`; null to accept it. */
-export function refusalReason(host: Host, hello: Hello, id: number): string | null {
+export function rejectionReason(host: Host, hello: Hello, id: number): string | null {
   if (hello.nodeId !== id)
     return `node ${hello.nodeId} responded at the address of node ${id}: check controller.quorum.voters`
   // The address of a machine that is gone may belong to this one now.

@@ -8,19 +8,19 @@ import { NOT_OPEN_YET, PeerLink, type PeerLinkHooks, sameAddress } from './peer-
 import type { QuorumConfig } from './types.ts'
 import { nestedAddresses } from './voters-codec.ts'
 
-const REFUSAL_LOG_US = 10_000_000
+const REJECTION_LOG_US = 10_000_000
 /** The maximum number of distinct rejections that are logged in this time. */
-const MAX_REFUSALS = 10
+const MAX_REJECTIONS = 10
 
 /** The maximum number of addresses kept for a controller from the reports of other nodes. */
 const MAX_HINTS = 3
 
 /** What the connections need from their node. */
-export interface ConnectionsHooks extends Omit<PeerLinkHooks, 'refusalReason'> {
+export interface ConnectionsHooks extends Omit<PeerLinkHooks, 'rejectionReason'> {
   /** The intended voters. */
   controllers(): readonly VoterAddress[]
   /** The reason to reject the peer that responds as node `id`; null to accept it. */
-  refusalReason(hello: Hello, id: number): string | null
+  rejectionReason(hello: Hello, id: number): string | null
   /** The directory id with which this node votes; null if it is not a voter. */
   voterDirectory(id: number): Uuid | null
 }
@@ -44,7 +44,7 @@ export class Connections {
   readonly #hints = new Map<number, readonly Address[]>()
   readonly #nodeIds: NodeIds
   /** When the rejection of a node was logged last, by reason. */
-  readonly #refusalsLogged = new Map<string, number>()
+  readonly #rejectionsLogged = new Map<string, number>()
   #isStopped = false
 
   constructor(world: World, config: QuorumConfig, hooks: ConnectionsHooks) {
@@ -57,7 +57,7 @@ export class Connections {
     })
     this.#nodeIds = new NodeIds(world, () => hooks.hello())
     this.#search = new ControllerSearch(world, config.bootstrap ?? [], {
-      goesOn: () => this.all.length === 0,
+      shouldContinue: () => this.all.length === 0,
       hello: () => hooks.hello(),
       found: ({ nodeId, controllers }, address) => {
         this.#named.set(nodeId, { id: nodeId, address })
@@ -143,8 +143,9 @@ export class Connections {
 
   accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
     const { nodeId: id } = hello
-    const refusalReason = this.#hooks.refusalReason(hello, id) ?? this.#nodeIds.refusalReason(hello, this.#holderOf(id))
-    return refusalReason === null ? this.#linkTo(id).accept(hello, stream) : this.#refuse(id, refusalReason)
+    const rejectionReason =
+      this.#hooks.rejectionReason(hello, id) ?? this.#nodeIds.rejectionReason(hello, this.#holderOf(id))
+    return rejectionReason === null ? this.#linkTo(id).accept(hello, stream) : this.#refuse(id, rejectionReason)
   }
 
   /** The node that is connected with this id, or else the voter; null if there is none. */
@@ -165,10 +166,14 @@ export class Connections {
   /** A rejected node keeps retrying, so not every rejection is logged. */
   #refuse(peer: number, refused: string): Refusal {
     const nowUs = this.#world.clock.monotonicUs()
-    for (const [reason, atUs] of this.#refusalsLogged)
-      if (nowUs - atUs >= REFUSAL_LOG_US) this.#refusalsLogged.delete(reason)
-    if (refused !== NOT_OPEN_YET && !this.#refusalsLogged.has(refused) && this.#refusalsLogged.size < MAX_REFUSALS) {
-      this.#refusalsLogged.set(refused, nowUs)
+    for (const [reason, atUs] of this.#rejectionsLogged)
+      if (nowUs - atUs >= REJECTION_LOG_US) this.#rejectionsLogged.delete(reason)
+    if (
+      refused !== NOT_OPEN_YET &&
+      !this.#rejectionsLogged.has(refused) &&
+      this.#rejectionsLogged.size < MAX_REJECTIONS
+    ) {
+      this.#rejectionsLogged.set(refused, nowUs)
       this.#world.log.warn({ peer }, `rejected a connection from controller ${peer}: ${refused}`)
     }
     return { refused }
@@ -219,7 +224,7 @@ export class Connections {
     if (known !== undefined) return known
     const link = new PeerLink(this.#world, id, {
       hello: () => this.#hooks.hello(),
-      refusalReason: (hello) => this.#hooks.refusalReason(hello, id),
+      rejectionReason: (hello) => this.#hooks.rejectionReason(hello, id),
       up: (link) => {
         this.#nodeIds.connected(id)
         this.learn((link.hello as Hello).controllers)

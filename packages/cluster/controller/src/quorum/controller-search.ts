@@ -1,10 +1,10 @@
 import { type Address, addressText, type Timer, type World } from '@millrace/base'
 import type { Hello } from '@millrace/rpc'
-import { ask, isMember, type Resident } from './inquiry.ts'
+import { ask, isMember, type ProbeResult } from './inquiry.ts'
 
 export interface ControllerSearchHooks {
   /** Whether this node is still connected to no controller. */
-  goesOn(): boolean
+  shouldContinue(): boolean
   hello(): Hello
   /** A controller responded. Its hello names the others. */
   found(hello: Hello, address: Address): void
@@ -13,7 +13,7 @@ export interface ControllerSearchHooks {
 const INTERVAL_US = 500_000
 const LOG_US = 10_000_000
 /** A controller on a busy machine is found, too. The transport times out earlier where nobody responds. */
-const ANSWER_US = 10_000_000
+const RESPONSE_TIMEOUT_US = 10_000_000
 
 /**
  * Asks the addresses in `controller.quorum.bootstrap.servers`, one after the other, for the controllers of the cluster. These addresses have
@@ -34,10 +34,10 @@ export class ControllerSearch {
     this.#loggedUs = world.clock.monotonicUs()
   }
 
-  /** Continues until `stop`, but asks only while `goesOn` returns true. */
+  /** Continues until `stop`, but asks only while `shouldContinue` returns true. */
   start(): void {
     if (this.#addresses.length === 0) return
-    if (this.#hooks.goesOn()) this.#ask(this.#addresses[this.#next++ % this.#addresses.length] as Address)
+    if (this.#hooks.shouldContinue()) this.#ask(this.#addresses[this.#next++ % this.#addresses.length] as Address)
     this.#timer = this.#world.timers.after(INTERVAL_US, () => this.start())
   }
 
@@ -47,10 +47,10 @@ export class ControllerSearch {
 
   #ask(address: Address): void {
     this.#log()
-    const answered = (resident: Resident): void => {
-      if (isMember(resident) && this.#hooks.goesOn()) this.#hooks.found(resident, address)
+    const responded = (responder: ProbeResult): void => {
+      if (isMember(responder) && this.#hooks.shouldContinue()) this.#hooks.found(responder, address)
     }
-    ask(this.#world, address, this.#hooks.hello(), answered, ANSWER_US)
+    ask(this.#world, address, this.#hooks.hello(), responded, RESPONSE_TIMEOUT_US)
   }
 
   #log(): void {

@@ -12,7 +12,7 @@ import { includesVoter } from '@millrace/raft'
 import type { Hello } from '@millrace/rpc'
 import type { Connections } from './connections.ts'
 import type { Formation } from './identity.ts'
-import { findNamesake } from './namesake.ts'
+import { findDuplicateNode } from './duplicate-node.ts'
 import type { PeerLink } from './peer-link.ts'
 import type { QuorumConfig } from './types.ts'
 
@@ -76,7 +76,7 @@ export class Founding {
     if (left === 1) return ready()
     const listen = (steps: number): void =>
       steps === 0 ? ready() : void world.timers.after(LISTENING_STEP_US, () => listen(steps - 1))
-    this.#lookForNamesake(ready)
+    this.#lookForDuplicateNode(ready)
     listen(LISTENING_STEPS)
   }
 
@@ -153,7 +153,7 @@ export class Founding {
   }
 
   /** The addresses in a copied configuration file lead to the node from which it comes. */
-  #lookForNamesake(done: () => void): void {
+  #lookForDuplicateNode(done: () => void): void {
     const { config, world, connections } = this.#parts
     const own = config.voters.filter(({ id }) => id === config.nodeId).map(({ address }) => address)
     const found = (address: Address, { clusterId, controllers }: Hello): void => {
@@ -162,6 +162,6 @@ export class Founding {
       world.log.error({ clusterId }, `another ${this.#evidence}`)
       connections.introduce(controllers)
     }
-    findNamesake(world, own, { hello: this.#parts.hello(), found, done })
+    findDuplicateNode(world, own, { hello: this.#parts.hello(), found, done })
   }
 }

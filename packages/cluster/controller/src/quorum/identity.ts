@@ -31,14 +31,14 @@ export const FIRST_STORE = 'raft'
 const NAME = 'quorum-identity.json'
 const VERSION = 1
 
-export type IdentityAnswer =
+export type IdentityResult =
   | { readonly kind: 'absent' }
   | { readonly kind: 'read'; readonly identity: Identity }
   /** The file is incomplete or has a wrong checksum, so the old identity is unknown. */
   | { readonly kind: 'damaged' }
   | { readonly kind: 'future'; readonly version: number }
 
-export function readIdentity(disk: Disk, directory: string, done: Done<IdentityAnswer>): void {
+export function readIdentity(disk: Disk, directory: string, done: Done<IdentityResult>): void {
   readSmallFile(disk, `${directory}/${NAME}`, (error, content) => {
     if (error !== null) return done(error, { kind: 'absent' })
     done(null, content === null ? { kind: 'absent' } : parse(content))
@@ -54,7 +54,7 @@ export function writeIdentity(disk: Disk, directory: string, identity: Identity,
   replaceSmallFile(disk, directory, NAME, new TextEncoder().encode(text))(done)
 }
 
-function parse(content: Uint8Array): IdentityAnswer {
+function parse(content: Uint8Array): IdentityResult {
   let value: unknown
   try {
     value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(content))

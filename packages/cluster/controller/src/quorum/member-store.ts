@@ -22,7 +22,7 @@ import {
   writeIdentity,
   type Formation,
   type Identity,
-  type IdentityAnswer,
+  type IdentityResult,
 } from './identity.ts'
 import { DIVERGED, divergedError } from './lost-logs.ts'
 import { MemberLog, type LogContents } from './member-log.ts'
@@ -32,7 +32,7 @@ import { planStart, type StartPlan } from './start-plan.ts'
 import type { QuorumConfig } from './types.ts'
 
 /** For this many steps a node listens before it gives up. The others dial a machine that was down only once a second. */
-const CALL_STEPS = 40
+const CONTACT_STEPS = 40
 
 type Outcome<T> = (error: IoError | MillraceError | null, value: T) => void
 
@@ -45,7 +45,7 @@ export class MemberStore {
   /** The directory of the open log. */
   #store = FIRST_STORE
   #identity: Identity | null = null
-  #wasCalled = false
+  #wasContacted = false
   #contents: LogContents | null = null
   #closed = false
   snapshot: Snapshot | null = null
@@ -65,12 +65,12 @@ export class MemberStore {
     const { disk } = this.#world
     const { directory } = this.#config
     const steps = chain(done)
-    const loadLog = (identity: IdentityAnswer): void =>
+    const loadLog = (identity: IdentityResult): void =>
       this.#openLog(
         identity.kind === 'read' ? identity.identity.store : FIRST_STORE,
         steps(() => this.#returnIfAccepted(identity, () => this.#decide(identity, done), done)),
       )
-    const loadSnapshot = (identity: IdentityAnswer): void =>
+    const loadSnapshot = (identity: IdentityResult): void =>
       this.#files.load(
         steps((snapshot) => {
           this.snapshot = snapshot
@@ -112,9 +112,9 @@ export class MemberStore {
   }
 
   /** Another node has connected while this store opens. */
-  calledBy({ clusterId, voters }: Hello): void {
+  contactedBy({ clusterId, voters }: Hello): void {
     const config = this.#config
-    this.#wasCalled ||= clusterId === config.clusterId && voters.some(({ id }) => id !== config.nodeId)
+    this.#wasContacted ||= clusterId === config.clusterId && voters.some(({ id }) => id !== config.nodeId)
   }
 
   /** This node has the log of a leader, which has everything that was committed. So the logs that lost data are not needed any more. */
@@ -162,41 +162,41 @@ export class MemberStore {
    * A node that seems to be the only voter and cannot continue waits for incoming connections first: its cluster may have grown, and only the lost log recorded
    * that.
    */
-  #decide(identity: IdentityAnswer, done: Outcome<Identity | null>, stepsLeft = CALL_STEPS): void {
+  #decide(identity: IdentityResult, done: Outcome<Identity | null>, stepsLeft = CONTACT_STEPS): void {
     if (this.#closed) return
     const plan = this.#plan(identity, this.#isAlone)
-    const mayBeCalled = plan.kind === 'refuse' && this.#plan(identity, false).kind !== 'refuse' && stepsLeft > 0
-    if (mayBeCalled) this.#world.timers.after(LISTENING_STEP_US, () => this.#decide(identity, done, stepsLeft - 1))
+    const mayBeContacted = plan.kind === 'refuse' && this.#plan(identity, false).kind !== 'refuse' && stepsLeft > 0
+    if (mayBeContacted) this.#world.timers.after(LISTENING_STEP_US, () => this.#decide(identity, done, stepsLeft - 1))
     else this.#carryOut(plan, identity, done)
   }
 
   get #isAlone(): boolean {
     const { nodeId, voters, known = [] } = this.#config
-    return !this.#wasCalled && [...voters, ...known].every(({ id }) => id === nodeId) && voters.length > 0
+    return !this.#wasContacted && [...voters, ...known].every(({ id }) => id === nodeId) && voters.length > 0
   }
 
   /** Restores the former identity if the operator has accepted its damaged log, and no leader has reached the new one. */
-  #returnIfAccepted(answer: IdentityAnswer, otherwise: () => void, done: Outcome<Identity | null>): void {
+  #returnIfAccepted(stored: IdentityResult, otherwise: () => void, done: Outcome<Identity | null>): void {
     const steps = chain(done)
-    const [first, ...unused] = answer.kind === 'read' ? (answer.identity.former ?? []) : []
+    const [first, ...unused] = stored.kind === 'read' ? (stored.identity.former ?? []) : []
     const term = this.#contents?.state.hardState?.term ?? 0
-    if (answer.kind !== 'read' || first === undefined || term > 0) return otherwise()
-    const identity = { ...answer.identity, ...first, former: [] }
+    if (stored.kind !== 'read' || first === undefined || term > 0) return otherwise()
+    const identity = { ...stored.identity, ...first, former: [] }
     const switchTo = (store: string, next: () => void): void =>
       this.log.close(steps(() => this.#openLog(store, steps(next))))
     const returned = steps(() => {
-      for (const { store } of [...unused, answer.identity]) removeQuietly(this.#world.disk, this.#pathOf(store))
+      for (const { store } of [...unused, stored.identity]) removeQuietly(this.#world.disk, this.#pathOf(store))
       this.#alignWithSnapshot(identity, done)
     })
     const tryFormer = (): void =>
       this.#plan({ kind: 'read', identity }, false).kind === 'run'
         ? this.#save(identity, returned)
-        : switchTo(answer.identity.store, otherwise)
+        : switchTo(stored.identity.store, otherwise)
     const asked = steps((file: Uint8Array | null) => (file === null ? otherwise() : switchTo(first.store, tryFormer)))
     readSmallFile(this.#world.disk, `${this.#pathOf(first.store)}/${ACCEPT_DAMAGED_LOG}`, asked)
   }
 
-  #plan(identity: IdentityAnswer, alone: boolean): StartPlan {
+  #plan(identity: IdentityResult, alone: boolean): StartPlan {
     const { nodeId, directoryId, clusterId } = this.#config
     const { state, voterEntries } = this.#contents as LogContents
     const formation = formationOf(voterEntries[0])
@@ -213,11 +213,11 @@ export class MemberStore {
     })
   }
 
-  #carryOut(plan: StartPlan, found: IdentityAnswer, done: Outcome<Identity | null>): void {
+  #carryOut(plan: StartPlan, found: IdentityResult, done: Outcome<Identity | null>): void {
     const steps = chain(done)
     if (plan.kind === 'refuse') return done(plan.error, null)
     if (plan.kind === 'wait') return done(null, null)
-    if (plan.kind === 'joinAgain') return this.#joinAgain(plan, found.kind === 'read' ? found.identity : null, done)
+    if (plan.kind === 'rejoin') return this.#rejoin(plan, found.kind === 'read' ? found.identity : null, done)
     const { identity } = plan
     this.#identity = identity
     const ready = steps(() => this.#alignWithSnapshot(identity, done))
@@ -226,7 +226,7 @@ export class MemberStore {
   }
 
   /** Starts a new identity with the newest snapshot, which has only committed state. The old log stays: it may be the last copy. */
-  #joinAgain(
+  #rejoin(
     { clusterId, formation, reason }: { clusterId: Uuid; formation: Formation | null; reason: string },
     old: Identity | null,
     done: Outcome<Identity | null>,

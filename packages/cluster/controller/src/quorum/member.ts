@@ -13,7 +13,7 @@ import type { Connections } from './connections.ts'
 import type { Identity } from './identity.ts'
 import { acceptanceStep, markDiverged } from './lost-logs.ts'
 import type { MemberStore } from './member-store.ts'
-import { findNamesake } from './namesake.ts'
+import { findDuplicateNode } from './duplicate-node.ts'
 import type { PeerLink } from './peer-link.ts'
 import { RaftDriver } from './raft-driver.ts'
 import type { ReplicaTimes } from './replica-times.ts'
@@ -129,12 +129,12 @@ export class Member {
   }
 
   /** Another controller probes this node, or connects. */
-  calledBy(hello: Hello): void {
+  contactedBy(hello: Hello): void {
     if (!this.#isEnding) this.#soleVoter.heard(hello)
   }
 
   peerConnected(link: PeerLink): void {
-    this.calledBy(link.hello as Hello)
+    this.contactedBy(link.hello as Hello)
     // Always sent, because the peer may be empty, and may have connected while this node still was.
     this.#sendFormation(link)
     this.driver.membersChanged()
@@ -227,7 +227,7 @@ export class Member {
       const fix = 'Give this node a different node.id and empty directories, or stop the other one first.'
       this.#parts.failed(new MillraceError('DIRECTORY_FOREIGN', message, { fix }))
     }
-    findNamesake(world, addresses, { hello: this.#parts.hello(), found })
+    findDuplicateNode(world, addresses, { hello: this.#parts.hello(), found })
   }
 }
 

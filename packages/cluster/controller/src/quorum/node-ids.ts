@@ -1,6 +1,6 @@
 import { addressText, type Address, type Uuid, type World } from '@millrace/base'
 import type { Hello } from '@millrace/rpc'
-import { ask, type Resident } from './inquiry.ts'
+import { ask, type ProbeResult } from './inquiry.ts'
 import { NOT_OPEN_YET, sameAddress } from './peer-link.ts'
 
 /** The node that has a node id: the one that is connected with it, or else the voter. */
@@ -47,7 +47,7 @@ export class NodeIds {
   }
 
   /** The reason to reject a node that connects, because another one has its node id; null to accept it. */
-  refusalReason(hello: Hello, holder: Holder | null): string | null {
+  rejectionReason(hello: Hello, holder: Holder | null): string | null {
     const { nodeId: id } = hello
     if (holder === null || holder.address === null || isSameNode(hello, holder)) return null
     const pair = {
@@ -77,26 +77,26 @@ export class NodeIds {
     const note = (result: Finding['result'], silentSinceUs: number | null = null): void =>
       void this.#findings.set(id, { ...before, result, silentSinceUs, atUs: clock.monotonicUs() })
     note('asking', before.silentSinceUs)
-    this.#askEverywhere(hello, holder, (resident) => {
+    this.#askEverywhere(hello, holder, (responder) => {
       const sinceUs = before.silentSinceUs ?? clock.monotonicUs()
-      if (resident === 'unclear') this.#findings.delete(id)
-      else if (resident === 'silent') note(clock.monotonicUs() - sinceUs < SILENCE_US ? 'silent' : 'gone', sinceUs)
-      else note(isHolder(resident, hello, holder) ? 'lives' : 'gone')
+      if (responder === 'unclear') this.#findings.delete(id)
+      else if (responder === 'silent') note(clock.monotonicUs() - sinceUs < SILENCE_US ? 'silent' : 'gone', sinceUs)
+      else note(isHolder(responder, hello, holder) ? 'lives' : 'gone')
     })
   }
 
   /** Calls `done` with the holder as soon as it is found, or else with what is at its own address: an alias may belong to anybody by now. */
-  #askEverywhere(hello: Hello, holder: Holder, done: (resident: Resident) => void): void {
+  #askEverywhere(hello: Hello, holder: Holder, done: (responder: ProbeResult) => void): void {
     const addresses = [holder.address as Address, ...(holder.aliases ?? [])]
     let left = addresses.length
-    let first: Resident = null
+    let first: ProbeResult = null
     for (const [at, address] of addresses.entries())
-      ask(this.#world, address, this.#hello(), (resident) => {
-        const isFound = isHolder(resident, hello, holder)
+      ask(this.#world, address, this.#hello(), (responder) => {
+        const isFound = isHolder(responder, hello, holder)
         if (left === 0) return
-        if (at === 0) first = resident
+        if (at === 0) first = responder
         left = isFound ? 0 : left - 1
-        if (left === 0) done(isFound ? resident : first)
+        if (left === 0) done(isFound ? responder : first)
       })
   }
 }
@@ -125,12 +125,12 @@ function isSameNode({ incarnationId, processId, address }: Hello, holder: Holder
   return !holder.isConnected && sameAddress(address, holder.address)
 }
 
-function isHolder(resident: Resident, other: Hello, { directoryId, processId }: Holder): boolean {
-  if (resident === null || typeof resident === 'string') return false
-  if (resident.nodeId !== other.nodeId || resident.incarnationId !== directoryId) return false
-  if (resident.processId === null) return true
+function isHolder(responder: ProbeResult, other: Hello, { directoryId, processId }: Holder): boolean {
+  if (responder === null || typeof responder === 'string') return false
+  if (responder.nodeId !== other.nodeId || responder.incarnationId !== directoryId) return false
+  if (responder.processId === null) return true
   // The one that connects may be there itself: the configuration may use a different name for it than it advertises.
-  return resident.processId !== other.processId && (processId === null || resident.processId === processId)
+  return responder.processId !== other.processId && (processId === null || responder.processId === processId)
 }
 
 function nameOf(directoryId: Uuid, processId: string | null): string {

@@ -16,7 +16,7 @@ export interface PeerLinkHooks {
   /** Returns this node's current hello. */
   hello(): Hello
   /** The reason to reject this peer; null to accept it. */
-  refusalReason(hello: Hello): string | null
+  rejectionReason(hello: Hello): string | null
   up(link: PeerLink): void
   frame(link: PeerLink, frame: RaftFrame): void
   /** The connection to this peer closed. */
@@ -32,7 +32,7 @@ export const NOT_OPEN_YET = 'the quorum is not open yet'
 export const STOPPING = 'the controller is stopping'
 
 const FIRST_DELAY_US = 50_000
-const LONGEST_DELAY_US = 1_000_000
+const MAX_DELAY_US = 1_000_000
 /** For the node that connects only if the other one does not. */
 const FALLBACK_DELAY_US = 4_000_000
 const MAX_WARNINGS = 10
@@ -153,10 +153,10 @@ export class PeerLink {
   #opened(stream: PeerStream, bytes: Uint8Array): void {
     if (stream !== this.#stream) return
     const hello = decodeHello(bytes)
-    const refusalReason = hello === null ? 'cannot decode its first message' : this.#hooks.refusalReason(hello)
-    if (hello === null || refusalReason !== null) {
-      this.#warnOnce(refusalReason ?? '')
-      stream.close(refusalReason ?? '')
+    const rejectionReason = hello === null ? 'cannot decode its first message' : this.#hooks.rejectionReason(hello)
+    if (hello === null || rejectionReason !== null) {
+      this.#warnOnce(rejectionReason ?? '')
+      stream.close(rejectionReason ?? '')
       return
     }
     this.#becomeUp(hello)
@@ -209,7 +209,7 @@ export class PeerLink {
   #retryLater(): void {
     if (this.#stopped || this.#addresses.length === 0) return
     const isRoundOver = this.#attempts % this.#addresses.length === 0
-    const quick = doubled({ first: FIRST_DELAY_US, longest: LONGEST_DELAY_US }, this.#failures)
+    const quick = doubled({ first: FIRST_DELAY_US, longest: MAX_DELAY_US }, this.#failures)
     const delay = isRoundOver ? (this.#eager ? quick : FALLBACK_DELAY_US) : FIRST_DELAY_US
     if (isRoundOver) this.#failures++
     // Half of the delay is random, so that nodes which lost each other do not all connect at the same moment.

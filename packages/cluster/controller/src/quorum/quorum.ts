@@ -14,7 +14,7 @@ import {
 } from '@millrace/base'
 import type { LogPosition, RaftView, VoterAddress } from '@millrace/raft'
 import { Hello, PROTOCOL_VERSION, type RaftFrame } from '@millrace/rpc'
-import { clusterMismatch, refusalReason, type Host } from './admission.ts'
+import { clusterMismatch, rejectionReason, type Host } from './admission.ts'
 import { Connections } from './connections.ts'
 import { type Entrance, Founding } from './founding.ts'
 import { FIRST_STORE, type Formation, type Identity } from './identity.ts'
@@ -91,7 +91,7 @@ class QuorumNode implements Quorum {
     this.#connections = new Connections(world, config, {
       controllers: () => this.#wanted,
       hello: () => this.#hello(),
-      refusalReason: (hello, id) => refusalReason(this.#host, hello, id),
+      rejectionReason: (hello, id) => rejectionReason(this.#host, hello, id),
       voterDirectory: (id) => this.#member?.driver.status.voters.find((voter) => voter.id === id)?.directoryId ?? null,
       up: (link) => this.#up(link),
       frame: (link, frame) => this.#frame(link.peer as VoterId, frame),
@@ -112,7 +112,7 @@ class QuorumNode implements Quorum {
     return this.#member?.driver.controllers ?? []
   }
 
-  get presentControllers(): readonly VoterAddress[] {
+  get currentControllers(): readonly VoterAddress[] {
     return this.#connections.present(this.#wanted)
   }
 
@@ -152,13 +152,13 @@ class QuorumNode implements Quorum {
     else this.#world.timers.endOfTurn(() => done('not-leader'))
   }
 
-  calledByBroker(hello: Hello): void {
+  contactedByBroker(hello: Hello): void {
     this.#founding?.heard(hello)
   }
 
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal {
     if (this.#phase === 'created' || this.#phase === 'loading') {
-      this.#store.calledBy(hello)
+      this.#store.contactedBy(hello)
       return { refused: NOT_OPEN_YET }
     }
     if (this.#phase === 'stopped' || this.#phase === 'stopping') return { refused: STOPPING }
@@ -213,7 +213,7 @@ class QuorumNode implements Quorum {
       leaderId: status?.leader?.id ?? null,
       term: status?.term ?? 0,
       address: { id: this.#config.nodeId, ...this.#config.address },
-      controllers: flatAddresses(this.presentControllers),
+      controllers: flatAddresses(this.currentControllers),
       processId: this.#processId,
       user: null,
       votersAt: this.#member === null ? null : votersPosition(this.#member.driver.view),
@@ -253,7 +253,7 @@ class QuorumNode implements Quorum {
     if (lane !== 'bulk') return { refused: 'snapshots must be fetched over the bulk lane' }
     if (this.#phase === 'waiting') this.#founding?.heard(hello)
     else this.#connections.missedBy(hello)
-    this.#member?.calledBy(hello)
+    this.#member?.contactedBy(hello)
     // A node without a cluster has no snapshots, but others may probe its identity.
     const other = clusterMismatch(this.#host, hello)
     if (other !== null) return { refused: other }

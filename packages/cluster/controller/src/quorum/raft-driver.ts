@@ -87,7 +87,7 @@ export class RaftDriver {
   #afterSaving: (() => void) | null = null
   readonly #learners = new Map<string, VoterId>()
   /** Whether it was logged that this node is a voter, or an observer. */
-  #toldVoter: boolean | null = null
+  #loggedAsVoter: boolean | null = null
 
   constructor(parts: RaftDriverParts) {
     this.#parts = parts
@@ -167,10 +167,10 @@ export class RaftDriver {
       `an entry of ${payload.length} bytes is too large; the limit is ${MAX_PROPOSAL_BYTES}`,
     )
     if (this.#stopped || !this.leads) return null
-    const answer = this.#machine.propose(payload)
-    if (typeof answer === 'string') return null
+    const result = this.#machine.propose(payload)
+    if (typeof result === 'string') return null
     this.#schedule()
-    return answer
+    return result
   }
 
   confirm(done: () => void): void {
@@ -328,8 +328,8 @@ export class RaftDriver {
   #reportMembership(): void {
     const { world, self } = this.#parts
     const isVoter = includesVoter(this.#applier.voterSet.voters, self)
-    if (isVoter === this.#toldVoter) return
-    this.#toldVoter = isVoter
+    if (isVoter === this.#loggedAsVoter) return
+    this.#loggedAsVoter = isVoter
     const event = isVoter
       ? 'this node is a voter of the controller quorum'
       : 'this node is an observer of the controller quorum: it has the metadata log, but no vote'

@@ -8,7 +8,7 @@ import { identityOf } from './peer-link.ts'
 import { flatAddresses } from './voters-codec.ts'
 
 /** A controller that does not respond for this many steps is not waited for any more. */
-const ANSWER_STEPS = 100
+const RESPONSE_STEPS = 100
 
 export interface SoleVoterParts {
   readonly world: World
@@ -69,7 +69,7 @@ export class SoleVoter {
     const hasGrown = this.#provesGrowth(hello)
     if (!this.waits) return hasGrown ? this.#parts.diverged(peer) : undefined
     if (this.#asked.has(peer) || !(hasGrown || includesVoter(voters, identityOf(hello)))) return
-    this.#asked.set(peer, hasGrown ? Infinity : this.#steps + ANSWER_STEPS)
+    this.#asked.set(peer, hasGrown ? Infinity : this.#steps + RESPONSE_STEPS)
     world.log.warn(
       { peer, voters },
       `this node is the only voter according to its metadata log, but controller ${peer} knows others: it does not lead while that one may have newer metadata`,
@@ -79,7 +79,7 @@ export class SoleVoter {
 
   frame(from: VoterId, frame: RaftFrame): void {
     if (frame.kind !== 'preVoteReply' || !this.waits || this.#asked.get(from.id) === Infinity) return
-    this.#asked.set(from.id, frame.granted ? 0 : this.#steps + ANSWER_STEPS)
+    this.#asked.set(from.id, frame.granted ? 0 : this.#steps + RESPONSE_STEPS)
   }
 
   /**

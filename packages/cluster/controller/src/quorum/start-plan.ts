@@ -1,6 +1,6 @@
 import { MillraceError, type RaftStoreState, type Uuid, type VoterId } from '@millrace/base'
 import { sameVoter } from '@millrace/raft'
-import { FIRST_STORE, type Formation, type Identity, type IdentityAnswer } from './identity.ts'
+import { FIRST_STORE, type Formation, type Identity, type IdentityResult } from './identity.ts'
 import { acceptanceStep } from './lost-logs.ts'
 
 /** What a starting node finds on its disk. */
@@ -14,7 +14,7 @@ export interface StartFacts {
   readonly alone: boolean
   /** The directory of the Raft log, for messages. */
   readonly storePath: string
-  readonly identity: IdentityAnswer
+  readonly identity: IdentityResult
   readonly store: RaftStoreState
   /** From the first entry of the log. */
   readonly formation: Formation | null
@@ -28,7 +28,7 @@ export type StartPlan =
   | { readonly kind: 'run'; readonly identity: Identity; readonly write: boolean }
   /** The log lost data, so this identity must not vote any more. The node rejoins as a new voter, with the data that is left. */
   | {
-      readonly kind: 'joinAgain'
+      readonly kind: 'rejoin'
       readonly clusterId: Uuid
       readonly formation: Formation | null
       readonly reason: string
@@ -62,7 +62,7 @@ export function planStart(facts: StartFacts): StartPlan {
   const foreign = foreignCluster(facts, known)
   if (foreign !== null) return refuse(foreign, 'DIRECTORY_FOREIGN')
   const loss = dataLoss(facts, known)
-  if (loss !== null) return joinAgain(facts, known, loss)
+  if (loss !== null) return rejoin(facts, known, loss)
   if (known !== null) return { kind: 'run', identity: known, write: false }
   // The first write of a node that joins as a learner acknowledges nothing either.
   const begun = store.lastIndex > 0 || store.firstIndex > 1 || (store.hardState?.term ?? 0) > 0
@@ -73,10 +73,10 @@ export function planStart(facts: StartFacts): StartPlan {
 /** The node crashed after the first write to the log and before it wrote the identity file. The log has the same information. */
 function adoptOwnLog(facts: StartFacts): StartPlan {
   const { formation, nodeId: id, directoryId } = facts
-  if (formation === null) return joinAgain(facts, null, 'the identity file is missing')
+  if (formation === null) return rejoin(facts, null, 'the identity file is missing')
   const self: VoterId = { id, directoryId }
   if (!formation.voters.some((voter) => sameVoter(voter, self)))
-    return joinAgain(facts, null, 'the identity file is missing')
+    return rejoin(facts, null, 'the identity file is missing')
   const identity = { directoryId, clusterId: formation.clusterId, formation, store: FIRST_STORE }
   return { kind: 'run', identity, write: true }
 }
@@ -93,12 +93,12 @@ function dataLoss(facts: StartFacts, known: Identity | null): string | null {
   return null
 }
 
-function joinAgain(facts: StartFacts, known: Identity | null, reason: string): StartPlan {
+function rejoin(facts: StartFacts, known: Identity | null, reason: string): StartPlan {
   const formation = known?.formation ?? facts.formation
   const clusterId = known?.clusterId ?? facts.clusterId ?? formation?.clusterId ?? facts.snapshot?.clusterId ?? null
   if (clusterId === null) return refuse(`the metadata log lost data, and the id of its cluster is unknown: ${reason}`)
   if (facts.alone) return refuseAlone(facts, reason)
-  return { kind: 'joinAgain', clusterId, formation, reason }
+  return { kind: 'rejoin', clusterId, formation, reason }
 }
 
 function refuseAlone({ store, storePath }: StartFacts, reason: string): StartPlan {

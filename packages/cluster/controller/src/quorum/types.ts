@@ -1,5 +1,5 @@
 import type { Accepted, Address, Done, Lane, MillraceError, PeerStream, Refusal, Uuid, VoterId } from '@millrace/base'
-import type { RaftRefusal, RaftView, VoterAddress } from '@millrace/raft'
+import type { RaftRejection, RaftView, VoterAddress } from '@millrace/raft'
 import type { Hello } from '@millrace/rpc'
 
 export interface QuorumConfig {
@@ -83,7 +83,7 @@ export type VoterRequest =
   | { readonly kind: 'remove'; readonly voter: VoterId; readonly timeoutMs: number }
 
 /** The outcome of a change of the voters. `unknown`: it was written, and is not committed in time. */
-export type ChangeOutcome = 'done' | 'unknown' | 'duplicate-voter' | 'voter-not-found' | 'last-voter' | RaftRefusal
+export type ChangeOutcome = 'done' | 'unknown' | 'duplicate-voter' | 'voter-not-found' | 'last-voter' | RaftRejection
 
 /** A member of the controller quorum: a Raft machine with its log, its connections to other members and its clock. */
 export interface Quorum {
@@ -104,7 +104,7 @@ export interface Quorum {
   /** All intended voters according to the log. Empty as long as the static configuration of the nodes applies. */
   readonly controllers: readonly VoterAddress[]
   /** These, or else those of the configuration, with the addresses at which they are now as far as this node knows. */
-  readonly presentControllers: readonly VoterAddress[]
+  readonly currentControllers: readonly VoterAddress[]
   /** The address of a controller: from the log, or its advertised address if it is an observer. */
   addressOf(id: number): Address | null
   /** The connected controllers that run an older version of the inter-node protocol than this. */
@@ -114,7 +114,7 @@ export interface Quorum {
   readonly raft: RaftView | null
   readonly clusterId: Uuid | null
   /** A broker that belongs to a cluster treats this node, which does not yet, as one of its controllers. */
-  calledByBroker?(hello: Hello): void
+  contactedByBroker?(hello: Hello): void
   /** Accepts a connection of another member (`hello.purpose` is `raft` or `snapshot`). */
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal
   /** Stops the member. A leader first transfers its leadership if possible. */

@@ -94,14 +94,14 @@ export class VoterChanges {
   #carryOut(pending: Pending, status: RaftStatus): boolean {
     const late = this.#parts.world.clock.monotonicUs() >= pending.deadlineUs
     if (pending.position !== null) {
-      if (late) this.#answer(pending, 'unknown')
+      if (late) this.#respond(pending, 'unknown')
       return false
     }
     const planned = this.#planned(pending.request, status)
     const answer = typeof planned === 'string' ? planned : this.#write(planned)
     if (typeof answer !== 'string') {
       pending.position = answer
-      if (pending.request.kind === 'add' && !pending.request.untilCommitted) this.#answer(pending, 'done')
+      if (pending.request.kind === 'add' && !pending.request.untilCommitted) this.#respond(pending, 'done')
       return true
     }
     if (late || !PASSING.has(answer)) this.#finish(pending, answer)
@@ -177,7 +177,7 @@ export class VoterChanges {
     return answer
   }
 
-  #answer(pending: Pending, outcome: ChangeOutcome): void {
+  #respond(pending: Pending, outcome: ChangeOutcome): void {
     const { done } = pending
     pending.done = null
     done?.(outcome)
@@ -185,6 +185,6 @@ export class VoterChanges {
 
   #finish(pending: Pending, outcome: ChangeOutcome): void {
     this.#pending = null
-    this.#answer(pending, outcome)
+    this.#respond(pending, outcome)
   }
 }

@@ -24,7 +24,7 @@ test('a node that has stopped opens no connection when a controller answers that
   const connections = new Connections(world, config, {
     controllers: () => [],
     hello: () => helloOf(1, OWN_ID),
-    refusalReason: () => null,
+    rejectionReason: () => null,
     voterDirectory: () => null,
     up: () => undefined,
     frame: () => undefined,

@@ -106,7 +106,7 @@ describe('a node without a cluster', () => {
     group.start()
     const { quorum } = group.member(1)
     const isHeard = (): boolean => {
-      quorum.calledByBroker?.(hello)
+      quorum.contactedByBroker?.(hello)
       return logged('node 7 treats this node as a controller of its cluster')
     }
     await group.until(isHeard, 'the call')

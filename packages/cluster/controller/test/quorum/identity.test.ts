@@ -1,7 +1,7 @@
 import { IoError } from '@millrace/base'
 import { memoryWorld } from '@millrace/runtime'
 import { describe, expect, it } from 'vitest'
-import { type IdentityAnswer, readIdentity, writeIdentity } from '../../src/quorum/identity.ts'
+import { type IdentityResult, readIdentity, writeIdentity } from '../../src/quorum/identity.ts'
 import { MemberStore } from '../../src/quorum/member-store.ts'
 import { SnapshotFiles } from '../../src/quorum/snapshot-files.ts'
 import type { QuorumConfig } from '../../src/quorum/types.ts'
@@ -18,7 +18,7 @@ const identity = {
 describe('the identity file of a member', () => {
   it('is read as it was written, and any flipped bit is detected', async () => {
     const { disk } = memoryWorld({ name: 'member' })
-    const read = (): Promise<IdentityAnswer> =>
+    const read = (): Promise<IdentityResult> =>
       new Promise((resolve) => readIdentity(disk, '/meta', (_error, answer) => resolve(answer)))
     await new Promise<void>((resolve) => disk.mkdir('/meta', () => resolve()))
     await new Promise<void>((resolve) => writeIdentity(disk, '/meta', identity, () => resolve()))
@@ -26,7 +26,7 @@ describe('the identity file of a member', () => {
     const file = disk.openNow('/meta/quorum-identity.json', 'read')
     const whole = new Uint8Array(file.size)
     file.readNow(0, whole)
-    const others: IdentityAnswer[] = []
+    const others: IdentityResult[] = []
     for (let at = 0; at < whole.length * 8; at++) {
       const flipped = whole.slice()
       flipped[at >> 3] = (flipped[at >> 3] as number) ^ (1 << (at & 7))

@@ -118,11 +118,11 @@ it('a controller at a new address is accepted also if it tries other addresses b
   const holder = { directoryId, processId: null, address: { host: 'old', port: 1 }, isConnected: false }
   const address = { id: 1, host: 'new', port: 1 }
   const hello = helloOf(1, directoryId, { address, processId: 'AAAAAAAAAAAAAAAAAAAAAg' })
-  expect(ids.refusalReason(hello, holder)).toBe('the quorum is not open yet')
+  expect(ids.rejectionReason(hello, holder)).toBe('the quorum is not open yet')
   ends[0]?.closed('broken', 'nobody is there')
   // An attempt at an address where no machine is takes five seconds.
   nowUs += 11_000_000
-  expect(ids.refusalReason(hello, holder)).toBeNull()
+  expect(ids.rejectionReason(hello, holder)).toBeNull()
 })
 
 it.each([1, 2, 3])('node %i comes back if it has another name for itself than the files', async (id) => {

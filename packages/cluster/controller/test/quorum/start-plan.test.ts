@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { Identity, IdentityAnswer } from '../../src/quorum/identity.ts'
+import type { Identity, IdentityResult } from '../../src/quorum/identity.ts'
 import { planStart, type StartFacts, type StartPlan } from '../../src/quorum/start-plan.ts'
 
 const OWN = 'AAAAAAAAAAAAAAAAAAAAAw'
@@ -17,7 +17,7 @@ const formation = {
   ],
 }
 const identity: Identity = { directoryId: OWN, clusterId: CLUSTER, formation, store: 'raft' }
-const read: IdentityAnswer = { kind: 'read', identity }
+const read: IdentityResult = { kind: 'read', identity }
 
 function plan(facts: Partial<StartFacts>): StartPlan {
   return planStart({
@@ -53,16 +53,16 @@ describe('a node that starts', () => {
 
   it('becomes a new voter if its log is missing', () => {
     expect(plan({ identity: read })).toMatchObject({
-      kind: 'joinAgain',
+      kind: 'rejoin',
       clusterId: CLUSTER,
       reason: 'the log is missing',
     })
-    expect(plan({ clusterId: CLUSTER })).toMatchObject({ kind: 'joinAgain', clusterId: CLUSTER, formation: null })
+    expect(plan({ clusterId: CLUSTER })).toMatchObject({ kind: 'rejoin', clusterId: CLUSTER, formation: null })
   })
 
   it('becomes a new voter if its log is damaged', () => {
     const store = { ...used, damage: { reason: 'a block is flipped' } }
-    expect(plan({ identity: read, store })).toMatchObject({ kind: 'joinAgain', reason: 'a block is flipped' })
+    expect(plan({ identity: read, store })).toMatchObject({ kind: 'rejoin', reason: 'a block is flipped' })
   })
 
   it('waits if its log is damaged but was never used', () => {
@@ -72,15 +72,15 @@ describe('a node that starts', () => {
   it('becomes a new voter if entries between its snapshot and its log are missing', () => {
     const store = { ...used, firstIndex: 6 }
     const reason = 'the entries between the newest readable snapshot and the log are missing'
-    expect(plan({ identity: read, store })).toMatchObject({ kind: 'joinAgain', reason })
+    expect(plan({ identity: read, store })).toMatchObject({ kind: 'rejoin', reason })
     expect(plan({ identity: read, store, snapshot: { clusterId: CLUSTER, index: 4 } })).toMatchObject({ reason })
     expect(plan({ identity: read, store, snapshot: { clusterId: CLUSTER, index: 5 } })).toMatchObject({ kind: 'run' })
   })
 
   it('becomes a new voter if its identity file is damaged or missing', () => {
-    expect(plan({ identity: { kind: 'damaged' }, store: used, formation })).toMatchObject({ kind: 'joinAgain' })
+    expect(plan({ identity: { kind: 'damaged' }, store: used, formation })).toMatchObject({ kind: 'rejoin' })
     const others = { clusterId: CLUSTER, voters: [{ id: 1, directoryId: OTHER }] }
-    expect(plan({ store: used, formation: others })).toMatchObject({ kind: 'joinAgain', clusterId: CLUSTER })
+    expect(plan({ store: used, formation: others })).toMatchObject({ kind: 'rejoin', clusterId: CLUSTER })
   })
 
   it('does not start if it is the only voter and lost its log', () => {

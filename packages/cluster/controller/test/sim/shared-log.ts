@@ -92,7 +92,7 @@ export class Member implements Quorum {
   readonly id: number
   readonly raft = null
   readonly controllers = []
-  readonly presentControllers = []
+  readonly currentControllers = []
   dead = false
   /** The term in which this member believes to be the leader. */
   leads: number | null = null

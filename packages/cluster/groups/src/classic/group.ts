@@ -157,8 +157,8 @@ export class ClassicGroup {
 
   /** Removes a member. Its waiting requests fail with UNKNOWN_MEMBER_ID. */
   remove(member: ClassicMember, out: GroupDecisionBuilder): void {
-    this.answerJoin(member, out, joinFailed('', ErrorCode.UNKNOWN_MEMBER_ID))
-    this.answerSync(member, out, ErrorCode.UNKNOWN_MEMBER_ID)
+    this.respondToJoin(member, out, joinFailed('', ErrorCode.UNKNOWN_MEMBER_ID))
+    this.respondToSync(member, out, ErrorCode.UNKNOWN_MEMBER_ID)
     this.roster.remove(member)
   }
 
@@ -194,7 +194,7 @@ export class ClassicGroup {
     if (this.state === 'CompletingRebalance')
       for (const member of this.roster) {
         member.assignment = NOTHING
-        if (this.answerSync(member, out, ErrorCode.REBALANCE_IN_PROGRESS)) this.restartSession(member, nowMs)
+        if (this.respondToSync(member, out, ErrorCode.REBALANCE_IN_PROGRESS)) this.restartSession(member, nowMs)
       }
     this.syncDueMs = Number.POSITIVE_INFINITY
     this.state = 'PreparingRebalance'
@@ -242,7 +242,7 @@ export class ClassicGroup {
     this.topics = this.isConsumerProtocol ? this.roster.topics(this.protocol) : null
     if (this.roster.hasStatic) this.writeUnfinished(out)
     for (const member of this.roster) {
-      this.answerJoin(member, out, joined(this, member))
+      this.respondToJoin(member, out, joined(this, member))
       member.isNew = false
       member.synced = false
       this.restartSession(member, nowMs)
@@ -257,7 +257,7 @@ export class ClassicGroup {
     for (const member of this.roster) member.assignment = assignments.get(member.memberId) ?? NOTHING
     if (mayExceedRecord(this)) {
       for (const member of this.roster)
-        if (this.answerSync(member, out, ErrorCode.UNKNOWN_SERVER_ERROR)) this.restartSession(member, nowMs)
+        if (this.respondToSync(member, out, ErrorCode.UNKNOWN_SERVER_ERROR)) this.restartSession(member, nowMs)
       this.cause('leader-rejoined', null, 'the assignment is too large for one record', nowMs)
       this.prepareRebalance(turn)
       return
@@ -265,7 +265,7 @@ export class ClassicGroup {
     this.stateMs = out.dateMs
     this.write(out)
     for (const member of this.roster)
-      if (this.answerSync(member, out, ErrorCode.NONE)) this.restartSession(member, nowMs)
+      if (this.respondToSync(member, out, ErrorCode.NONE)) this.restartSession(member, nowMs)
     this.completeRebalance(nowMs, out)
   }
 
@@ -277,7 +277,7 @@ export class ClassicGroup {
 
   // Responses
 
-  answerJoin(member: ClassicMember, out: GroupDecisionBuilder, response: JoinGroupResponse): void {
+  respondToJoin(member: ClassicMember, out: GroupDecisionBuilder, response: JoinGroupResponse): void {
     const { join } = member
     if (join === null) return
     member.join = null
@@ -285,7 +285,7 @@ export class ClassicGroup {
   }
 
   /** Returns false when the member was not waiting for its assignment. */
-  answerSync(member: ClassicMember, out: GroupDecisionBuilder, error: ErrorCode): boolean {
+  respondToSync(member: ClassicMember, out: GroupDecisionBuilder, error: ErrorCode): boolean {
     const { sync } = member
     if (sync === null) return false
     member.sync = null

@@ -130,7 +130,7 @@ function rejoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, 
 
 /** A second JoinGroup of a member replaces the first one. */
 function awaitJoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, turn: Turn): void {
-  group.answerJoin(member, turn.out, joinFailed(member.memberId, ErrorCode.REBALANCE_IN_PROGRESS))
+  group.respondToJoin(member, turn.out, joinFailed(member.memberId, ErrorCode.REBALANCE_IN_PROGRESS))
   group.roster.setTerms(member, termsOf(request))
   member.join = request.reply
 }
@@ -149,8 +149,8 @@ function replaceStatic(
   const { nowMs, out } = turn
   const oldLeader = group.roster.leader ?? ''
   const subscribed = subscriptionOf(group, old)
-  group.answerJoin(old, out, joinFailed(old.memberId, ErrorCode.FENCED_INSTANCE_ID))
-  group.answerSync(old, out, ErrorCode.FENCED_INSTANCE_ID)
+  group.respondToJoin(old, out, joinFailed(old.memberId, ErrorCode.FENCED_INSTANCE_ID))
+  group.respondToSync(old, out, ErrorCode.FENCED_INSTANCE_ID)
   const member = new ClassicMember(memberId, request.groupInstanceId, termsOf(request))
   member.assignment = old.assignment
   member.synced = old.synced
@@ -160,11 +160,11 @@ function replaceStatic(
   if (group.state === 'Stable' && group.roster.elected() === group.protocol && isSame) {
     group.write(out)
     const leads = group.roster.leader === memberId
-    const answer = request.supportsSkippingAssignment
+    const response = request.supportsSkippingAssignment
       ? { ...joined(group, member), skipAssignment: leads }
       : // A member that sees its own id as the leader would compute a new assignment.
         { ...joined(group, member), leader: oldLeader, members: [] }
-    out.answer(group.groupId, request.reply, answer)
+    out.answer(group.groupId, request.reply, response)
     return
   }
   member.join = request.reply

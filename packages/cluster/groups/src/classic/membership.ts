@@ -13,11 +13,11 @@ export function syncGroup(group: ClassicGroup, request: SyncGroup, turn: Turn): 
   if (error !== ErrorCode.NONE || member === null) return fail(error)
   if (group.state !== 'CompletingRebalance' && group.state !== 'Stable') return fail(ErrorCode.REBALANCE_IN_PROGRESS)
   // A second SyncGroup of a member replaces the first one.
-  group.answerSync(member, out, ErrorCode.REBALANCE_IN_PROGRESS)
+  group.respondToSync(member, out, ErrorCode.REBALANCE_IN_PROGRESS)
   member.sync = request.reply
   member.synced = true
   if (group.state === 'Stable') {
-    group.answerSync(member, out, ErrorCode.NONE)
+    group.respondToSync(member, out, ErrorCode.NONE)
     group.restartSession(member, nowMs)
   } else if (group.roster.leader === member.memberId)
     group.settle(new Map(request.assignments.map((one) => [one.memberId, one.assignment.slice()])), turn)

@@ -8,12 +8,12 @@ export const LEAVE = -1
 export const LEAVE_TEMPORARILY = -2
 
 /** An error code, and a message for the log of the client. */
-export interface Refusal {
+export interface Rejection {
   readonly error: ErrorCode
   readonly message: string
 }
 
-export function refusal(error: ErrorCode, message: string): Refusal {
+export function rejection(error: ErrorCode, message: string): Rejection {
   return { error, message }
 }
 
@@ -21,18 +21,18 @@ export function refusal(error: ErrorCode, message: string): Refusal {
  * The response to a member of a group that is gone, or has become a classic one while the member was paused. It rejoins. Kafka returns GROUP_ID_NOT_FOUND,
  * which is fatal to Java's consumer.
  */
-export function notMember({ memberId }: ConsumerHeartbeat, reason: string): Refusal {
-  return refusal(ErrorCode.UNKNOWN_MEMBER_ID, `member ${memberId} is not in the group: ${reason}`)
+export function notMember({ memberId }: ConsumerHeartbeat, reason: string): Rejection {
+  return rejection(ErrorCode.UNKNOWN_MEMBER_ID, `member ${memberId} is not in the group: ${reason}`)
 }
 
 /** Checks the fields of a heartbeat, independent of the group's state. Returns null when they are valid. */
-export function heartbeatProblem(request: ConsumerHeartbeat, config: GroupsConfig): Refusal | null {
+export function heartbeatProblem(request: ConsumerHeartbeat, config: GroupsConfig): Rejection | null {
   const problem = invalidFields(request) ?? (request.memberEpoch === 0 ? missingField(request) : null)
-  if (problem !== null) return refusal(ErrorCode.INVALID_REQUEST, problem)
+  if (problem !== null) return rejection(ErrorCode.INVALID_REQUEST, problem)
   const { serverAssignor } = request
   const known: readonly string[] = config.consumer.assignors
   if (serverAssignor === null || known.includes(serverAssignor)) return null
-  return refusal(
+  return rejection(
     ErrorCode.UNSUPPORTED_ASSIGNOR,
     `unknown assignor ${JSON.stringify(serverAssignor)}; available: ${known.join(', ')}`,
   )

@@ -5,7 +5,7 @@ import { joinProblem, memberProblem, membershipProblem, patternProblem } from '.
 import type { Reconciled, GroupReconciler } from './group-reconciler.ts'
 import { currentRecord } from './group-records.ts'
 import { heartbeatProblem, LEAVE, LEAVE_TEMPORARILY, notMember } from './heartbeat-checks.ts'
-import type { Refusal } from './heartbeat-checks.ts'
+import type { Rejection } from './heartbeat-checks.ts'
 import { NOTHING, samePartitions, topicPartitions } from './owned-partitions.ts'
 import type { Member } from './member.ts'
 import { factsAfter } from './member-facts.ts'
@@ -25,27 +25,27 @@ export function respond(
   turn: Turn,
 ): ConsumerHeartbeatResponse {
   const problem = heartbeatProblem(request, reconciler.context.config) ?? patternProblem(reconciler.durable, request)
-  if (problem !== null) return refused(problem)
+  if (problem !== null) return rejected(problem)
   if (request.memberEpoch !== 0 && !reconciler.durable.exists)
-    return refused(notMember(request, `group ${reconciler.groupId} does not exist`))
+    return rejected(notMember(request, `group ${reconciler.groupId} does not exist`))
   if (request.memberEpoch === LEAVE) return leave(reconciler, request, turn)
   if (request.memberEpoch === LEAVE_TEMPORARILY) return leaveTemporarily(reconciler, request, turn)
   const membership =
     request.memberEpoch === 0
       ? joinProblem(reconciler.durable, request, reconciler.context.config.consumer.maxSize)
       : memberProblem(reconciler.durable, request)
-  if (membership !== null) return refused(membership)
+  if (membership !== null) return rejected(membership)
   return request.memberEpoch === 0 ? join(reconciler, request, turn) : stay(reconciler, request, turn)
 }
 
 /** The response to a rejected heartbeat. */
-export function refused({ error, message }: Refusal): ConsumerHeartbeatResponse {
+export function rejected({ error, message }: Rejection): ConsumerHeartbeatResponse {
   return { error, message, memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null }
 }
 
 function leave(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Turn): ConsumerHeartbeatResponse {
   const problem = membershipProblem(reconciler.durable, request)
-  if (problem !== null) return refused(problem)
+  if (problem !== null) return rejected(problem)
   reconciler.remove([reconciler.durable.members.get(request.memberId) as Member], 'left', turn)
   return leaveResponse(request)
 }
@@ -57,7 +57,7 @@ function leaveTemporarily(
   turn: Turn,
 ): ConsumerHeartbeatResponse {
   const problem = membershipProblem(reconciler.durable, request)
-  if (problem !== null) return refused(problem)
+  if (problem !== null) return rejected(problem)
   const member = reconciler.durable.members.get(request.memberId) as Member
   const departed = { memberEpoch: LEAVE_TEMPORARILY, state: MemberState.stable, revoking: NOTHING }
   turn.out.record(currentRecord(reconciler.keyOf(member.memberId), { ...member.current, ...departed }))
@@ -77,13 +77,13 @@ function join(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Tur
   else if (!members.has(memberId))
     reconciler.cause({ reason: 'joined', memberId, clientId: request.clientId, detail: '' }, turn.nowMs)
   update(reconciler, request, memberId, turn)
-  return answer(reconciler, request, reconciler.advance(members.get(memberId) as Member, [], turn))
+  return toResponse(reconciler, request, reconciler.advance(members.get(memberId) as Member, [], turn))
 }
 
 function stay(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Turn): ConsumerHeartbeatResponse {
   update(reconciler, request, request.memberId, turn)
   const member = reconciler.durable.members.get(request.memberId) as Member
-  return answer(reconciler, request, reconciler.advance(member, request.owned, turn))
+  return toResponse(reconciler, request, reconciler.advance(member, request.owned, turn))
 }
 
 function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberId: string, turn: Turn): void {
@@ -100,7 +100,7 @@ function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberI
  * Sends the assignment when it has changed or the request contains all fields. Unlike Kafka it is also sent to a member
  * that missed the response with its new epoch.
  */
-function answer(
+function toResponse(
   reconciler: GroupReconciler,
   request: ConsumerHeartbeat,
   { member, before }: Reconciled,

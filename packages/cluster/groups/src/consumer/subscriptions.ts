@@ -10,7 +10,7 @@ import type { Member } from './member.ts'
 import { TopicSet } from './topic-set.ts'
 
 /** How long a member's permissions are cached for filtering the matches of its regular expression, as in Kafka. */
-const RIGHTS_MS = 10 * 60_000
+const PERMISSIONS_TTL_MS = 10 * 60_000
 
 type MayDescribe = NonNullable<ConsumerHeartbeat['mayDescribe']>
 
@@ -31,9 +31,9 @@ export class Subscriptions {
    * The permissions that filter the matches of a regular expression: those of the last member that sent a heartbeat when a refresh was
    * due. A new coordinator does not know them before the first heartbeat, and adds no topics until then.
    */
-  private readonly rights = new Map<string, { readonly mayDescribe: MayDescribe; readonly untilMs: number }>()
+  private readonly permissions = new Map<string, { readonly mayDescribe: MayDescribe; readonly untilMs: number }>()
   /** For which topics and permissions each regular expression was last published. */
-  private readonly published = new Map<string, { readonly version: number; readonly rights: object | undefined }>()
+  private readonly published = new Map<string, { readonly version: number; readonly permissions: object | undefined }>()
   private seenVersion = Number.NaN
   /** Null before the first refresh. */
   private set: TopicSet | null = null
@@ -59,8 +59,8 @@ export class Subscriptions {
 
   /** A member with this regular expression has these permissions. */
   allow(regex: string, mayDescribe: MayDescribe = EVERYTHING, nowMs: number): void {
-    if (regex === '' || nowMs < (this.rights.get(regex)?.untilMs ?? nowMs)) return
-    this.rights.set(regex, { mayDescribe, untilMs: nowMs + RIGHTS_MS })
+    if (regex === '' || nowMs < (this.permissions.get(regex)?.untilMs ?? nowMs)) return
+    this.permissions.set(regex, { mayDescribe, untilMs: nowMs + PERMISSIONS_TTL_MS })
     this.seenVersion = Number.NaN
   }
 
@@ -80,7 +80,7 @@ export class Subscriptions {
       if (state.patterns.of(regex) > 0) continue
       out.record({ name: 'regularExpression', key: { groupId: this.context.groupId, regex }, value: null })
     }
-    for (const known of [this.resolutions, this.rights, this.published])
+    for (const known of [this.resolutions, this.permissions, this.published])
       for (const regex of known.keys()) if (state.patterns.of(regex) === 0) known.delete(regex)
     this.isIncomplete = false
     const budget: Budget = { steps: STEPS_PER_TURN }
@@ -101,12 +101,12 @@ export class Subscriptions {
 
   private publish(regex: string, nowMs: number, out: GroupDecisionBuilder): void {
     const { groupId, topics: view } = this.context
-    const now = { version: view.version, rights: this.rights.get(regex) }
+    const now = { version: view.version, permissions: this.permissions.get(regex) }
     const last = this.published.get(regex)
-    if (last?.version === now.version && last.rights === now.rights) return
+    if (last?.version === now.version && last.permissions === now.permissions) return
     this.published.set(regex, now)
     const before = this.state.regexes.get(regex)
-    const mayDescribe = now.rights?.mayDescribe ?? ((topic) => before?.includes(topic) === true)
+    const mayDescribe = now.permissions?.mayDescribe ?? ((topic) => before?.includes(topic) === true)
     const topics = this.resolutionOf(regex).topics(view).filter(mayDescribe)
     if (before !== undefined && before.length === topics.length && before.every((name, at) => name === topics[at]))
       return

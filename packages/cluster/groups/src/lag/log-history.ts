@@ -15,16 +15,16 @@ export class LogHistory {
   private readonly starts = new OffsetHistory()
   private readonly ends = new OffsetHistory()
   private logStart = 0
-  private lookedMs = Number.NEGATIVE_INFINITY
+  private measuredMs = Number.NEGATIVE_INFINITY
 
   /** Measurements that arrive out of order are ignored. */
   addMeasurement({ logStart, logEnd, nowMs }: LogMeasurement): void {
-    if (nowMs <= this.lookedMs) return
+    if (nowMs <= this.measuredMs) return
     this.starts.add(logStart, nowMs)
     this.ends.add(logEnd, nowMs)
     this.ends.forgetBelow(logStart)
     this.logStart = logStart
-    this.lookedMs = nowMs
+    this.measuredMs = nowMs
   }
 
   /**
@@ -33,7 +33,7 @@ export class LogHistory {
    */
   lagSeconds(offset: number): number | null {
     const sinceMs = this.ends.timeOf(Math.max(offset, this.logStart))
-    return sinceMs === null ? null : Math.max(0, this.lookedMs - sinceMs) / 1000
+    return sinceMs === null ? null : Math.max(0, this.measuredMs - sinceMs) / 1000
   }
 
   /** Adds the timestamp of the record at `offset`, which was read from the log. */
@@ -50,13 +50,13 @@ export class LogHistory {
     const errorMs = this.ends.errorMs(offset)
     if (errorMs <= closeMs) return false
     const sinceMs = this.ends.timeOf(offset)
-    return sinceMs === null || errorMs * 10 > this.lookedMs - sinceMs
+    return sinceMs === null || errorMs * 10 > this.measuredMs - sinceMs
   }
 
   /** The last measurement; null before the first. */
   get last(): LogMeasurement | null {
     const logEnd = this.ends.last
-    return logEnd === null ? null : { logStart: this.logStart, logEnd, nowMs: this.lookedMs }
+    return logEnd === null ? null : { logStart: this.logStart, logEnd, nowMs: this.measuredMs }
   }
 
   /**

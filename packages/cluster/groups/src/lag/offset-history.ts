@@ -32,7 +32,7 @@ export class OffsetHistory {
     // A flat part of the line needs only its two ends.
     if (last?.offset === offset && points.at(-2)?.offset === offset) points.pop()
     points.push({ offset, atMs })
-    if (points.length > MAX_POINTS) points.splice(this.leastMissed(atMs), 1)
+    if (points.length > MAX_POINTS) points.splice(this.leastSignificant(atMs), 1)
   }
 
   /** Removes the points that are only needed for offsets below this one. */
@@ -55,7 +55,7 @@ export class OffsetHistory {
     const between = Math.max(Math.min(atMs, after.atMs), before?.atMs ?? Number.NEGATIVE_INFINITY)
     if (before?.offset === offset && before.atMs === between) return
     points.splice(above, 0, { offset, atMs: between })
-    if (points.length > MAX_POINTS) points.splice(this.leastMissed((points.at(-1) as Point).atMs), 1)
+    if (points.length > MAX_POINTS) points.splice(this.leastSignificant((points.at(-1) as Point).atMs), 1)
   }
 
   /**
@@ -70,7 +70,7 @@ export class OffsetHistory {
     return before.offset === offset ? 0 : (points[above] as Point).atMs - before.atMs
   }
 
-  private leastMissed(nowMs: number): number {
+  private leastSignificant(nowMs: number): number {
     let best = 1
     let least = Number.POSITIVE_INFINITY
     for (let at = 1; at < this.points.length - 1; at++) {

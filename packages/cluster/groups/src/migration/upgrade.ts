@@ -10,8 +10,8 @@ import { joinFailed } from '../classic/responses.ts'
 import { patternProblem } from '../consumer/membership-checks.ts'
 import type { ConsumerGroup } from '../consumer/group.ts'
 import { currentRecord, targetRecord } from '../consumer/group-records.ts'
-import { heartbeatProblem, notMember, refusal } from '../consumer/heartbeat-checks.ts'
-import type { Refusal } from '../consumer/heartbeat-checks.ts'
+import { heartbeatProblem, notMember, rejection } from '../consumer/heartbeat-checks.ts'
+import type { Rejection } from '../consumer/heartbeat-checks.ts'
 import type { MemberFacts } from '../consumer/member.ts'
 import { distinct } from '../consumer/member-facts.ts'
 import { MemberState } from '../consumer/reconciliation.ts'
@@ -24,29 +24,32 @@ import type { ConsumerHeartbeat } from '../requests.ts'
  * Checks whether a classic group with members can become a consumer group because of this heartbeat. Returns null when
  * it can.
  */
-export function upgradeProblem(from: ClassicGroup, to: ConsumerGroup, request: ConsumerHeartbeat): Refusal | null {
+export function upgradeProblem(from: ClassicGroup, to: ConsumerGroup, request: ConsumerHeartbeat): Rejection | null {
   const { consumer } = from.config
   const invalid = heartbeatProblem(request, from.config) ?? patternProblem(to.durable, request)
   if (invalid !== null) return invalid
-  const refuseUpgrade = (reason: string): Refusal =>
-    refusal(
+  const rejectUpgrade = (reason: string): Rejection =>
+    rejection(
       ErrorCode.GROUP_ID_NOT_FOUND,
       `group ${from.groupId} is a classic group and cannot become a consumer group: ${reason}`,
     )
   if (request.memberEpoch !== 0) return notMember(request, `${from.groupId} is a classic group`)
   if (consumer.migrationPolicy !== 'bidirectional' && consumer.migrationPolicy !== 'upgrade')
-    return refuseUpgrade(`group.consumer.migration.policy is ${consumer.migrationPolicy}`)
+    return rejectUpgrade(`group.consumer.migration.policy is ${consumer.migrationPolicy}`)
   if (!from.isConsumerProtocol)
-    return refuseUpgrade(`its members are not consumers (protocol type ${JSON.stringify(from.protocolType)})`)
+    return rejectUpgrade(`its members are not consumers (protocol type ${JSON.stringify(from.protocolType)})`)
   if (from.members > consumer.maxSize)
-    return refuseUpgrade(`it has ${from.members} members, but group.consumer.max.size is ${consumer.maxSize}`)
+    return rejectUpgrade(`it has ${from.members} members, but group.consumer.max.size is ${consumer.maxSize}`)
   const problem = memberProblem(from)
-  if (problem !== null) return refuseUpgrade(problem)
+  if (problem !== null) return rejectUpgrade(problem)
   const isThere =
     from.roster.get(request.memberId) !== null ||
     (request.instanceId !== null && from.roster.staticMemberId(request.instanceId) !== null)
   if (isThere || from.members < consumer.maxSize) return null
-  return refusal(ErrorCode.GROUP_MAX_SIZE_REACHED, `the group is full: group.consumer.max.size is ${consumer.maxSize}`)
+  return rejection(
+    ErrorCode.GROUP_MAX_SIZE_REACHED,
+    `the group is full: group.consumer.max.size is ${consumer.maxSize}`,
+  )
 }
 
 function memberProblem({ roster, protocol }: ClassicGroup): string | null {
@@ -74,8 +77,8 @@ function subscriptionOf({ terms }: ClassicMember, protocol: string | null): Subs
 export function upgrade(from: ClassicGroup, to: ConsumerGroup, nowMs: number, out: GroupDecisionBuilder): void {
   const { groupId, generation, roster } = from
   for (const member of roster) {
-    from.answerJoin(member, out, joinFailed(member.memberId, ErrorCode.REBALANCE_IN_PROGRESS))
-    from.answerSync(member, out, ErrorCode.REBALANCE_IN_PROGRESS)
+    from.respondToJoin(member, out, joinFailed(member.memberId, ErrorCode.REBALANCE_IN_PROGRESS))
+    from.respondToSync(member, out, ErrorCode.REBALANCE_IN_PROGRESS)
   }
   from.erase(out)
   const { topics } = to.reconciler.context

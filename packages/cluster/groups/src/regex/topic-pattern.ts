@@ -32,11 +32,11 @@ export class TopicPattern {
     this.stepsPerCharacter = cost
   }
 
-  static compile(text: string, mostCost = MAX_COST): TopicPattern | PatternProblem {
+  static compile(text: string, maxCost = MAX_COST): TopicPattern | PatternProblem {
     if (text.length > MAX_PATTERN)
       return { problem: `the regular expression has ${text.length} characters; at most ${MAX_PATTERN} are allowed` }
     const cost = patternCost(text)
-    if (cost > mostCost)
+    if (cost > maxCost)
       return { problem: 'the regular expression is too expensive; use fewer repetitions and classes of characters' }
     try {
       return new TopicPattern(RE2JS.compile(text), text, cost)

@@ -2,13 +2,13 @@ import { ErrorCode } from '@millrace/base'
 import type { Operation } from '@millrace/security'
 import type { TopicError } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
-import type { Rights } from './rights.ts'
+import type { Permissions } from './permissions.ts'
 
 /** A request that must be authorized. */
 export interface Call<Request> {
   readonly request: Request
   readonly version: number
-  readonly rights: Rights
+  readonly permissions: Permissions
   readonly services: Services
 }
 
@@ -66,8 +66,8 @@ export function onCluster<Request, Response>(
   operation: Operation,
   failed: (request: Request, error: Failure, version: number) => Response,
 ): Access<Request, Response> {
-  return ({ request, version, rights }) =>
-    rights.mayCluster(operation) ? null : { response: failed(request, CLUSTER_DENIED, version) }
+  return ({ request, version, permissions }) =>
+    permissions.mayCluster(operation) ? null : { response: failed(request, CLUSTER_DENIED, version) }
 }
 
 /** For requests about one group. */
@@ -75,8 +75,8 @@ export function onGroup<Request extends { readonly groupId: string }, Response>(
   operation: Operation,
   failed: (error: ErrorCode, request: Request, version: number) => Response,
 ): Access<Request, Response> {
-  return ({ request, version, rights }) =>
-    rights.mayGroup(operation, request.groupId)
+  return ({ request, version, permissions }) =>
+    permissions.mayGroup(operation, request.groupId)
       ? null
       : { response: failed(ErrorCode.GROUP_AUTHORIZATION_FAILED, request, version) }
 }

@@ -45,10 +45,10 @@ const SUBJECTS: ReadonlyMap<number, Subjects> = new Map([
   of(AlterReplicaLogDirsApi, ({ dirs }) => dirs.map(({ path }) => path)),
   of(ElectLeadersApi, ({ topicPartitions }) => topicPartitions?.map(({ topic }) => topic) ?? ['all partitions']),
   of(AlterPartitionReassignmentsApi, ({ topics }) => topics.map(({ name }) => name)),
-  of(CreateAclsApi, ({ creations }) => creations.map((one) => ruleText(one.resourceType, one.resourceName, one))),
+  of(CreateAclsApi, ({ creations }) => creations.map((one) => aclText(one.resourceType, one.resourceName, one))),
   of(DeleteAclsApi, ({ filters }) =>
     filters.map((one) =>
-      ruleText(one.resourceTypeFilter, one.resourceNameFilter, { ...one, principal: one.principalFilter }),
+      aclText(one.resourceTypeFilter, one.resourceNameFilter, { ...one, principal: one.principalFilter }),
     ),
   ),
   of(AlterClientQuotasApi, ({ entries }) =>
@@ -80,13 +80,13 @@ function configsOf({ resourceType, resourceName, configs }: ChangedConfigs): str
   return configs.map(({ name }) => `${name} of ${types[resourceType] ?? resourceType} ${resourceName || '<default>'}`)
 }
 
-function ruleText(
+function aclText(
   type: number,
   name: string | null,
-  rule: { readonly operation: number; readonly permissionType: number; readonly principal: string | null },
+  entry: { readonly operation: number; readonly permissionType: number; readonly principal: string | null },
 ): string {
   const word = (numbers: Readonly<Record<string, number>>, number: number): string =>
     Object.entries(numbers).find(([, value]) => value === number)?.[0] ?? String(number)
-  const permission = { 2: 'deny', 3: 'allow' }[rule.permissionType] ?? 'any ACL for'
-  return `${permission} ${rule.principal ?? 'any principal'} ${word(Operation, rule.operation)} ${word(ResourceType, type)}:${name ?? 'any'}`
+  const permission = { 2: 'deny', 3: 'allow' }[entry.permissionType] ?? 'any ACL for'
+  return `${permission} ${entry.principal ?? 'any principal'} ${word(Operation, entry.operation)} ${word(ResourceType, type)}:${name ?? 'any'}`
 }

@@ -18,17 +18,17 @@ import { createPartitionsError, createTopicsError } from '../controller/error-re
 import { type Access, CLUSTER_DENIED, split, TOPIC_DENIED } from './access.ts'
 
 /** CREATE on the cluster allows creating any topic. The settings of a new topic are returned only with DESCRIBE_CONFIGS on it. */
-export const createTopicsAccess: Access<CreateTopicsRequest, CreateTopicsResponse> = ({ request, rights }) => {
-  const mayCreateAll = rights.canCluster(Operation.CREATE)
+export const createTopicsAccess: Access<CreateTopicsRequest, CreateTopicsResponse> = ({ request, permissions }) => {
+  const mayCreateAll = permissions.canCluster(Operation.CREATE)
   const topics = split(
     request.topics,
     ({ name, configs }) =>
-      (mayCreateAll || rights.mayTopic(Operation.CREATE, name)) &&
-      (!changesCopy(configs, new Map()) || rights.mayCluster(Operation.ALTER)),
+      (mayCreateAll || permissions.mayTopic(Operation.CREATE, name)) &&
+      (!changesCopy(configs, new Map()) || permissions.mayCluster(Operation.ALTER)),
   )
   const denied = topics === null ? [] : createTopicsError({ ...request, topics: topics.denied }, TOPIC_DENIED).topics
   const withoutConfigs = (topic: CreateTopicsResponse['topics'][number]): CreateTopicsResponse['topics'][number] =>
-    topic.errorCode !== ErrorCode.NONE || rights.can(Operation.DESCRIBE_CONFIGS, ResourceType.TOPIC, topic.name)
+    topic.errorCode !== ErrorCode.NONE || permissions.can(Operation.DESCRIBE_CONFIGS, ResourceType.TOPIC, topic.name)
       ? topic
       : {
           ...topic,
@@ -53,13 +53,13 @@ type NamedTopic = DeleteTopicsRequest['topics'][number]
 /** A denied topic that is named by id has its name in the response only if the client may describe it. */
 export const deleteTopicsAccess: Access<DeleteTopicsRequest, DeleteTopicsResponse> = ({
   request,
-  rights,
+  permissions,
   services,
 }) => {
-  if (rights.canCluster(Operation.DELETE)) return null
+  if (permissions.canCluster(Operation.DELETE)) return null
   const { image } = services.broker
   const nameOf = ({ name, topicId }: NamedTopic): string | null => name ?? image.topics.get(topicId)?.name ?? null
-  const mayDelete = (name: string | null): boolean => name !== null && rights.mayTopic(Operation.DELETE, name)
+  const mayDelete = (name: string | null): boolean => name !== null && permissions.mayTopic(Operation.DELETE, name)
   // The controller rejects a topic with neither name nor id.
   const isNamed = ({ name, topicId }: NamedTopic): boolean => name !== null || topicId !== ZERO_UUID
   const topics = split(request.topics, (one) => !isNamed(one) || mayDelete(nameOf(one)))
@@ -69,7 +69,7 @@ export const deleteTopicsAccess: Access<DeleteTopicsRequest, DeleteTopicsRespons
     const name = nameOf(one)
     if (name === null)
       return { ...one, errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage: 'there is no topic with this id' }
-    const isVisible = rights.sees(ResourceType.TOPIC, name)
+    const isVisible = permissions.sees(ResourceType.TOPIC, name)
     if (isVisible && image.topicByName(name) === null) return { ...one, ...UNKNOWN_TOPIC }
     return { name: isVisible ? name : one.name, topicId: one.topicId, ...TOPIC_DENIED }
   }
@@ -89,9 +89,9 @@ export const deleteTopicsAccess: Access<DeleteTopicsRequest, DeleteTopicsRespons
 
 export const createPartitionsAccess: Access<CreatePartitionsRequest, CreatePartitionsResponse> = ({
   request,
-  rights,
+  permissions,
 }) => {
-  const topics = split(request.topics, ({ name }) => rights.mayTopic(Operation.ALTER, name))
+  const topics = split(request.topics, ({ name }) => permissions.mayTopic(Operation.ALTER, name))
   if (topics === null) return null
   const { results: denied } = createPartitionsError({ ...request, topics: topics.denied }, TOPIC_DENIED)
   return {
@@ -128,19 +128,19 @@ export function alterConfigsAccess<
     })[]
   },
 >(): Access<Request, AlterConfigsResponse> {
-  return ({ request, rights, services }) => {
+  return ({ request, permissions, services }) => {
     const { image } = services.broker
     const settingsOf = (name: string): ReadonlyMap<string, string> | null =>
       image.topicByName(name) === null ? null : image.configs({ kind: 'topic', name })
     const resources = split(
       request.resources,
       (one) =>
-        configsError(one, Operation.ALTER_CONFIGS, rights) === null &&
-        (!changesCopy(one.configs, settingsOf(one.resourceName)) || rights.mayCluster(Operation.ALTER)),
+        configsError(one, Operation.ALTER_CONFIGS, permissions) === null &&
+        (!changesCopy(one.configs, settingsOf(one.resourceName)) || permissions.mayCluster(Operation.ALTER)),
     )
     if (resources === null) return null
     const denied = resources.denied.map(({ resourceType, resourceName }) => ({
-      ...(configsError({ resourceType, resourceName }, Operation.ALTER_CONFIGS, rights) ?? CLUSTER_DENIED),
+      ...(configsError({ resourceType, resourceName }, Operation.ALTER_CONFIGS, permissions) ?? CLUSTER_DENIED),
       resourceType,
       resourceName,
     }))

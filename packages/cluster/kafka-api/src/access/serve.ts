@@ -2,7 +2,7 @@ import type { ServedApi } from '../api-table.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
 import { everyone } from './access.ts'
-import { Rights } from './rights.ts'
+import { Permissions } from './permissions.ts'
 
 /** Serves a request, or its authorized part. This is the only place where client requests are authorized. */
 export function serve(served: ServedApi, exchange: Exchange, request: unknown, services: Services): void {
@@ -13,11 +13,11 @@ export function serve(served: ServedApi, exchange: Exchange, request: unknown, s
     return served.handle(exchange, request, services)
   }
   // The ACLs of this node may be stale until it has read the metadata log. Clients reconnect, possibly to another node.
-  if (!services.hasCurrentRules()) return exchange.connection.close()
-  const rights = new Rights(authorizer, exchange.connection.caller, (operation, type, name) =>
+  if (!services.hasCurrentAcls()) return exchange.connection.close()
+  const permissions = new Permissions(authorizer, exchange.connection.caller, (operation, type, name) =>
     audit.denied(exchange, { operation, type, name }),
   )
-  const verdict = served.access({ request, version: exchange.version, rights, services })
+  const verdict = served.access({ request, version: exchange.version, permissions, services })
   if (verdict !== null && 'response' in verdict) return exchange.respond(verdict.response)
   const allowed = verdict?.request ?? request
   if (verdict !== null) exchange.restrict(verdict, allowed === request ? null : allowed)

@@ -23,7 +23,7 @@ const CURRENT_LEADER_SINCE = 10
 /** The first version that supports TRANSACTION_ABORTABLE. */
 const TRANSACTION_ABORTABLE_SINCE = 11
 /** The first version whose producers bump their epoch with each transaction, and leave it to the leader to add the partition (KIP-890). */
-const RAISES_EPOCH_SINCE = 12
+const BUMPS_EPOCH_SINCE = 12
 /** The first version that names topics by id (KIP-516). */
 const TOPIC_IDS_SINCE = 13
 /** Nearly all requests complete within this time, and need not determine what they are waiting for. */
@@ -206,20 +206,20 @@ class PendingProduce extends Deadline {
     if (!this.replicas.some((replica) => replica?.waits?.(again) === true)) goOn()
   }
 
-  private appendTo(replica: Replica, batch: Uint8Array, answer: AppendCallback): void {
+  private appendTo(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {
     const { transactionalId } = this
     const acks = this.acks as 0 | 1 | -1
     const isSerial = isOfKafkajs(this.exchange, batch)
     if (transactionalId === null || !isTransactional(batch, 0)) {
-      replica.append(batch, acks, answer, isSerial)
+      replica.append(batch, acks, callback, isSerial)
       // Then only a failure has a response.
       if (acks === 0) this.countDown()
       return
     }
-    const raisesEpoch = this.exchange.version >= RAISES_EPOCH_SINCE
+    const raisesEpoch = this.exchange.version >= BUMPS_EPOCH_SINCE
     const transaction = { transactionalId, raisesEpoch, ...(isSerial && { isSerial }) }
     // The batch may wait for the coordinator of the transaction, and the request must not complete before it.
-    replica.transactions.append(batch, acks === 0 ? 1 : acks, answer, transaction)
+    replica.transactions.append(batch, acks === 0 ? 1 : acks, callback, transaction)
   }
 
   /** The log calls this in a loop over several clients, so an error here must not reach it. */
@@ -300,12 +300,12 @@ class PendingProduce extends Deadline {
 }
 
 /** Each topic has its own error; a transactional id that the producer may not use is the error of all. */
-export const produceAccess: Access<ProduceRequest, ProduceResponse> = ({ request, rights }) => {
+export const produceAccess: Access<ProduceRequest, ProduceResponse> = ({ request, permissions }) => {
   const { transactionalId } = request
-  if (transactionalId !== null && !rights.mayTransactionalId(Operation.WRITE, transactionalId))
+  if (transactionalId !== null && !permissions.mayTransactionalId(Operation.WRITE, transactionalId))
     return { topicError: () => ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
   return {
     topicError: (name) =>
-      rights.mayTopic(Operation.WRITE, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+      permissions.mayTopic(Operation.WRITE, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   }
 }

@@ -35,7 +35,7 @@ const NO_ENDPOINTS: readonly ClientEndpoint[] = Object.freeze([])
  */
 export function fetch(exchange: Exchange<FetchResponse>, request: FetchRequest, services: Services): void {
   if (request.replicaId > CONSUMER || request.replicaState.replicaId > CONSUMER)
-    exchange.respondParts(refuseReplica(exchange, request))
+    exchange.respondParts(rejectReplica(exchange, request))
   else exchange.connection.startFetch(exchange, () => startFetch(exchange, request, services))
 }
 
@@ -107,7 +107,7 @@ function contentsFor(exchange: Exchange<FetchResponse>, context: FetchContext, t
   }
   let bytes = 0
   for (const partition of context.partitions) bytes += partition.bytes
-  const busyWaitMs = usage.answered()
+  const busyWaitMs = usage.responded()
   const { waitMs, isSent } = usage.fetched(bytes)
   exchange.throttleTimeMs = Math.max(busyWaitMs, waitMs)
   if (!isSent) return context.withheld()
@@ -172,7 +172,7 @@ function currentLeaders(
 }
 
 /** Versions up to 6 have no error for the whole response, so each partition has it as well. */
-function refuseReplica(exchange: Exchange<FetchResponse>, request: FetchRequest): Uint8Array[] {
+function rejectReplica(exchange: Exchange<FetchResponse>, request: FetchRequest): Uint8Array[] {
   const error = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
   const topics = request.topics.map(({ topic, topicId, partitions }) => ({
     name: topic,
@@ -216,6 +216,7 @@ function failedPartition(index: number, error: ErrorCode): FetchedPartition {
 }
 
 /** The partitions of a session are checked in each of its requests. */
-export const fetchAccess: Access<FetchRequest, FetchResponse> = ({ rights }) => ({
-  topicError: (name) => (rights.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED),
+export const fetchAccess: Access<FetchRequest, FetchResponse> = ({ permissions }) => ({
+  topicError: (name) =>
+    permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
 })

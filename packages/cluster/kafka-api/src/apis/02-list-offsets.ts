@@ -151,8 +151,8 @@ function failed(partitionIndex: number, errorCode: ErrorCode): PartitionResponse
 }
 
 /** Requires DESCRIBE on the topics. */
-export const listOffsetsAccess: Access<ListOffsetsRequest, ListOffsetsResponse> = ({ request, rights }) => {
-  const topics = split(request.topics, ({ name }) => rights.mayTopic(Operation.DESCRIBE, name))
+export const listOffsetsAccess: Access<ListOffsetsRequest, ListOffsetsResponse> = ({ request, permissions }) => {
+  const topics = split(request.topics, ({ name }) => permissions.mayTopic(Operation.DESCRIBE, name))
   if (topics === null) return null
   const denied = topics.denied.map(({ name, partitions }) => ({
     name,

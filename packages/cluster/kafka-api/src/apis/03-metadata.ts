@@ -9,7 +9,7 @@ import { Operation, ResourceType } from '@millrace/security'
 import { type Access, split } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
-import { CLUSTER_OPERATIONS, TOPIC_OPERATIONS } from '../access/rights.ts'
+import { CLUSTER_OPERATIONS, TOPIC_OPERATIONS } from '../access/permissions.ts'
 
 type TopicResponse = MetadataResponse['topics'][number]
 type PartitionResponse = TopicResponse['partitions'][number]
@@ -30,7 +30,7 @@ const TOPIC_IDS_SINCE = 12
 export function metadata(exchange: Exchange<MetadataResponse>, request: MetadataRequest, services: Services): void {
   const { version } = exchange
   if (version >= TOPIC_ID_FIELD_SINCE && version < TOPIC_IDS_SINCE && request.topics?.some(isById))
-    exchange.respond(refuseTopicIds(request.topics))
+    exchange.respond(rejectTopicIds(request.topics))
   else
     services.leaderResponses.respond(exchange, (leaders) =>
       new MetadataBuilder(services, leaders, { exchange, request }).build(),
@@ -43,7 +43,7 @@ function isById({ name, topicId }: RequestedTopic): boolean {
 }
 
 /** Kafka's response to topic ids in versions 10 and 11. */
-function refuseTopicIds(topics: readonly RequestedTopic[]): MetadataResponse {
+function rejectTopicIds(topics: readonly RequestedTopic[]): MetadataResponse {
   return {
     throttleTimeMs: 0,
     brokers: [],
@@ -207,31 +207,34 @@ class MetadataBuilder {
  * A topic that the client may not describe looks the same whether it exists or not. It is left out where all topics are requested, and has no
  * name where it was requested by id. Automatic topic creation requires an additional permission.
  */
-export const metadataAccess: Access<MetadataRequest, MetadataResponse> = ({ request, version, rights }) => {
+export const metadataAccess: Access<MetadataRequest, MetadataResponse> = ({ request, version, permissions }) => {
   const isAll = request.topics === null || (version === 0 && request.topics.length === 0)
-  const named = split(request.topics ?? [], (one) => isById(one) || rights.mayTopic(Operation.DESCRIBE, one.name ?? ''))
+  const named = split(
+    request.topics ?? [],
+    (one) => isById(one) || permissions.mayTopic(Operation.DESCRIBE, one.name ?? ''),
+  )
   const denied = (named?.denied ?? []).map(({ name }) => deniedTopic(name, ZERO_UUID))
   // In version 0 an empty list would be all topics.
   const hidesRest = !isAll && version === 0 && named?.allowed.length === 0
   const visible = (topic: TopicResponse): TopicResponse[] => {
-    if (topic.name === null || rights.sees(ResourceType.TOPIC, topic.name)) return [topic]
+    if (topic.name === null || permissions.sees(ResourceType.TOPIC, topic.name)) return [topic]
     return isAll || hidesRest ? [] : [deniedTopic(null, topic.topicId)]
   }
   const withOperations = (topic: TopicResponse): TopicResponse =>
     request.includeTopicAuthorizedOperations && topic.name !== null
-      ? { ...topic, topicAuthorizedOperations: rights.topicOperations(topic.name) }
+      ? { ...topic, topicAuthorizedOperations: permissions.topicOperations(topic.name) }
       : topic
   return {
     request: named === null ? request : { ...request, topics: named.allowed },
     complete: (response) => ({
       ...response,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
-        ? rights.clusterOperations()
+        ? permissions.clusterOperations()
         : OPERATIONS_NOT_ASKED,
       topics: [...(hidesRest ? [] : response.topics.flatMap(visible).map(withOperations)), ...denied],
     }),
     topicError: (name) =>
-      rights.canCluster(Operation.CREATE) || rights.mayTopic(Operation.CREATE, name)
+      permissions.canCluster(Operation.CREATE) || permissions.mayTopic(Operation.CREATE, name)
         ? ErrorCode.NONE
         : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   }

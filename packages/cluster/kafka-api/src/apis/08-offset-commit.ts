@@ -81,7 +81,7 @@ function commit(
       topics,
       reply,
     }),
-    answered: (result: CommitResult) => responseOf(requested.withErrorsOf(result.topics)),
+    toResponse: (result: CommitResult) => responseOf(requested.withErrorsOf(result.topics)),
     failed: (error: ErrorCode) => responseOf(requested.withError(error)),
   }
   askCoordinator(exchange, coordinatorRequest, services)
@@ -91,11 +91,11 @@ function responseOf(topics: OffsetCommitResponse['topics']): OffsetCommitRespons
   return { throttleTimeMs: 0, topics }
 }
 
-export const offsetCommitAccess: Access<OffsetCommitRequest, OffsetCommitResponse> = ({ request, rights }) => {
-  if (!rights.mayGroup(Operation.READ, request.groupId)) return { response: deniedResponse(request) }
+export const offsetCommitAccess: Access<OffsetCommitRequest, OffsetCommitResponse> = ({ request, permissions }) => {
+  if (!permissions.mayGroup(Operation.READ, request.groupId)) return { response: deniedResponse(request) }
   return {
     topicError: (name) =>
-      rights.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+      permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   }
 }
 

@@ -5,7 +5,7 @@ import type { ClusterImage } from '@millrace/metadata'
 import type { OffsetFetchRequest, OffsetFetchResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
 import { type Access, split } from '../access/access.ts'
-import type { Rights } from '../access/rights.ts'
+import type { Permissions } from '../access/permissions.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
 import { entriesByTopic, findTopic, type TopicKey, unknownTopicError } from '../groups/requested-partitions.ts'
@@ -64,13 +64,13 @@ function fetch(
 }
 
 function groupsOf({ groups, groupId, topics }: OffsetFetchRequest, version: number): readonly RequestedGroup[] {
-  if (version >= SEVERAL_GROUPS_SINCE) return withoutRepeats(groups)
+  if (version >= SEVERAL_GROUPS_SINCE) return withoutDuplicates(groups)
   const withIds = topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null
-  return withoutRepeats([{ groupId, memberId: null, memberEpoch: -1, topics: withIds }])
+  return withoutDuplicates([{ groupId, memberId: null, memberEpoch: -1, topics: withIds }])
 }
 
 /** Each group and each of its partitions once: the metadata of an offset is a thousand times larger than the number of its partition. */
-function withoutRepeats(groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
+function withoutDuplicates(groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
   return Array.from(Map.groupBy(groups, ({ groupId }) => groupId).values(), (entries) => {
     const asksForAll = entries.some(({ topics }) => topics === null)
     const topics = asksForAll ? null : uniquePartitions(entries.flatMap((entry) => entry.topics ?? []))
@@ -119,7 +119,7 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
     return { kind: 'offsetFetch', groupId, ...member, topics, requireStable: this.requireStable, reply }
   }
 
-  answered({ error, topics }: FetchResult): GroupResponse {
+  toResponse({ error, topics }: FetchResult): GroupResponse {
     if (error !== ErrorCode.NONE) return this.failed(error)
     const { groupId } = this
     return { groupId, errorCode: error, topics: this.topics === null ? this.allTopics(topics) : this.inOrder(topics) }
@@ -184,10 +184,10 @@ function oneGroup({ errorCode, topics }: GroupResponse, version: number): Offset
 export const offsetFetchAccess: Access<OffsetFetchRequest, OffsetFetchResponse> = ({
   request,
   version,
-  rights,
+  permissions,
   services,
 }) => {
-  const checks = groupsOf(request, version).map((group) => new GroupCheck(group, rights, services.broker.image))
+  const checks = groupsOf(request, version).map((group) => new GroupCheck(group, permissions, services.broker.image))
   const allowed = checks.filter(({ isDenied }) => !isDenied)
   if (version >= SEVERAL_GROUPS_SINCE) {
     const denied = checks.filter(({ isDenied }) => isDenied).map((check) => check.deniedResponse())
@@ -217,14 +217,14 @@ class GroupCheck {
   readonly group: RequestedGroup
   private readonly requested: RequestedGroup
   private readonly denied: readonly RequestedTopic[]
-  private readonly rights: Rights
+  private readonly permissions: Permissions
 
-  constructor(requested: RequestedGroup, rights: Rights, image: ClusterImage) {
+  constructor(requested: RequestedGroup, permissions: Permissions, image: ClusterImage) {
     const { groupId, topics } = requested
-    this.isDenied = !rights.mayGroup(Operation.DESCRIBE, groupId)
+    this.isDenied = !permissions.mayGroup(Operation.DESCRIBE, groupId)
     this.requested = requested
-    this.rights = rights
-    const checked = this.isDenied ? null : split(topics ?? [], (topic) => mayDescribe(topic, rights, image))
+    this.permissions = permissions
+    const checked = this.isDenied ? null : split(topics ?? [], (topic) => mayDescribe(topic, permissions, image))
     this.denied = checked?.denied ?? []
     this.group = checked === null ? requested : { ...requested, topics: checked.allowed }
   }
@@ -240,7 +240,7 @@ class GroupCheck {
     if (response.errorCode !== ErrorCode.NONE) return response
     const topics =
       this.requested.topics === null
-        ? response.topics.filter(({ name }) => this.rights.sees(ResourceType.TOPIC, name))
+        ? response.topics.filter(({ name }) => this.permissions.sees(ResourceType.TOPIC, name))
         : response.topics
     const denied = this.denied.map((topic) => failedTopic(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
     return { ...response, topics: [...topics, ...denied] }
@@ -248,7 +248,7 @@ class GroupCheck {
 }
 
 /** A topic id that does not exist gets its own error later. */
-function mayDescribe({ name, topicId }: RequestedTopic, rights: Rights, image: ClusterImage): boolean {
+function mayDescribe({ name, topicId }: RequestedTopic, permissions: Permissions, image: ClusterImage): boolean {
   const known = name === '' ? (image.topics.get(topicId)?.name ?? '') : name
-  return known === '' || rights.mayTopic(Operation.DESCRIBE, known)
+  return known === '' || permissions.mayTopic(Operation.DESCRIBE, known)
 }

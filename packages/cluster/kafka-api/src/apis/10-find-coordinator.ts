@@ -62,14 +62,14 @@ function notFound(key: string, errorCode: ErrorCode, errorMessage: string): Coor
 export const findCoordinatorAccess: Access<FindCoordinatorRequest, FindCoordinatorResponse> = ({
   request,
   version,
-  rights,
+  permissions,
 }) => {
   const { keyType, key, coordinatorKeys } = request
   if (keyType !== GROUP && keyType !== TRANSACTION) return null
   const isGroup = keyType === GROUP
   const { errorCode, errorMessage } = isGroup ? GROUP_DENIED : TRANSACTIONAL_ID_DENIED
   const isAllowed = (one: string): boolean =>
-    isGroup ? rights.mayGroup(Operation.DESCRIBE, one) : rights.mayTransactionalId(Operation.DESCRIBE, one)
+    isGroup ? permissions.mayGroup(Operation.DESCRIBE, one) : permissions.mayTransactionalId(Operation.DESCRIBE, one)
   if (version < SEVERAL_KEYS_SINCE) {
     if (isAllowed(key)) return null
     return { response: { throttleTimeMs: 0, ...notFound(key, errorCode, errorMessage), coordinators: [] } }

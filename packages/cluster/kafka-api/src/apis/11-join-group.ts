@@ -29,7 +29,7 @@ export function joinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGr
     waitsForLoading: true,
     keptBytes: protocolBytes(join.protocols),
     request: (reply: JoinGroup['reply']): JoinGroup => ({ ...join, reply }),
-    answered: (result: JoinResult) => responseOf(result, version),
+    toResponse: (result: JoinResult) => responseOf(result, version),
     failed: (error: ErrorCode) => failed(memberId, error, version),
   }
   exchange.hasOpaqueBytes(join.protocols.reduce((sum, { metadata }) => sum + metadata.length, 0))

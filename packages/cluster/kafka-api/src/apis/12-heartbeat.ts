@@ -28,7 +28,7 @@ export function heartbeat(
       generation,
       reply,
     }),
-    answered: ({ error }: { readonly error: ErrorCode }) => responseOf(error),
+    toResponse: ({ error }: { readonly error: ErrorCode }) => responseOf(error),
     failed: (error: ErrorCode) => responseOf(error === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? ErrorCode.NONE : error),
   }
   askCoordinator(exchange, coordinatorRequest, services)

@@ -25,7 +25,7 @@ export function leaveGroup(
   const coordinatorRequest = {
     groupId,
     request: (reply: LeaveGroup['reply']): LeaveGroup => ({ kind: 'leaveGroup', groupId, members: leaving, reply }),
-    answered: (left: LeaveResult) => (hasList ? severalMembers(ofEachMember(left, leaving)) : oneMember(left)),
+    toResponse: (left: LeaveResult) => (hasList ? severalMembers(ofEachMember(left, leaving)) : oneMember(left)),
     failed,
   }
   askCoordinator(exchange, coordinatorRequest, services)

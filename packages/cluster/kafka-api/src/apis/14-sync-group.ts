@@ -26,7 +26,7 @@ export function syncGroup(exchange: Exchange<SyncGroupResponse>, request: SyncGr
     groupId,
     keptBytes: sync.assignments.reduce((sum, { assignment }) => sum + assignment.length, 0),
     request: (reply: SyncGroup['reply']): SyncGroup => ({ ...sync, reply }),
-    answered: responseOf,
+    toResponse: responseOf,
     failed: (error: ErrorCode) =>
       failed(error === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? ErrorCode.REBALANCE_IN_PROGRESS : error),
   }

@@ -7,7 +7,7 @@ import { type Access, GROUP_DENIED, split } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
 import type { Services } from '../services.ts'
-import { GROUP_OPERATIONS } from '../access/rights.ts'
+import { GROUP_OPERATIONS } from '../access/permissions.ts'
 
 type GroupResponse = DescribeGroupsResponse['groups'][number]
 
@@ -39,7 +39,7 @@ function describeGroup(
     groupId,
     request: (reply) => ({ kind: 'describeGroup', groupId, reply }),
     failed: (errorCode) => ({ ...unknown, errorCode, errorMessage: null, groupState: '' }),
-    answered(group) {
+    toResponse(group) {
       if (group.error !== ErrorCode.GROUP_ID_NOT_FOUND) return { groupId, authorizedOperations, ...responseOf(group) }
       const hasError = version >= NOT_FOUND_ERROR_SINCE
       return {
@@ -71,14 +71,17 @@ function responseOf(group: GroupDescription): Omit<GroupResponse, 'groupId' | 'a
   }
 }
 
-export const describeGroupsAccess: Access<DescribeGroupsRequest, DescribeGroupsResponse> = ({ request, rights }) => {
-  const groups = split([...new Set(request.groups)], (id) => rights.mayGroup(Operation.DESCRIBE, id))
+export const describeGroupsAccess: Access<DescribeGroupsRequest, DescribeGroupsResponse> = ({
+  request,
+  permissions,
+}) => {
+  const groups = split([...new Set(request.groups)], (id) => permissions.mayGroup(Operation.DESCRIBE, id))
   const denied = (groups?.denied ?? []).map(deniedGroup)
   const withOperations = (group: GroupResponse): GroupResponse => ({
     ...group,
     authorizedOperations:
       request.includeAuthorizedOperations && group.errorCode === ErrorCode.NONE
-        ? rights.groupOperations(group.groupId)
+        ? permissions.groupOperations(group.groupId)
         : OPERATIONS_NOT_ASKED,
   })
   return {

@@ -29,8 +29,9 @@ export function listGroups(
 }
 
 /** Without DESCRIBE on the cluster, a principal sees only the groups that it may describe. */
-export const listGroupsAccess: Access<ListGroupsRequest, ListGroupsResponse> = ({ rights }) => {
-  if (rights.canCluster(Operation.DESCRIBE)) return null
-  const isVisible = ({ groupId }: { readonly groupId: string }): boolean => rights.sees(ResourceType.GROUP, groupId)
+export const listGroupsAccess: Access<ListGroupsRequest, ListGroupsResponse> = ({ permissions }) => {
+  if (permissions.canCluster(Operation.DESCRIBE)) return null
+  const isVisible = ({ groupId }: { readonly groupId: string }): boolean =>
+    permissions.sees(ResourceType.GROUP, groupId)
   return { complete: (response) => ({ ...response, groups: response.groups.filter(isVisible) }) }
 }

@@ -116,8 +116,8 @@ function validate(topic: string, offset: number): ErrorCode {
   return offset < 0 && offset !== HIGH_WATERMARK ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NONE
 }
 
-export const deleteRecordsAccess: Access<DeleteRecordsRequest, DeleteRecordsResponse> = ({ request, rights }) => {
-  const topics = split(request.topics, ({ name }) => rights.mayTopic(Operation.DELETE, name))
+export const deleteRecordsAccess: Access<DeleteRecordsRequest, DeleteRecordsResponse> = ({ request, permissions }) => {
+  const topics = split(request.topics, ({ name }) => permissions.mayTopic(Operation.DELETE, name))
   if (topics === null) return null
   const errorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
   const denied = topics.denied.map(({ name, partitions }) => ({

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import type { InitProducerIdRequest, InitProducerIdResponse } from '@millrace/protocol'
-import type { InitProducerIdAnswer } from '@millrace/transactions'
+import type { InitProducerIdResult } from '@millrace/transactions'
 import { Operation } from '@millrace/security'
 import { type Access } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
@@ -23,7 +23,7 @@ export function initProducerId(
   services: Services,
 ): void {
   const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
-  const responseOf = ({ error, ...identity }: InitProducerIdAnswer): InitProducerIdResponse => ({
+  const responseOf = ({ error, ...identity }: InitProducerIdResult): InitProducerIdResponse => ({
     throttleTimeMs: 0,
     errorCode: fencedError(error, exchange, FENCED_SINCE),
     ...identity,
@@ -31,12 +31,12 @@ export function initProducerId(
   const failed = (error: ErrorCode): InitProducerIdResponse => responseOf({ error, producerId: -1, producerEpoch: -1 })
   if (transactionalId === null) return exchange.respond(responseOf(services.broker.producerIds.init(request)))
   if (transactionalId === '') return exchange.respond(failed(ErrorCode.INVALID_REQUEST))
-  askTransactionCoordinator<InitProducerIdAnswer, InitProducerIdResponse>(
+  askTransactionCoordinator<InitProducerIdResult, InitProducerIdResponse>(
     exchange,
     {
       transactionalId,
       request: (reply) => ({ kind: 'initProducer', transactionalId, timeoutMs, producerId, producerEpoch, reply }),
-      answered: responseOf,
+      toResponse: responseOf,
       failed,
     },
     services,
@@ -44,15 +44,18 @@ export function initProducerId(
 }
 
 /** A non-transactional producer needs WRITE on at least one topic. */
-export const initProducerIdAccess: Access<InitProducerIdRequest, InitProducerIdResponse> = ({ request, rights }) => {
+export const initProducerIdAccess: Access<InitProducerIdRequest, InitProducerIdResponse> = ({
+  request,
+  permissions,
+}) => {
   const { transactionalId } = request
   const denied = (errorCode: ErrorCode) => ({
     response: { throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 },
   })
   if (transactionalId !== null)
-    return rights.mayTransactionalId(Operation.WRITE, transactionalId)
+    return permissions.mayTransactionalId(Operation.WRITE, transactionalId)
       ? null
       : denied(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
-  if (rights.canCluster(Operation.IDEMPOTENT_WRITE) || rights.mayAnyTopic(Operation.WRITE)) return null
+  if (permissions.canCluster(Operation.IDEMPOTENT_WRITE) || permissions.mayAnyTopic(Operation.WRITE)) return null
   return denied(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
 }

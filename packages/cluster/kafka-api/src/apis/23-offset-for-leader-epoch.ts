@@ -40,10 +40,10 @@ function failed(partition: number, errorCode: ErrorCode): PartitionResponse {
 
 export const offsetForLeaderEpochAccess: Access<OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse> = ({
   request,
-  rights,
+  permissions,
 }) => {
-  if (rights.canCluster(Operation.CLUSTER_ACTION)) return null
-  const topics = split(request.topics, ({ topic }) => rights.mayTopic(Operation.DESCRIBE, topic))
+  if (permissions.canCluster(Operation.CLUSTER_ACTION)) return null
+  const topics = split(request.topics, ({ topic }) => permissions.mayTopic(Operation.DESCRIBE, topic))
   if (topics === null) return null
   const denied = topics.denied.map(({ topic, partitions }) => ({
     topic,

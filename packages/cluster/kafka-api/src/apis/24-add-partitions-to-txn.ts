@@ -46,7 +46,7 @@ export function addPartitionsToTxn(
     {
       transactionalId,
       request: (reply) => ({ kind: 'addPartitions', ...producer, partitions, raisesEpoch: false, reply }),
-      answered: ({ error }) => respondWith(() => error),
+      toResponse: ({ error }) => respondWith(() => error),
       failed: (error) => respondWith(() => error),
     },
     services,
@@ -56,13 +56,13 @@ export function addPartitionsToTxn(
 /** If one topic is denied, no partition is added. */
 export const addPartitionsToTxnAccess: Access<AddPartitionsToTxnRequest, AddPartitionsToTxnResponse> = ({
   request,
-  rights,
+  permissions,
   services,
 }) => {
   const { v3AndBelowTransactionalId: transactionalId, v3AndBelowTopics: topics } = request
-  if (!rights.mayTransactionalId(Operation.WRITE, transactionalId))
+  if (!permissions.mayTransactionalId(Operation.WRITE, transactionalId))
     return { response: responseOf(topics, () => ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
-  const isAllowed = (name: string): boolean => !isInternalTopic(name) && rights.mayTopic(Operation.WRITE, name)
+  const isAllowed = (name: string): boolean => !isInternalTopic(name) && permissions.mayTopic(Operation.WRITE, name)
   if (topics.every(({ name }) => isAllowed(name))) return null
   const { image } = services.broker
   const errorOf = (topic: string, partition: number): ErrorCode => {

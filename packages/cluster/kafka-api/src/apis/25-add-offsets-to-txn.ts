@@ -26,17 +26,20 @@ export function addOffsetsToTxn(
     {
       transactionalId,
       request: (reply) => ({ kind: 'addPartitions', ...producer, partitions, raisesEpoch: false, reply }),
-      answered: ({ error }) => responseOf(error),
+      toResponse: ({ error }) => responseOf(error),
       failed: responseOf,
     },
     services,
   )
 }
 
-export const addOffsetsToTxnAccess: Access<AddOffsetsToTxnRequest, AddOffsetsToTxnResponse> = ({ request, rights }) => {
-  if (!rights.mayTransactionalId(Operation.WRITE, request.transactionalId))
+export const addOffsetsToTxnAccess: Access<AddOffsetsToTxnRequest, AddOffsetsToTxnResponse> = ({
+  request,
+  permissions,
+}) => {
+  if (!permissions.mayTransactionalId(Operation.WRITE, request.transactionalId))
     return { response: { throttleTimeMs: 0, errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED } }
-  if (!rights.mayGroup(Operation.READ, request.groupId))
+  if (!permissions.mayGroup(Operation.READ, request.groupId))
     return { response: { throttleTimeMs: 0, errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED } }
   return null
 }

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import type { EndTxnRequest, EndTxnResponse } from '@millrace/protocol'
-import type { InitProducerIdAnswer } from '@millrace/transactions'
+import type { InitProducerIdResult } from '@millrace/transactions'
 import { Operation } from '@millrace/security'
 import { type Access } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
@@ -10,7 +10,7 @@ import { askTransactionCoordinator, fencedError } from '../transactions/coordina
 /** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 2
 /** The first version that bumps the producer epoch (KIP-890). */
-const RAISES_EPOCH_SINCE = 5
+const BUMPS_EPOCH_SINCE = 5
 
 /**
  * Commits or aborts a transaction. The response comes once the decision is committed; its markers are written afterwards. Since version 5 it contains the epoch for
@@ -21,27 +21,27 @@ export function endTxn(
   { transactionalId, producerId, producerEpoch, committed: commit }: EndTxnRequest,
   services: Services,
 ): void {
-  const raisesEpoch = exchange.version >= RAISES_EPOCH_SINCE
-  const responseOf = ({ error, ...identity }: InitProducerIdAnswer): EndTxnResponse => ({
+  const raisesEpoch = exchange.version >= BUMPS_EPOCH_SINCE
+  const responseOf = ({ error, ...identity }: InitProducerIdResult): EndTxnResponse => ({
     throttleTimeMs: 0,
     errorCode: fencedError(error, exchange, FENCED_SINCE),
     ...identity,
   })
   const producer = { transactionalId, producerId, producerEpoch }
-  askTransactionCoordinator<InitProducerIdAnswer, EndTxnResponse>(
+  askTransactionCoordinator<InitProducerIdResult, EndTxnResponse>(
     exchange,
     {
       transactionalId,
       request: (reply) => ({ kind: 'endTransaction', ...producer, commit, raisesEpoch, reply }),
-      answered: responseOf,
+      toResponse: responseOf,
       failed: (error: ErrorCode) => responseOf({ error, producerId: -1, producerEpoch: -1 }),
     },
     services,
   )
 }
 
-export const endTxnAccess: Access<EndTxnRequest, EndTxnResponse> = ({ request, rights }) => {
-  if (rights.mayTransactionalId(Operation.WRITE, request.transactionalId)) return null
+export const endTxnAccess: Access<EndTxnRequest, EndTxnResponse> = ({ request, permissions }) => {
+  if (permissions.mayTransactionalId(Operation.WRITE, request.transactionalId)) return null
   const errorCode = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
   return { response: { throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 } }
 }

@@ -47,8 +47,11 @@ function factsOf({ producerId, producerEpoch, transactionResult, topics }: Marke
   return { producerId, producerEpoch, outcome: transactionResult ? 'commit' : 'abort', partitions }
 }
 
-export const writeTxnMarkersAccess: Access<WriteTxnMarkersRequest, WriteTxnMarkersResponse> = ({ request, rights }) => {
-  if (rights.canCluster(Operation.ALTER) || rights.mayCluster(Operation.CLUSTER_ACTION)) return null
+export const writeTxnMarkersAccess: Access<WriteTxnMarkersRequest, WriteTxnMarkersResponse> = ({
+  request,
+  permissions,
+}) => {
+  if (permissions.canCluster(Operation.ALTER) || permissions.mayCluster(Operation.CLUSTER_ACTION)) return null
   return { response: refused(request, ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
 }
 

@@ -109,14 +109,17 @@ function errorForClient(error: ErrorCode, exchange: Exchange): ErrorCode {
   }
 }
 
-export const txnOffsetCommitAccess: Access<TxnOffsetCommitRequest, TxnOffsetCommitResponse> = ({ request, rights }) => {
-  if (!rights.mayTransactionalId(Operation.WRITE, request.transactionalId))
+export const txnOffsetCommitAccess: Access<TxnOffsetCommitRequest, TxnOffsetCommitResponse> = ({
+  request,
+  permissions,
+}) => {
+  if (!permissions.mayTransactionalId(Operation.WRITE, request.transactionalId))
     return { response: deniedResponse(request, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
-  if (!rights.mayGroup(Operation.READ, request.groupId))
+  if (!permissions.mayGroup(Operation.READ, request.groupId))
     return { response: deniedResponse(request, ErrorCode.GROUP_AUTHORIZATION_FAILED) }
   return {
     topicError: (name) =>
-      rights.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+      permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   }
 }
 

@@ -4,8 +4,8 @@ import type { ConfigKey, ConfigType, Properties } from '@millrace/settings'
 import type { DescribeConfigsRequest, DescribeConfigsResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { type Access, CLUSTER_DENIED, type Failure, GROUP_DENIED, split, TOPIC_DENIED } from '../access/access.ts'
-import type { Rights } from '../access/rights.ts'
-import { AnswerSize } from '../connections/answer-size.ts'
+import type { Permissions } from '../access/permissions.ts'
+import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { inTurns } from '../connections/turns.ts'
 import type { Services } from '../services.ts'
@@ -49,12 +49,12 @@ export function describeConfigs(
   const { broker, responseBudget } = services
   const { clock, timers } = broker.world
   const describer = new Describer(request, services)
-  const resources = withoutRepeats(request)
+  const resources = withoutDuplicates(request)
   const deadlineUs = clock.monotonicUs() + MEMORY_TIMEOUT_US
   exchange.releaseRequest()
-  const answer = (): void => {
+  const describeAll = (): void => {
     const results: ResourceResponse[] = []
-    const size = new AnswerSize(responseBudget)
+    const size = new ResponseSize(responseBudget)
     const take = (one: Resource): void => {
       const result = size.isReached ? null : describer.describe(one)
       results.push(result !== null && size.hasRoomFor(result) ? result : withoutRoom(one, size))
@@ -67,14 +67,14 @@ export function describeConfigs(
   }
   const again = (): void => {
     if (exchange.finished) return
-    if (new AnswerSize(responseBudget).isReduced && clock.monotonicUs() < deadlineUs) timers.after(RETRY_US, again)
-    else exchange.connection.guard(answer)
+    if (new ResponseSize(responseBudget).isReduced && clock.monotonicUs() < deadlineUs) timers.after(RETRY_US, again)
+    else exchange.connection.guard(describeAll)
   }
-  answer()
+  describeAll()
 }
 
 /** Each resource once, with all requested keys: its description is a thousand times larger than its name in the request. */
-function withoutRepeats({ resources }: DescribeConfigsRequest): readonly Resource[] {
+function withoutDuplicates({ resources }: DescribeConfigsRequest): readonly Resource[] {
   return Array.from(Map.groupBy(resources, (one) => `${one.resourceType}/${one.resourceName}`).values(), (entries) => {
     const { resourceType, resourceName } = entries[0] as NamedResource
     const lists = entries.map(({ configurationKeys }) => configurationKeys ?? [])
@@ -89,17 +89,17 @@ function withoutRepeats({ resources }: DescribeConfigsRequest): readonly Resourc
 const MEMORY_TIMEOUT_US = 20_000_000
 const RETRY_US = 500_000
 
-function withoutRoom(resource: NamedResource, { isReduced }: AnswerSize): ResourceResponse {
+function withoutRoom(resource: NamedResource, { isReduced }: ResponseSize): ResourceResponse {
   return isReduced
     ? failed(
         resource,
         ErrorCode.REQUEST_TIMED_OUT,
         'the memory for responses is exhausted by clients that do not read theirs: retry',
       )
-    : failed(resource, ErrorCode.INVALID_REQUEST, TOO_MUCH)
+    : failed(resource, ErrorCode.INVALID_REQUEST, TOO_LARGE)
 }
 
-const TOO_MUCH = 'the response would be too large: request fewer resources at a time, or omit the documentation'
+const TOO_LARGE = 'the response would be too large: request fewer resources at a time, or omit the documentation'
 
 /** Settings of one source. */
 interface Layer {
@@ -311,11 +311,17 @@ function failed(
   return { errorCode, errorMessage, resourceType, resourceName, configs: [] }
 }
 
-export const describeConfigsAccess: Access<DescribeConfigsRequest, DescribeConfigsResponse> = ({ request, rights }) => {
-  const resources = split(request.resources, (one) => configsError(one, Operation.DESCRIBE_CONFIGS, rights) === null)
+export const describeConfigsAccess: Access<DescribeConfigsRequest, DescribeConfigsResponse> = ({
+  request,
+  permissions,
+}) => {
+  const resources = split(
+    request.resources,
+    (one) => configsError(one, Operation.DESCRIBE_CONFIGS, permissions) === null,
+  )
   if (resources === null) return null
   const denied = resources.denied.map((one) => {
-    const error = configsError(one, Operation.DESCRIBE_CONFIGS, rights) ?? CLUSTER_DENIED
+    const error = configsError(one, Operation.DESCRIBE_CONFIGS, permissions) ?? CLUSTER_DENIED
     return failed(one, error.errorCode, error.errorMessage)
   })
   return {
@@ -328,9 +334,9 @@ export const describeConfigsAccess: Access<DescribeConfigsRequest, DescribeConfi
 export function configsError(
   { resourceType, resourceName }: NamedResource,
   operation: Operation,
-  rights: Rights,
+  permissions: Permissions,
 ): Failure | null {
-  if (resourceType === ResourceType.TOPIC) return rights.mayTopic(operation, resourceName) ? null : TOPIC_DENIED
-  if (resourceType === ResourceType.GROUP) return rights.mayGroup(operation, resourceName) ? null : GROUP_DENIED
-  return rights.mayCluster(operation) ? null : CLUSTER_DENIED
+  if (resourceType === ResourceType.TOPIC) return permissions.mayTopic(operation, resourceName) ? null : TOPIC_DENIED
+  if (resourceType === ResourceType.GROUP) return permissions.mayGroup(operation, resourceName) ? null : GROUP_DENIED
+  return permissions.mayCluster(operation) ? null : CLUSTER_DENIED
 }

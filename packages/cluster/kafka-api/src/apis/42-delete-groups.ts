@@ -23,13 +23,13 @@ function deleteGroup(groupId: string): CoordinatorRequest<{ error: ErrorCode }, 
   return {
     groupId,
     request: (reply) => ({ kind: 'deleteGroup', groupId, reply }),
-    answered: ({ error }) => ({ groupId, errorCode: error }),
+    toResponse: ({ error }) => ({ groupId, errorCode: error }),
     failed: (errorCode) => ({ groupId, errorCode }),
   }
 }
 
-export const deleteGroupsAccess: Access<DeleteGroupsRequest, DeleteGroupsResponse> = ({ request, rights }) => {
-  const groups = split([...new Set(request.groupsNames)], (id) => rights.mayGroup(Operation.DELETE, id))
+export const deleteGroupsAccess: Access<DeleteGroupsRequest, DeleteGroupsResponse> = ({ request, permissions }) => {
+  const groups = split([...new Set(request.groupsNames)], (id) => permissions.mayGroup(Operation.DELETE, id))
   if (groups === null) return null
   const denied = groups.denied.map((groupId) => ({ groupId, errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }))
   return {

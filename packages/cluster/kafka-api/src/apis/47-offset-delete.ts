@@ -36,7 +36,7 @@ export function offsetDelete(
       topics: existing,
       reply,
     }),
-    answered: ({ error, topics: deleted }: DeleteResult) =>
+    toResponse: ({ error, topics: deleted }: DeleteResult) =>
       error === ErrorCode.NONE
         ? { errorCode: error, throttleTimeMs: 0, topics: requested.withErrorsOf(deleted) }
         : failed(error),
@@ -49,11 +49,11 @@ function failed(errorCode: ErrorCode): OffsetDeleteResponse {
   return { errorCode, throttleTimeMs: 0, topics: [] }
 }
 
-export const offsetDeleteAccess: Access<OffsetDeleteRequest, OffsetDeleteResponse> = ({ request, rights }) => {
-  if (!rights.mayGroup(Operation.DELETE, request.groupId))
+export const offsetDeleteAccess: Access<OffsetDeleteRequest, OffsetDeleteResponse> = ({ request, permissions }) => {
+  if (!permissions.mayGroup(Operation.DELETE, request.groupId))
     return { response: failed(ErrorCode.GROUP_AUTHORIZATION_FAILED) }
   return {
     topicError: (name) =>
-      rights.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+      permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   }
 }

@@ -5,7 +5,7 @@ import { clientController, endpointOf, liveEndpoints } from '../cluster/endpoint
 import { type Access } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
-import { CLUSTER_OPERATIONS } from '../access/rights.ts'
+import { CLUSTER_OPERATIONS } from '../access/permissions.ts'
 
 // The endpoint types that a request can ask for.
 const BROKERS = 1
@@ -60,12 +60,15 @@ function describe(request: DescribeClusterRequest, { broker, listener }: Service
 }
 
 /** Listing the brokers requires no permission. */
-export const describeClusterAccess: Access<DescribeClusterRequest, DescribeClusterResponse> = ({ request, rights }) => {
+export const describeClusterAccess: Access<DescribeClusterRequest, DescribeClusterResponse> = ({
+  request,
+  permissions,
+}) => {
   if (!request.includeClusterAuthorizedOperations) return null
   return {
     complete: (response) =>
       response.errorCode === ErrorCode.NONE
-        ? { ...response, clusterAuthorizedOperations: rights.clusterOperations() }
+        ? { ...response, clusterAuthorizedOperations: permissions.clusterOperations() }
         : response,
   }
 }

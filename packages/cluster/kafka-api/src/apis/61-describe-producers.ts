@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import type { DescribeProducersRequest, DescribeProducersResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { type Access, split, TOPIC_DENIED } from '../access/access.ts'
-import { AnswerSize } from '../connections/answer-size.ts'
+import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { inTurns } from '../connections/turns.ts'
 import type { Services } from '../services.ts'
@@ -11,7 +11,7 @@ type PartitionResponse = DescribeProducersResponse['topics'][number]['partitions
 
 /** The maximum number of producers described for one partition. Describing them takes a few milliseconds. */
 const MAX_PRODUCERS = 10_000
-const SHORTENED = `the partition has more than ${MAX_PRODUCERS} producers; only that many are listed, those with an open transaction first`
+const TRUNCATED = `the partition has more than ${MAX_PRODUCERS} producers; only that many are listed, those with an open transaction first`
 
 /**
  * Describes the idempotent producers of partitions that this broker leads. Other partitions get an error, and clients
@@ -30,7 +30,7 @@ export function describeProducers(
     requested.set(name, indexes)
   }
   const results = Array.from(requested, ([name, indexes]) => ({ name, indexes, partitions: [] as PartitionResponse[] }))
-  const size = new AnswerSize(services.responseBudget)
+  const size = new ResponseSize(services.responseBudget)
   const items = results.flatMap(({ name, indexes, partitions }) =>
     Array.from(indexes, (index) => ({ name, index, partitions })),
   )
@@ -52,7 +52,7 @@ function describe(topic: string, partitionIndex: number, { broker }: Services): 
   const activeProducers: PartitionResponse['activeProducers'][number][] = []
   const described = { partitionIndex, errorCode: ErrorCode.NONE, errorMessage: null, activeProducers }
   for (const one of producers) {
-    if (activeProducers.length === MAX_PRODUCERS) return { ...described, errorMessage: SHORTENED }
+    if (activeProducers.length === MAX_PRODUCERS) return { ...described, errorMessage: TRUNCATED }
     activeProducers.push({
       producerId: one.producerId,
       producerEpoch: one.producerEpoch,
@@ -71,9 +71,9 @@ function failed(partitionIndex: number, errorCode: ErrorCode): PartitionResponse
 
 export const describeProducersAccess: Access<DescribeProducersRequest, DescribeProducersResponse> = ({
   request,
-  rights,
+  permissions,
 }) => {
-  const topics = split(request.topics, ({ name }) => rights.mayTopic(Operation.READ, name))
+  const topics = split(request.topics, ({ name }) => permissions.mayTopic(Operation.READ, name))
   if (topics === null) return null
   const denied = topics.denied.map(({ name, partitionIndexes }) => ({
     name,

@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import type { DescribeTransactionsRequest, DescribeTransactionsResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
 import { type Access, split } from '../access/access.ts'
-import { AnswerSize } from '../connections/answer-size.ts'
+import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
 
@@ -17,7 +17,7 @@ export function describeTransactions(
   { transactionalIds }: DescribeTransactionsRequest,
   { broker, responseBudget }: Services,
 ): void {
-  const size = new AnswerSize(responseBudget)
+  const size = new ResponseSize(responseBudget)
   const transactionStates = Array.from(new Set(transactionalIds), (transactionalId): State => {
     const found = transactionalId === '' ? ErrorCode.INVALID_REQUEST : broker.transactions.view(transactionalId)
     if (typeof found === 'number') return { ...UNKNOWN, transactionalId, errorCode: found }
@@ -49,14 +49,16 @@ const UNKNOWN = {
 /** The topics of a transaction are only those that the client may describe. */
 export const describeTransactionsAccess: Access<DescribeTransactionsRequest, DescribeTransactionsResponse> = ({
   request,
-  rights,
+  permissions,
 }) => {
-  const ids = split([...new Set(request.transactionalIds)], (id) => rights.mayTransactionalId(Operation.DESCRIBE, id))
+  const ids = split([...new Set(request.transactionalIds)], (id) =>
+    permissions.mayTransactionalId(Operation.DESCRIBE, id),
+  )
   const errorCode = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
   const denied = (ids?.denied ?? []).map((transactionalId) => ({ ...UNKNOWN, transactionalId, errorCode }))
   const withVisibleTopics = (state: State): State => ({
     ...state,
-    topics: state.topics.filter(({ topic }) => rights.sees(ResourceType.TOPIC, topic)),
+    topics: state.topics.filter(({ topic }) => permissions.sees(ResourceType.TOPIC, topic)),
   })
   return {
     request: ids === null ? request : { ...request, transactionalIds: ids.allowed },

@@ -63,11 +63,11 @@ function isTooMuch({ length }: string, pattern: TopicPattern | null): boolean {
   return pattern !== null && length * pattern.stepsPerCharacter > MAX_STEPS
 }
 
-export const listTransactionsAccess: Access<ListTransactionsRequest, ListTransactionsResponse> = ({ rights }) => ({
+export const listTransactionsAccess: Access<ListTransactionsRequest, ListTransactionsResponse> = ({ permissions }) => ({
   complete: (response) => ({
     ...response,
     transactionStates: response.transactionStates.filter(({ transactionalId }) =>
-      rights.sees(ResourceType.TRANSACTIONAL_ID, transactionalId),
+      permissions.sees(ResourceType.TRANSACTIONAL_ID, transactionalId),
     ),
   }),
 })

@@ -21,12 +21,12 @@ export function consumerGroupHeartbeat(
 ): void {
   const problem = problemOf(request, exchange.version)
   if (problem !== null) return exchange.respond(failed(ErrorCode.INVALID_REQUEST, problem))
-  const heartbeat = { ...heartbeatOf(exchange, request), ...rightsOf(exchange, services) }
+  const heartbeat = { ...heartbeatOf(exchange, request), ...permissionsOf(exchange, services) }
   const coordinatorRequest = {
     groupId: request.groupId,
     keptBytes: (heartbeat.topicNames ?? []).reduce((sum, name) => sum + name.length, 0),
     request: (reply: ConsumerHeartbeat['reply']): ConsumerHeartbeat => ({ ...heartbeat, reply }),
-    answered: responseOf,
+    toResponse: responseOf,
     failed: (error: ErrorCode) => failed(error, null),
   }
   askCoordinator(exchange, coordinatorRequest, services)
@@ -61,7 +61,7 @@ function heartbeatOf(
 }
 
 /** What the member may describe, for the topics that its regular expression matches. */
-function rightsOf({ connection }: Exchange, { authorizer }: Services): Pick<ConsumerHeartbeat, 'mayDescribe'> {
+function permissionsOf({ connection }: Exchange, { authorizer }: Services): Pick<ConsumerHeartbeat, 'mayDescribe'> {
   if (authorizer === null) return {}
   const { caller } = connection
   return { mayDescribe: (topic) => authorizer.isAllowed(caller, Operation.DESCRIBE, ResourceType.TOPIC, topic) }
@@ -87,10 +87,10 @@ function failed(error: ErrorCode, message: string | null): ConsumerGroupHeartbea
 /** A member that subscribes to a topic by name learns its partitions, so it needs DESCRIBE on it. */
 export const consumerGroupHeartbeatAccess: Access<ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse> = ({
   request: { groupId, subscribedTopicNames },
-  rights,
+  permissions,
 }) => {
-  if (!rights.mayGroup(Operation.READ, groupId))
+  if (!permissions.mayGroup(Operation.READ, groupId))
     return { response: failed(GROUP_DENIED.errorCode, GROUP_DENIED.errorMessage) }
-  const isAllowed = (subscribedTopicNames ?? []).every((name) => rights.mayTopic(Operation.DESCRIBE, name))
+  const isAllowed = (subscribedTopicNames ?? []).every((name) => permissions.mayTopic(Operation.DESCRIBE, name))
   return isAllowed ? null : { response: failed(TOPIC_DENIED.errorCode, TOPIC_DENIED.errorMessage) }
 }

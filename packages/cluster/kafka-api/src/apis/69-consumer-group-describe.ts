@@ -7,7 +7,7 @@ import { type Access, GROUP_DENIED, split, TOPIC_DENIED } from '../access/access
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
 import type { Services } from '../services.ts'
-import { GROUP_OPERATIONS } from '../access/rights.ts'
+import { GROUP_OPERATIONS } from '../access/permissions.ts'
 
 type GroupResponse = ConsumerGroupDescribeResponse['groups'][number]
 type Assignment = GroupResponse['members'][number]['assignment']
@@ -43,7 +43,7 @@ function describeGroup(
   return {
     groupId,
     request: (reply) => ({ kind: 'describeConsumerGroup', groupId, reply }),
-    answered: (group) => ({ groupId, authorizedOperations, ...responseOf(group) }),
+    toResponse: (group) => ({ groupId, authorizedOperations, ...responseOf(group) }),
     failed: (errorCode) => ({ groupId, authorizedOperations, errorCode, ...UNKNOWN_GROUP }),
   }
 }
@@ -80,9 +80,9 @@ function assignmentOf(partitions: readonly NamedPartitions[]): Assignment {
 /** Describing a group requires DESCRIBE on the topics that are assigned in it. */
 export const consumerGroupDescribeAccess: Access<ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse> = ({
   request,
-  rights,
+  permissions,
 }) => {
-  const groups = split([...new Set(request.groupIds)], (id) => rights.mayGroup(Operation.DESCRIBE, id))
+  const groups = split([...new Set(request.groupIds)], (id) => permissions.mayGroup(Operation.DESCRIBE, id))
   const unknown = { ...UNKNOWN_GROUP, authorizedOperations: OPERATIONS_NOT_ASKED }
   const denied = (groups?.denied ?? []).map((groupId) => ({
     ...unknown,
@@ -95,11 +95,11 @@ export const consumerGroupDescribeAccess: Access<ConsumerGroupDescribeRequest, C
         ...assignment.topicPartitions,
         ...targetAssignment.topicPartitions,
       ])
-      .every(({ topicName }) => rights.sees(ResourceType.TOPIC, topicName))
+      .every(({ topicName }) => permissions.sees(ResourceType.TOPIC, topicName))
   const checked = (group: GroupResponse): GroupResponse => {
     if (group.errorCode !== ErrorCode.NONE) return { ...group, authorizedOperations: OPERATIONS_NOT_ASKED }
     const authorizedOperations = request.includeAuthorizedOperations
-      ? rights.groupOperations(group.groupId)
+      ? permissions.groupOperations(group.groupId)
       : OPERATIONS_NOT_ASKED
     return isVisible(group)
       ? { ...group, authorizedOperations }

@@ -8,7 +8,7 @@ import { Operation, ResourceType } from '@millrace/security'
 import { type Access, split } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
-import { type Rights, TOPIC_OPERATIONS } from '../access/rights.ts'
+import { type Permissions, TOPIC_OPERATIONS } from '../access/permissions.ts'
 
 type TopicResponse = DescribeTopicPartitionsResponse['topics'][number]
 type PartitionResponse = TopicResponse['partitions'][number]
@@ -110,17 +110,17 @@ function unknownTopic(name: string): TopicResponse {
 /** As in Metadata, a topic that the client may not describe looks the same whether it exists or not. */
 export const describeTopicPartitionsAccess: Access<DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse> = ({
   request,
-  rights,
+  permissions,
   services,
 }) => {
-  const topics = request.topics.length === 0 ? visibleTopics(services, rights) : request.topics
-  const named = split(topics, ({ name }) => rights.mayTopic(Operation.DESCRIBE, name))
+  const topics = request.topics.length === 0 ? visibleTopics(services, permissions) : request.topics
+  const named = split(topics, ({ name }) => permissions.mayTopic(Operation.DESCRIBE, name))
   const allowed = named?.allowed ?? topics
   const denied = (named?.denied ?? []).filter(({ name }) => name >= (request.cursor?.topicName ?? '')).map(deniedTopic)
   if (allowed.length === 0) return { response: { throttleTimeMs: 0, topics: denied, nextCursor: null } }
   const withOperations = (topic: TopicResponse): TopicResponse => ({
     ...topic,
-    topicAuthorizedOperations: rights.topicOperations(topic.name ?? ''),
+    topicAuthorizedOperations: permissions.topicOperations(topic.name ?? ''),
   })
   return {
     request: { ...request, topics: allowed },
@@ -129,9 +129,9 @@ export const describeTopicPartitionsAccess: Access<DescribeTopicPartitionsReques
 }
 
 /** Named in the request, so that the others neither fill pages nor appear in a cursor. */
-function visibleTopics({ broker }: Services, rights: Rights): { name: string }[] {
+function visibleTopics({ broker }: Services, permissions: Permissions): { name: string }[] {
   const names = Array.from(broker.image.topics.values(), ({ name }) => ({ name }))
-  return names.filter(({ name }) => rights.sees(ResourceType.TOPIC, name))
+  return names.filter(({ name }) => permissions.sees(ResourceType.TOPIC, name))
 }
 
 function deniedTopic({ name }: { readonly name: string }): TopicResponse {

@@ -6,17 +6,17 @@ import { PlainExchange, PlainUsers } from './plain.ts'
 import type { SaslExchange } from './sasl-exchange.ts'
 import { ScramExchange } from './scram.ts'
 import { ScramUsers } from './scram-users.ts'
-import type { LoginSettings, Mechanism } from './settings.ts'
+import type { SaslSettings, Mechanism } from './settings.ts'
 
 /** Authenticates the clients of a listener. */
 export class Authenticator {
-  readonly settings: LoginSettings
+  readonly settings: SaslSettings
   private readonly world: World
   private readonly plain: PlainUsers
   private readonly scram: ScramUsers
 
   /** `cluster` returns the current metadata. */
-  constructor(world: World, settings: LoginSettings, cluster: () => ClusterImage) {
+  constructor(world: World, settings: SaslSettings, cluster: () => ClusterImage) {
     this.world = world
     this.settings = settings
     this.plain = new PlainUsers(settings.plainUsers)
@@ -39,10 +39,10 @@ export class Authenticator {
   /** Whether this is the password of a user of PLAIN or SCRAM. */
   async checkPassword(user: string, password: string): Promise<boolean> {
     const { mechanisms } = this.settings
-    let isRight = mechanisms.includes('PLAIN') && this.plain.check(user, password)
+    let isValid = mechanisms.includes('PLAIN') && this.plain.check(user, password)
     for (const mechanism of mechanisms)
-      if (isScram(mechanism)) isRight = (await this.scram.check(user, password, mechanism)) || isRight
-    return isRight
+      if (isScram(mechanism)) isValid = (await this.scram.check(user, password, mechanism)) || isValid
+    return isValid
   }
 }
 

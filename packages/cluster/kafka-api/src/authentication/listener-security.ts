@@ -1,7 +1,7 @@
 import type { ByteStreams, World } from '@millrace/base'
 import type { PrincipalMapping } from '@millrace/security'
 import type { Authenticator } from './authenticator.ts'
-import { RefusedLogins } from './refused-logins.ts'
+import { AuthenticationFailures } from './authentication-failures.ts'
 
 /** How a listener secures its connections and authenticates its clients. */
 export interface ListenerSecurity {
@@ -10,7 +10,7 @@ export interface ListenerSecurity {
   /** Null if clients do not authenticate with SASL. Their principal then comes from their certificate. */
   readonly authenticator: Authenticator | null
   readonly certificates: PrincipalMapping
-  readonly refusedLogins: RefusedLogins
+  readonly authenticationFailures: AuthenticationFailures
 }
 
 /** A listener with the protocol PLAINTEXT: all clients are anonymous. */
@@ -19,6 +19,6 @@ export function withoutSecurity(world: World): ListenerSecurity {
     streams: world.streams,
     authenticator: null,
     certificates: { nameOf: () => null },
-    refusedLogins: new RefusedLogins(world),
+    authenticationFailures: new AuthenticationFailures(world),
   }
 }

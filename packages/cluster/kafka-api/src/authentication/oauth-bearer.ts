@@ -1,4 +1,4 @@
-import { NO_ANSWER, refused, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
+import { NO_AUTH_BYTES, refused, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
 import type { VerifyToken } from './settings.ts'
 
 const FAILED = Buffer.from('{"status":"invalid_token"}')
@@ -24,7 +24,7 @@ export class OAuthBearerExchange implements SaslExchange {
     return this.verify(token).then(
       ({ name, expiresAtMs }) =>
         authorizationId === '' || authorizationId === name
-          ? { kind: 'accepted', answer: NO_ANSWER, user: name, expiresAtMs }
+          ? { kind: 'accepted', reply: NO_AUTH_BYTES, user: name, expiresAtMs }
           : this.fail(name, 'the authorization id differs from the user name'),
       (error: Error) => this.fail(authorizationId, error.message),
     )
@@ -32,6 +32,6 @@ export class OAuthBearerExchange implements SaslExchange {
 
   private fail(user: string, reason: string): SaslStep {
     this.failure = { user, reason }
-    return { kind: 'challenge', answer: FAILED }
+    return { kind: 'challenge', reply: FAILED }
   }
 }

@@ -1,5 +1,5 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import { NO_ANSWER, refused, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
+import { NO_AUTH_BYTES, refused, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
 
 /** The users of PLAIN, whose passwords are in the settings of the node. */
 export class PlainUsers {
@@ -37,10 +37,10 @@ export class PlainExchange implements SaslExchange {
     const parts = Buffer.from(message).toString('utf8').split('\0')
     const [authorizationId = '', user = '', password = ''] = parts
     if (parts.length !== 3 || user === '' || password === '') return refused(user, 'the message is invalid')
-    const isRight = this.users.check(user, password)
+    const isValid = this.users.check(user, password)
     if (authorizationId !== '' && authorizationId !== user)
       return refused(user, 'the authorization id differs from the user name')
-    if (!isRight) return refused(user, this.users.has(user) ? 'wrong password' : 'unknown user')
-    return { kind: 'accepted', answer: NO_ANSWER, user }
+    if (!isValid) return refused(user, this.users.has(user) ? 'wrong password' : 'unknown user')
+    return { kind: 'accepted', reply: NO_AUTH_BYTES, user }
   }
 }

@@ -1,9 +1,9 @@
 /** The result of handling a client message. */
 export type SaslStep =
-  | { readonly kind: 'challenge'; readonly answer: Uint8Array }
+  | { readonly kind: 'challenge'; readonly reply: Uint8Array }
   | {
       readonly kind: 'accepted'
-      readonly answer: Uint8Array
+      readonly reply: Uint8Array
       readonly user: string
       /** When the credentials expire, in milliseconds since the Unix epoch. */
       readonly expiresAtMs?: number
@@ -24,7 +24,7 @@ export interface SaslExchange {
   step(message: Uint8Array): SaslStep | Promise<SaslStep>
 }
 
-export const NO_ANSWER = new Uint8Array(0)
+export const NO_AUTH_BYTES = new Uint8Array(0)
 
 export function refused(user: string, reason: string): Refused {
   return { kind: 'refused', user, reason }

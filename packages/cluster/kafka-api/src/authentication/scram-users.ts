@@ -2,7 +2,7 @@ import { createHash, createHmac, pbkdf2, pbkdf2Sync, randomBytes, timingSafeEqua
 import { promisify } from 'node:util'
 import { type ClusterImage, loginSecret, wasRemoved } from '@millrace/metadata'
 import type { ScramCredential, ScramMechanism } from '@millrace/security'
-import type { LoginSettings } from './settings.ts'
+import type { SaslSettings } from './settings.ts'
 
 const DIGESTS = { 'SCRAM-SHA-256': 'sha256', 'SCRAM-SHA-512': 'sha512' } as const
 const derive = promisify(pbkdf2)
@@ -14,35 +14,35 @@ export interface FoundCredential {
 }
 
 /** The parameters of a credential that an unauthenticated client can observe, apart from the random bytes. */
-interface Look {
+interface CredentialParameters {
   readonly iterations: number
   /** The length of the salt; 'text' for one that Kafka's tools made. */
   readonly salt: number | 'text'
 }
 
 /** The parameters of the credentials that our CLI and client create. */
-const OUR_LOOK: Look = { iterations: 4096, salt: 32 }
+const DEFAULT_PARAMETERS: CredentialParameters = { iterations: 4096, salt: 32 }
 /** Only this many users are sampled, so that authentication does not take longer in a cluster with more of them. */
-const USERS_LOOKED_AT = 100
+const SAMPLED_USERS = 100
 
 /**
  * The SCRAM users. To prevent user enumeration, an unknown name gets a fake credential that matches no password. It has the parameters
  * of some real user, and its salt is derived from the name and a cluster secret: every node returns the same one, as it does for a real user.
  */
 export class ScramUsers {
-  private readonly first: LoginSettings['firstUsers']
+  private readonly first: SaslSettings['firstUsers']
   private readonly cluster: () => ClusterImage
   private readonly firstCredentials = new Map<ScramMechanism, ScramCredential>()
   /** Used until the node has read the cluster's secret. */
   private readonly ownSecret = randomBytes(16).toString('hex')
 
-  constructor(first: LoginSettings['firstUsers'], cluster: () => ClusterImage) {
+  constructor(first: SaslSettings['firstUsers'], cluster: () => ClusterImage) {
     this.first = first
     this.cluster = cluster
   }
 
   find(user: string, mechanism: ScramMechanism): FoundCredential {
-    const nobody = this.credentialOfNobody(user, mechanism)
+    const fake = this.fakeCredential(user, mechanism)
     const first = this.firstUser(mechanism)
     const cluster = this.cluster()
     const stored = cluster.scramCredential(user, mechanism)
@@ -51,7 +51,7 @@ export class ScramUsers {
     const isReplaced = cluster.scramUsers.has(user) || wasRemoved(cluster, user)
     if (first !== null && !isReplaced && this.first.get(mechanism)?.name === user)
       return { credential: first, exists: true }
-    return { credential: nobody, exists: false }
+    return { credential: fake, exists: false }
   }
 
   /** Whether this is the password of the user, for clients that send it instead of a proof. */
@@ -63,7 +63,7 @@ export class ScramUsers {
     return timingSafeEqual(storedKeyOf(salted, mechanism), storedKey) && exists
   }
 
-  private credentialOfNobody(user: string, mechanism: ScramMechanism): ScramCredential {
+  private fakeCredential(user: string, mechanism: ScramMechanism): ScramCredential {
     const { salt, iterations } = this.challengeOf(user, mechanism)
     const key = hmac(mechanism, salt, 'nobody')
     return { salt, storedKey: key, serverKey: key, iterations }
@@ -75,24 +75,30 @@ export class ScramUsers {
     const keyed = (purpose: string): Buffer =>
       createHmac('sha512', secret).update(`${mechanism}/${purpose}/${user}`).digest()
     // The parameters with the highest hash, so that most names keep theirs when users with other parameters are added or removed.
-    const ranked = this.looks(mechanism).map((look) => ({ look, rank: keyed(`${look.iterations} ${look.salt}`) }))
-    const [{ look }] = ranked.sort((a, b) => Buffer.compare(b.rank, a.rank)) as [(typeof ranked)[number]]
+    const ranked = this.distinctParameters(mechanism).map((parameters) => ({
+      parameters,
+      rank: keyed(`${parameters.iterations} ${parameters.salt}`),
+    }))
+    const [{ parameters }] = ranked.sort((a, b) => Buffer.compare(b.rank, a.rank)) as [(typeof ranked)[number]]
     const bytes = keyed('salt')
-    return { salt: look.salt === 'text' ? textSalt(bytes) : bytes.subarray(0, look.salt), iterations: look.iterations }
+    return {
+      salt: parameters.salt === 'text' ? textSalt(bytes) : bytes.subarray(0, parameters.salt),
+      iterations: parameters.iterations,
+    }
   }
 
   /** The distinct parameters of the stored credentials. */
-  private looks(mechanism: ScramMechanism): readonly Look[] {
-    const looks = new Map<string, Look>()
+  private distinctParameters(mechanism: ScramMechanism): readonly CredentialParameters[] {
+    const distinct = new Map<string, CredentialParameters>()
     let count = 0
     for (const credentials of this.cluster().scramUsers.values()) {
-      if (count++ === USERS_LOOKED_AT) break
+      if (count++ === SAMPLED_USERS) break
       const credential = credentials.get(mechanism)
       if (credential === undefined) continue
-      const look = lookOf(credential)
-      looks.set(`${look.iterations} ${look.salt}`, look)
+      const parameters = parametersOf(credential)
+      distinct.set(`${parameters.iterations} ${parameters.salt}`, parameters)
     }
-    return looks.size === 0 ? [OUR_LOOK] : [...looks.values()]
+    return distinct.size === 0 ? [DEFAULT_PARAMETERS] : [...distinct.values()]
   }
 
   /** Computed during authentication, because the salt depends on the metadata. */
@@ -115,7 +121,7 @@ export class ScramUsers {
   }
 }
 
-function lookOf({ iterations, salt }: ScramCredential): Look {
+function parametersOf({ iterations, salt }: ScramCredential): CredentialParameters {
   const isText = /^[0-9a-z]{20,26}$/.test(Buffer.from(salt).toString('latin1'))
   return { iterations, salt: isText ? 'text' : salt.length }
 }

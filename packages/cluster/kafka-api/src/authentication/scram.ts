@@ -50,13 +50,13 @@ export class ScramExchange implements SaslExchange {
     const found = this.users.find(user, this.mechanism)
     const { salt, iterations } = found.credential
     const both = nonce + this.newNonce()
-    const answer = `r=${both},s=${Buffer.from(salt).toString('base64')},i=${iterations}`
+    const reply = `r=${both},s=${Buffer.from(salt).toString('base64')},i=${iterations}`
     const channel = Buffer.from(header).toString('base64')
     // librdkafka before 2.6.1, which many systems still have, prepends its own nonce again. Kafka 3 accepts this, too. The proof covers the
     // node's part in any case, because it is in the transcript.
     const nonces = [both, nonce + both]
-    this.begun = { ...found, user, nonces, transcript: `${bare},${answer}`, channel }
-    return { kind: 'challenge', answer: Buffer.from(answer) }
+    this.begun = { ...found, user, nonces, transcript: `${bare},${reply}`, channel }
+    return { kind: 'challenge', reply: Buffer.from(reply) }
   }
 
   private finish(text: string, { user, nonces, transcript, channel, credential, exists }: Begun): SaslStep {
@@ -69,10 +69,10 @@ export class ScramExchange implements SaslExchange {
     const proof = Buffer.from(match[4] ?? '', 'base64')
     if (proof.length !== signature.length) return refused(user, 'the client-final message is invalid')
     const clientKey = signature.map((byte, at) => byte ^ (proof[at] as number))
-    const isRight = timingSafeEqual(hashOf(mechanism, clientKey), credential.storedKey)
-    const answer = `v=${hmac(mechanism, credential.serverKey, covered).toString('base64')}`
-    if (!isRight || !exists) return refused(user, exists ? 'wrong password' : 'unknown user')
-    return { kind: 'accepted', answer: Buffer.from(answer), user }
+    const isValid = timingSafeEqual(hashOf(mechanism, clientKey), credential.storedKey)
+    const reply = `v=${hmac(mechanism, credential.serverKey, covered).toString('base64')}`
+    if (!isValid || !exists) return refused(user, exists ? 'wrong password' : 'unknown user')
+    return { kind: 'accepted', reply: Buffer.from(reply), user }
   }
 
   private newNonce(): string {

@@ -15,7 +15,7 @@ export interface TokenUser {
 export type VerifyToken = (token: string, log?: Logger) => Promise<TokenUser>
 
 /** How clients authenticate on a listener. */
-export interface LoginSettings {
+export interface SaslSettings {
   readonly listener: string
   readonly mechanisms: readonly Mechanism[]
   /** The passwords of the users of PLAIN. */

@@ -105,7 +105,7 @@ export class ChangeObserver {
     if (describe === undefined || (request as { readonly validateOnly?: boolean }).validateOnly === true) return
     const changesOf = this.guarded(exchange, () => describe(request as never, this.broker))
     if (changesOf === null || changesOf === NO_CHANGES) return
-    exchange.onAnswer = (response) => {
+    exchange.onResponse = (response) => {
       const changes = this.guarded(exchange, () => changesOf(response)) ?? []
       this.report(exchange, changes)
     }
@@ -116,9 +116,9 @@ export class ChangeObserver {
    * compared with the metadata once this node has caught up with the controller.
    */
   followLate(exchange: Exchange, success: () => unknown): void {
-    const { onAnswer, api, chargedBytes } = exchange
-    exchange.onAnswer = null
-    if (onAnswer === null || NOT_IN_METADATA.has(api.key)) return
+    const { onResponse, api, chargedBytes } = exchange
+    exchange.onResponse = null
+    if (onResponse === null || NOT_IN_METADATA.has(api.key)) return
     if (this.lateBytes + chargedBytes > BUDGETS.lateChangeBytes)
       return this.broker.world.log.warn(
         { request: api.name },
@@ -127,7 +127,7 @@ export class ChangeObserver {
     this.lateBytes += chargedBytes
     this.whenCurrent(() => {
       this.lateBytes -= chargedBytes
-      onAnswer(success() as never)
+      onResponse(success() as never)
     })
   }
 

@@ -76,9 +76,9 @@ export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResp
   const before = offsetsOf(broker, name, asked)
   const committed = committedIn(request, broker)
   return ({ topics }) => {
-    const partitions = topics.flatMap((answered): PartitionChange[] => {
-      const topic = nameOf(answered, broker)
-      return succeeded(answered.partitions).flatMap(({ partitionIndex: partition }) => {
+    const partitions = topics.flatMap((topicResult): PartitionChange[] => {
+      const topic = nameOf(topicResult, broker)
+      return succeeded(topicResult.partitions).flatMap(({ partitionIndex: partition }) => {
         const from = before.get(topic)?.get(partition)?.offset ?? null
         const to = committed.get(topic)?.get(partition) ?? null
         const isReset = from !== to && (hadMembers || (to ?? 0) < (from ?? 0))

@@ -26,11 +26,11 @@ import { succeeded } from './topic-changes.ts'
 import { actionOf, type Change, type Describe, differences } from './types.ts'
 
 export const createAclsChanges: Describe<CreateAclsRequest, CreateAclsResponse> = ({ creations }, { image }) => {
-  const existed = creations.map((one) => hasRule(image.acls, one))
+  const existed = creations.map((one) => hasAcl(image.acls, one))
   return ({ results }) =>
     creations.flatMap((one, at) =>
-      results[at]?.errorCode === ErrorCode.NONE && existed[at] === false && hasRule(image.acls, one)
-        ? [ruleChange(aclOf(one), 'create')]
+      results[at]?.errorCode === ErrorCode.NONE && existed[at] === false && hasAcl(image.acls, one)
+        ? [aclChange(aclOf(one), 'create')]
         : [],
     )
 }
@@ -44,7 +44,7 @@ export const deleteAclsChanges: Describe<DeleteAclsRequest, DeleteAclsResponse> 
     )
     // If the response was lost, the deleted ACLs are unknown.
     const isNamed = named.length > 0 || results.length === 0
-    return (isNamed ? named : deletedBy(filters, before, image.acls)).map((acl) => ruleChange(acl, 'delete'))
+    return (isNamed ? named : deletedBy(filters, before, image.acls)).map((acl) => aclChange(acl, 'delete'))
   }
 }
 
@@ -54,7 +54,7 @@ function deletedBy(filters: DeleteAclsRequest['filters'], before: readonly Acl[]
 }
 
 /** The controller rejects an ACL with unknown codes. */
-function hasRule(acls: { has(acl: Acl): boolean }, numbered: Parameters<typeof aclOf>[0]): boolean {
+function hasAcl(acls: { has(acl: Acl): boolean }, numbered: Parameters<typeof aclOf>[0]): boolean {
   try {
     return acls.has(aclOf(numbered))
   } catch {
@@ -62,16 +62,16 @@ function hasRule(acls: { has(acl: Acl): boolean }, numbered: Parameters<typeof a
   }
 }
 
-function ruleChange(acl: Acl, action: 'create' | 'delete'): Change {
+function aclChange(acl: Acl, action: 'create' | 'delete'): Change {
   const { resourceType, resourceName, pattern, principal, host, operation, permission } = acl
-  const rule = new Map([
+  const entry = new Map([
     ['permission', permission],
     ['principal', principal],
     ['host', host],
     ['operation', wordOf(Operation, operation)],
     ['pattern', pattern],
   ])
-  const settings = action === 'create' ? differences(undefined, rule) : differences(rule)
+  const settings = action === 'create' ? differences(undefined, entry) : differences(entry)
   return { type: 'acl', name: `${wordOf(ResourceType, resourceType)}:${resourceName}`, action, settings }
 }
 

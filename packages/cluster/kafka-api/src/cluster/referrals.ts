@@ -24,7 +24,7 @@ import type { PausablePort } from './pausable-port.ts'
 const ATTEMPTS = 3
 const ATTEMPT_US = 1_000_000
 /** The time for which a client is then served grows each time, from one session timeout to this many. */
-const LONGEST_TERM = 64
+const MAX_TERM = 64
 const TERM_GROWTH = 4
 const FORGET_US = 60_000_000
 const MAX_VISITORS = 10_000
@@ -33,15 +33,15 @@ const FIRST_ID = 1
 /** A client that does not reset its correlation ids with each connection has reached this one after a few attempts. */
 const RETURNED_ID = 8
 /** Members of a group get NOT_COORDINATOR: after a closed connection kafkajs would retry the same coordinator. */
-const OF_MEMBERS: ReadonlySet<number> = new Set(
+const MEMBER_APIS: ReadonlySet<number> = new Set(
   [HeartbeatApi, JoinGroupApi, SyncGroupApi, OffsetCommitApi, OffsetFetchApi].map(({ key }) => key),
 )
 /** A client needs these before it can learn the other brokers. */
-const OF_LOGINS: ReadonlySet<number> = new Set(
+const AUTHENTICATION_APIS: ReadonlySet<number> = new Set(
   [ApiVersionsApi, SaslHandshakeApi, SaslAuthenticateApi].map(({ key }) => key),
 )
 /** Operators need these for diagnosis. They keep no producer or consumer on this broker. */
-const OF_OPERATORS: ReadonlySet<number> = new Set(
+const OPERATOR_APIS: ReadonlySet<number> = new Set(
   [DescribeClusterApi, DescribeConfigsApi, DescribeLogDirsApi, DescribeQuorumApi, ListGroupsApi].map(({ key }) => key),
 )
 
@@ -101,16 +101,16 @@ export class Referrals {
     if (this.isolation === 'none') return true
     const visit = this.visitOf(exchange)
     const { key } = exchange.api
-    if (OF_LOGINS.has(key) || (this.isolation === 'possible' && OF_OPERATORS.has(key))) return true
+    if (AUTHENTICATION_APIS.has(key) || (this.isolation === 'possible' && OPERATOR_APIS.has(key))) return true
     if (key === MetadataApi.key && !visit.hasMetadata) return (visit.hasMetadata = true)
     // Members retry their other requests without rediscovering the coordinator.
-    if (!this.serves(visit) && (key === JoinGroupApi.key || !OF_MEMBERS.has(key))) this.countAttempt(visit)
+    if (!this.serves(visit) && (key === JoinGroupApi.key || !MEMBER_APIS.has(key))) this.countAttempt(visit)
     visit.isServed = this.serves(visit)
     if (visit.isServed) return true
-    if (OF_MEMBERS.has(key) && visit.firstId !== null) visit.firstId = exchange.correlationId
+    if (MEMBER_APIS.has(key) && visit.firstId !== null) visit.firstId = exchange.correlationId
     // With acks=0 kafkajs takes no notice of a closed connection, only of a refused one.
     if (key === ProduceApi.key && visit.firstId === null && visit.visitor.attempts > 1) this.port.pause()
-    return OF_MEMBERS.has(key)
+    return MEMBER_APIS.has(key)
   }
 
   /** Whether a request that was admitted must fail with NOT_COORDINATOR. */
@@ -154,7 +154,7 @@ export class Referrals {
     if (++visitor.attempts <= ATTEMPTS || isNew(visit) || this.isolation === 'certain') return
     visitor.attempts = 0
     visitor.servedUntilUs = nowUs + visitor.nextTerm * this.broker.config.sessionTimeoutMs * 1000
-    visitor.nextTerm = Math.min(LONGEST_TERM, visitor.nextTerm * TERM_GROWTH)
+    visitor.nextTerm = Math.min(MAX_TERM, visitor.nextTerm * TERM_GROWTH)
   }
 
   private visitOf({ connection, clientId, api, correlationId }: Exchange): Visit {

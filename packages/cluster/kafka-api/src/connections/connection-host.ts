@@ -33,6 +33,6 @@ export interface ConnectionHost {
   /** Decodes a request and starts to serve it. Throws `DecodeError` when it is malformed. */
   accept(connection: Connection, frame: Uint8Array): void
   /** The response to a request is ready, or the request is done without one. */
-  answered(exchange: Exchange): void
+  responded(exchange: Exchange): void
   closed(connection: Connection): void
 }

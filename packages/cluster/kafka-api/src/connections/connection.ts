@@ -7,7 +7,7 @@ import type { ConnectionHost } from './connection-host.ts'
 import type { Exchange } from './exchange.ts'
 import { FrameAssembler, InvalidFrameLength } from './frames.ts'
 import { type Hold, Holds } from './holds.ts'
-import type { Login } from './login.ts'
+import type { SaslSession } from './sasl-session.ts'
 import { PendingRequests } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
 import { ReadProgress } from './response-budget.ts'
@@ -33,7 +33,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
   /** The principal and host of this connection. Authentication replaces the whole object, because authorization results are cached for it. */
   caller: Caller
   /** Null on a listener without SASL. */
-  login: Login | null = null
+  sasl: SaslSession | null = null
   /** The client has sent the name of its software (KIP-511). */
   namesSoftware = false
   /** The client's quota usage; null while there are no quotas. */
@@ -189,7 +189,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
 
   /** The response is written at the end of this turn, unless an earlier request is still pending. */
   responseReady(exchange: Exchange): void {
-    this.host.answered(exchange)
+    this.host.responded(exchange)
     if (exchange.throttleTimeMs > 0) this.holds.muteFor(exchange.throttleTimeMs)
     this.pending.addResponse(exchange)
     this.advanceSoon()
@@ -263,7 +263,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
 
   private startRequests(): void {
     try {
-      this.startWholeFrames()
+      this.startCompleteFrames()
     } catch (error) {
       this.failed(error)
     }
@@ -274,7 +274,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
     if (this.state === 'open') this.setPaused(hold !== null && !this.readsAhead(hold))
   }
 
-  private startWholeFrames(): void {
+  private startCompleteFrames(): void {
     let startUs: number | null = null
     while (this.frames.hasPartialFrame && this.holds.find() === null) {
       const nowUs = this.host.world.clock.monotonicUs()
@@ -294,15 +294,16 @@ export class Connection implements ByteHandler, BudgetWaiter {
   /** While a request waits only for its turn, the stream is read until the next one is complete, and further while they are small. */
   private readsAhead(hold: Hold): boolean {
     return (
-      (hold === 'order' || hold === 'turn') && (this.frameBytes <= LIMITS.exemptRequestBytes || !this.hasWholeFrame())
+      (hold === 'order' || hold === 'turn') &&
+      (this.frameBytes <= LIMITS.exemptRequestBytes || !this.hasCompleteFrame())
     )
   }
 
-  private hasWholeFrame(): boolean {
+  private hasCompleteFrame(): boolean {
     try {
-      const isWhole = this.frames.assemble()
+      const isComplete = this.frames.assemble()
       this.chargeFrames()
-      return isWhole
+      return isComplete
     } catch (error) {
       this.failed(error)
       return false
@@ -337,7 +338,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
   }
 
   private endIfDrained(): void {
-    if (this.state !== 'draining' || this.hasWholeFrame()) return
+    if (this.state !== 'draining' || this.hasCompleteFrame()) return
     this.frames.clear()
     this.chargeFrames()
     if (this.pending.isEmpty) this.end()
@@ -353,7 +354,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
     this.pending.drop('all')
     this.pending.recount()
     this.usage?.leave()
-    this.login?.stop()
+    this.sasl?.stop()
     this.host.closed(this)
   }
 }

@@ -67,7 +67,7 @@ export class Exchange<Response = unknown> {
   /** Called when the client disconnects before the response, so that a waiting request can be dropped. */
   onDisconnect: (() => void) | null = null
   /** Called with the response to the allowed part of the request, also if the client has disconnected. */
-  onAnswer: ((response: never) => void) | null = null
+  onResponse: ((response: never) => void) | null = null
   /** The error for a topic that the client may not use; null if there is none. */
   topicError: TopicError | null = null
   private complete: ((response: never) => unknown) | null = null
@@ -141,7 +141,7 @@ export class Exchange<Response = unknown> {
   }
 
   respond(response: Response): void {
-    this.tell(response)
+    this.notifyObserver(response)
     if (this.finished) return
     this.throttle()
     this.encode(response)
@@ -149,7 +149,7 @@ export class Exchange<Response = unknown> {
 
   /** Responds with a body that is already encoded in the version of the request. */
   respondBody(body: Uint8Array): void {
-    if (this.onAnswer !== null) this.tell(decode(this.api.response, this.version, body))
+    if (this.onResponse !== null) this.notifyObserver(decode(this.api.response, this.version, body))
     if (this.finished) return
     this.throttle()
     if (this.complete !== null || this.throttleTimeMs > 0)
@@ -191,22 +191,22 @@ export class Exchange<Response = unknown> {
     this.memory?.release()
   }
 
-  private tell(response: Response): void {
-    const { onAnswer } = this
-    this.onAnswer = null
-    onAnswer?.(response as never)
+  private notifyObserver(response: Response): void {
+    const { onResponse } = this
+    this.onResponse = null
+    onResponse?.(response as never)
   }
 
   /** Processing time counts toward the quota too. */
   private throttle(): void {
-    if (this.usage !== null) this.throttleTimeMs = Math.max(this.throttleTimeMs, this.usage.answered())
+    if (this.usage !== null) this.throttleTimeMs = Math.max(this.throttleTimeMs, this.usage.responded())
   }
 
   private encode(response: Response): void {
     const { complete, throttleTimeMs } = this
     const whole = complete === null ? response : (complete(response as never) as Response)
-    const told = throttleTimeMs === 0 ? whole : { ...whole, throttleTimeMs }
-    this.respondParts(encodeResponse(this.api, this.version, this.correlationId, told))
+    const throttled = throttleTimeMs === 0 ? whole : { ...whole, throttleTimeMs }
+    this.respondParts(encodeResponse(this.api, this.version, this.correlationId, throttled))
   }
 
   private finish(): void {

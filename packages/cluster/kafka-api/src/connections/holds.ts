@@ -5,7 +5,7 @@ import type { PendingRequests } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
 
 /** A tiny quota can require a throttle time of days, during which a disconnect would go unnoticed. */
-const LONGEST_MUTE_MS = 300_000
+const MAX_MUTE_MS = 300_000
 
 /**
  * Why a connection does not start its next request. Whatever releases a hold makes the connection advance.
@@ -13,7 +13,7 @@ const LONGEST_MUTE_MS = 300_000
  * | hold | while | released by | bound |
  * |---|---|---|---|
  * | `unread` | the send buffer is full | the client reads or disconnects | `connections.max.idle.ms`, the response budget |
- * | `quota` | the client is throttled | a timer, or a disconnect | {@link LONGEST_MUTE_MS} |
+ * | `quota` | the client is throttled | a timer, or a disconnect | {@link MAX_MUTE_MS} |
  * | `pending` | too many requests or responses are pending | a written response | the timeout of the oldest request |
  * | `memory` | the request budget is exhausted | room, or this connection's turn to exceed it | the turns of those who came first |
  * | `order` | the last request must not be overtaken | its handler, at the latest its completion | the timeout of that request |
@@ -66,7 +66,7 @@ export class Holds extends Deadline {
   /** Starts or extends the throttle time. The client was notified of it, and waits as well (KIP-219). */
   muteFor(ms: number): void {
     const { wheel, world } = this.host
-    const forMs = Math.min(ms, LONGEST_MUTE_MS)
+    const forMs = Math.min(ms, MAX_MUTE_MS)
     const untilUs = world.clock.monotonicUs() + forMs * 1000
     if (!this.hasClient || (this.isWaiting && untilUs <= this.mutedUntilUs)) return
     this.mutedUntilUs = untilUs

@@ -78,7 +78,7 @@ export class RequestBudget {
     const wasExhausted = this.stayedExhausted && this.exhausted
     this.stayedExhausted = this.exhausted
     const { exceeding, probed } = this
-    if (exceeding !== null && this.goesOn(exceeding)) return NOBODY
+    if (exceeding !== null && this.mayContinue(exceeding)) return NOBODY
     this.exceeding = null
     this.probed = new Map()
     if (!wasExhausted) return NOBODY
@@ -151,7 +151,7 @@ export class RequestBudget {
     }
   }
 
-  private goesOn(exceeding: Exceeding): boolean {
+  private mayContinue(exceeding: Exceeding): boolean {
     const { waiter, arrivedBytes } = exceeding
     exceeding.arrivedBytes = waiter.arrivedBytes
     return ++exceeding.checks <= MAX_CHECKS && (waiter.hasPendingRequests || exceeding.arrivedBytes !== arrivedBytes)

@@ -13,7 +13,7 @@ interface Work<T> {
 
 /** Processes a client's list, yielding to other clients in between. It stops when the client disconnects, unless an observer needs the result. */
 export function inTurns<T>(
-  exchange: Pick<Exchange, 'finished' | 'onAnswer' | 'connection'>,
+  exchange: Pick<Exchange, 'finished' | 'onResponse' | 'connection'>,
   { items, take, done }: Work<T>,
   { clock, timers }: Pick<World, 'clock' | 'timers'>,
 ): void {
@@ -27,7 +27,7 @@ export function inTurns<T>(
     done()
   }
   const later = (): void => {
-    if (!exchange.finished || exchange.onAnswer !== null) exchange.connection.guard(turn)
+    if (!exchange.finished || exchange.onResponse !== null) exchange.connection.guard(turn)
   }
   turn()
 }

@@ -47,14 +47,14 @@ export function forwardToController<Request, Response>(
           return
         }
         if (error === ErrorCode.REQUEST_TIMED_OUT)
-          changes?.followLate(exchange, () => errorResponse(request, CARRIED_OUT, version))
+          changes?.followLate(exchange, () => errorResponse(request, APPLIED, version))
         exchange.respond(errorResponse(request, forwardingError(error), version))
       }),
     )
   }
 }
 
-const CARRIED_OUT: ForwardingError = { errorCode: ErrorCode.NONE, errorMessage: '' }
+const APPLIED: ForwardingError = { errorCode: ErrorCode.NONE, errorMessage: '' }
 const TOO_MANY_ITEMS: ForwardingError = {
   errorCode: ErrorCode.INVALID_REQUEST,
   errorMessage: `more than ${MAX_FORWARDED_ITEMS} items in one request: split them across several requests`,

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import type { GroupRequest, Reply } from '@millrace/groups'
-import { AnswerSize } from '../connections/answer-size.ts'
+import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { inTurns } from '../connections/turns.ts'
 import type { Services } from '../services.ts'
@@ -13,7 +13,7 @@ export interface CoordinatorRequest<R, Result> {
   /** How much of the request the coordinator keeps. */
   readonly keptBytes?: number
   request(reply: Reply<R>): GroupRequest
-  answered(response: R): Result
+  toResponse(response: R): Result
   failed(error: ErrorCode): Result
 }
 
@@ -48,7 +48,7 @@ export function askCoordinators<R, Result, Response>(
 ): void {
   const results: Result[] = []
   const cancellations: (() => void)[] = []
-  const size = new AnswerSize(services.responseBudget)
+  const size = new ResponseSize(services.responseBudget)
   const isLimited = requests.length > 1 && !areChanges
   let missing = requests.length + 1
   const countDown = (): void => {
@@ -71,7 +71,7 @@ export function askCoordinators<R, Result, Response>(
       request: (reply) => one.request(reply),
       completed: (response) =>
         complete(at, () => {
-          const result = one.answered(response)
+          const result = one.toResponse(response)
           return !isLimited || size.hasRoomFor(result) ? result : tooMuch()
         }),
       failed: (error) => complete(at, () => one.failed(error)),
@@ -79,7 +79,7 @@ export function askCoordinators<R, Result, Response>(
     cancellations.push(cancel)
   }
   exchange.releaseRequest()
-  if (exchange.onAnswer === null)
+  if (exchange.onResponse === null)
     exchange.onDisconnect = () => {
       for (const cancel of cancellations) cancel()
     }

@@ -52,7 +52,7 @@ export function entriesByTopic<T extends RequestedTopic>(topics: readonly T[]): 
 }
 
 /** Each topic and partition once, with its last entry in the request. Clients read the response into a map. */
-function withoutRepeats<P extends RequestedPartition>(
+function withoutDuplicates<P extends RequestedPartition>(
   topics: readonly TopicWithPartitions<P>[],
 ): readonly TopicWithPartitions<P>[] {
   if (topics.length === 1 && topics.every(({ partitions }) => areDistinct(partitions))) return topics
@@ -75,7 +75,7 @@ export class RequestedPartitions<P extends RequestedPartition> {
   private readonly topics: readonly FoundTopic<P>[]
 
   constructor(image: ClusterImage, topics: readonly TopicWithPartitions<P>[], { key, topicError }: TopicLookup) {
-    this.topics = withoutRepeats(topics).map((topic) => {
+    this.topics = withoutDuplicates(topics).map((topic) => {
       const found = findTopic(image, topic, key)
       const name = found?.name ?? topic.name
       const denied = name === '' ? ErrorCode.NONE : (topicError?.(name) ?? ErrorCode.NONE)

@@ -7,7 +7,7 @@ import { FetchQuota } from './fetch-quota.ts'
 import { quotaWindows } from './quota-windows.ts'
 
 /** The requests that clients send before authentication. A client that keeps failing to authenticate must not delay others. */
-export const BEFORE_LOGIN: ReadonlySet<number> = new Set([
+export const BEFORE_AUTHENTICATION: ReadonlySet<number> = new Set([
   ApiVersionsApi.key,
   SaslHandshakeApi.key,
   SaslAuthenticateApi.key,
@@ -37,7 +37,7 @@ export class ClientQuotas {
   received(exchange: Exchange, bytes: number): void {
     const { quotas } = this.broker.image
     if (quotas !== this.known) this.changed(quotas)
-    if (!this.isLimited || BEFORE_LOGIN.has(exchange.api.key)) return
+    if (!this.isLimited || BEFORE_AUTHENTICATION.has(exchange.api.key)) return
     exchange.usage = this.usageOf(exchange)
     if (exchange.api.key === ProduceApi.key) exchange.throttleTimeMs = exchange.usage.produced(bytes)
   }
@@ -81,7 +81,7 @@ export class ClientQuotas {
       caller,
       clientId: id,
       version: this.version,
-      longestRequestWaitMs: windows.lengthMs,
+      maxRequestWaitMs: windows.lengthMs,
     })
     if (usage !== null) connection.usage.takeOver(usage)
     return connection.usage

@@ -15,7 +15,7 @@ export interface ClientUsageParts {
   readonly fetch: ClientMeter<FetchQuota> | null
   readonly request: Meter | null
   /** The maximum throttle time per request for a client that exceeds its request quota. */
-  readonly longestRequestWaitMs: number
+  readonly maxRequestWaitMs: number
 }
 
 /** Records the quota usage of one connection's client, and computes its throttle time. The quotas are usually shared with others. */
@@ -105,8 +105,8 @@ export class ClientUsage {
   }
 
   /** A response is ready. Returns the throttle time for the processing time that the client has used. */
-  answered(): number {
-    const { request, longestRequestWaitMs } = this.parts
+  responded(): number {
+    const { request, maxRequestWaitMs } = this.parts
     if (request === null) return 0
     if (this.busySinceUs >= 0) {
       this.end()
@@ -114,7 +114,7 @@ export class ClientUsage {
     }
     const busyPercent = this.busyUs / 10_000
     this.busyUs = 0
-    return use(request, busyPercent, this.nowMs, longestRequestWaitMs)
+    return use(request, busyPercent, this.nowMs, maxRequestWaitMs)
   }
 
   private get nowMs(): number {
@@ -123,20 +123,20 @@ export class ClientUsage {
 }
 
 /** The maximum throttle time that a response can carry: 24 days. */
-const LONGEST_WAIT_MS = 0x7fff_ffff
+const MAX_THROTTLE_MS = 0x7fff_ffff
 const SENT_AT_ONCE = { waitMs: 0, isSent: true } as const
 
 // oxlint-disable-next-line max-params -- an options object would be one more allocation per request.
-function use(meter: Meter | null, amount: number, nowMs: number, longestMs = Infinity): number {
+function use(meter: Meter | null, amount: number, nowMs: number, maxMs = Infinity): number {
   if (meter === null) return 0
   meter.lastUseMs = nowMs
   meter.usage.use(amount, nowMs)
-  return throttle(meter, Math.min(meter.usage.waitMs(meter.limit, nowMs), longestMs))
+  return throttle(meter, Math.min(meter.usage.waitMs(meter.limit, nowMs), maxMs))
 }
 
 /** Records a throttle time, and returns it capped to what a response can carry. */
 function throttle(meter: ClientMeter<unknown>, forMs: number): number {
-  const waitMs = Math.min(forMs, LONGEST_WAIT_MS)
+  const waitMs = Math.min(forMs, MAX_THROTTLE_MS)
   meter.throttledMs += waitMs
   return waitMs
 }

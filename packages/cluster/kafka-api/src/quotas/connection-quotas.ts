@@ -46,12 +46,12 @@ export class ConnectionQuotas {
   admit(listener: string, host: string): Admission {
     const scopes = this.scopesOf(listener)
     const admission = this.countProblem(scopes, host) ?? this.start(scopes, host)
-    if ('limit' in admission) this.countRefused(admission.limit)
+    if ('limit' in admission) this.countRejected(admission.limit)
     else for (const scope of scopes) add(scope, host, 1)
     return admission
   }
 
-  countRefused(limit: string): void {
+  countRejected(limit: string): void {
     this.refused.set(limit, (this.refused.get(limit) ?? 0) + 1)
   }
 
@@ -91,11 +91,11 @@ export class ConnectionQuotas {
           limit: 'max.connections',
           refusal: `there are ${count} connections, and ${prefix}max.connections is reached`,
         }
-      const mostOfHost =
+      const maxPerHost =
         parseAddressCounts(this.settings.broker(`${prefix}max.connections.per.ip.overrides`)).get(host) ??
         this.most(prefix, 'max.connections.per.ip')
       const countOfHost = byHost.get(host) ?? 0
-      if (countOfHost >= mostOfHost)
+      if (countOfHost >= maxPerHost)
         return {
           limit: 'max.connections.per.ip',
           refusal: `this address has ${countOfHost} connections, and ${prefix}max.connections.per.ip is reached`,

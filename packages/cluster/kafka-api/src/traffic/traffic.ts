@@ -5,7 +5,7 @@ import { batchBytes, recordCount } from '@millrace/records'
 import type { Exchange } from '../connections/exchange.ts'
 import type { FetchPartition } from '../fetch/fetch-partition.ts'
 import type { ProducePartition } from '../produce/produce-partition.ts'
-import { BEFORE_LOGIN } from '../quotas/client-quotas.ts'
+import { BEFORE_AUTHENTICATION } from '../quotas/client-quotas.ts'
 import { ClientTable } from './client-table.ts'
 import { type ClientTraffic, type RequestKind, TrafficCounts } from './counts.ts'
 
@@ -23,9 +23,9 @@ export class Traffic {
   }
 
   /** A response is ready, or a produce request without one is done. */
-  answered(exchange: Exchange): void {
+  responded(exchange: Exchange): void {
     const { key } = exchange.api
-    if (BEFORE_LOGIN.has(key)) return
+    if (BEFORE_AUTHENTICATION.has(key)) return
     const client = this.clientOf(exchange)
     const times = client[kindOf(key)]
     times.count++

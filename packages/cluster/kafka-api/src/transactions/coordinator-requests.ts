@@ -7,14 +7,14 @@ import type { Services } from '../services.ts'
 export interface TransactionCoordinatorRequest<R, Response> {
   readonly transactionalId: string
   request(reply: Reply<R>): TransactionRequest
-  answered(response: R): Response
+  toResponse(response: R): Response
   failed(error: ErrorCode): Response
 }
 
 /** Asks the coordinator of a transactional id and responds to the client, at the latest when the records are committed. */
 export function askTransactionCoordinator<R, Response>(
   exchange: Exchange<Response>,
-  { transactionalId, request, answered, failed }: TransactionCoordinatorRequest<R, Response>,
+  { transactionalId, request, toResponse, failed }: TransactionCoordinatorRequest<R, Response>,
   services: Services,
 ): void {
   // The coordinator calls this in a loop over several clients, so an error here must not reach it.
@@ -23,7 +23,7 @@ export function askTransactionCoordinator<R, Response>(
   const cancel = services.broker.transactions.ask<R>({
     transactionalId,
     request,
-    completed: (response) => respond(() => answered(response)),
+    completed: (response) => respond(() => toResponse(response)),
     failed: (error) => respond(() => failed(error)),
   })
   if (!exchange.finished) exchange.onDisconnect = cancel

@@ -15,7 +15,7 @@ function usage(limit: number) {
     produce: null,
     fetch: null,
     request: meters.find('ANONYMOUS', '', 1000),
-    longestRequestWaitMs: 1000,
+    maxRequestWaitMs: 1000,
   })
   const work = (ms: number): void => {
     created.begin()
@@ -29,12 +29,12 @@ it('a client that keeps the node busy for a larger share than its quota has to w
   const { created, work } = usage(10)
   work(900)
   // 0.9 of 10.9 seconds are 8 %.
-  expect(created.answered()).toBe(0)
+  expect(created.responded()).toBe(0)
   work(200)
   // 1.1 of 10.1 seconds are 11 %.
-  expect(created.answered()).toBe(900)
+  expect(created.responded()).toBe(900)
   work(5000)
-  expect(created.answered()).toBe(1000)
+  expect(created.responded()).toBe(1000)
 })
 
 it('the time until the response counts for this response, and nested work counts once', () => {
@@ -42,8 +42,8 @@ it('the time until the response counts for this response, and nested work counts
   expect(created.begin()).toBe(true)
   expect(created.begin()).toBe(false)
   clock.us += 2_000_000
-  expect(created.answered()).toBeGreaterThan(0)
+  expect(created.responded()).toBeGreaterThan(0)
   created.end()
   clock.us += 60_000_000
-  expect(created.answered()).toBe(0)
+  expect(created.responded()).toBe(0)
 })

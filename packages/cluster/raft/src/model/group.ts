@@ -132,9 +132,9 @@ export class Group {
   }
 
   propose(member: Member, value: string): ReturnType<NonNullable<Member['machine']>['propose']> | 'down' {
-    const answer = member.machine?.propose(bytes(value)) ?? 'down'
+    const result = member.machine?.propose(bytes(value)) ?? 'down'
     member.settle()
-    return answer
+    return result
   }
 
   #hooks(): ConstructorParameters<typeof Member>[1] {

@@ -116,7 +116,7 @@ export class Member {
     }
   }
 
-  answerRead(): void {
+  completeRead(): void {
     const read = this.reads.shift()
     if (read === undefined) return
     const entries = []

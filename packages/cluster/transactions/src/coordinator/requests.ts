@@ -1,5 +1,5 @@
 import type { CoordinatorMachine, ErrorCode, Reply } from '@millrace/base'
-import type { InitProducerIdAnswer, ProducerIdentity } from '../producer-ids.ts'
+import type { InitProducerIdResult, ProducerIdentity } from '../producer-ids.ts'
 import type { TransactionPartitions } from './transaction-record.ts'
 
 /** A producer that names its transactional id. */
@@ -11,7 +11,7 @@ interface TransactionalProducer extends ProducerIdentity {
 export interface InitProducer extends TransactionalProducer {
   readonly kind: 'initProducer'
   readonly timeoutMs: number
-  readonly reply: Reply<InitProducerIdAnswer>
+  readonly reply: Reply<InitProducerIdResult>
 }
 
 /** AddPartitionsToTxn and AddOffsetsToTxn, and the request of a partition leader whose producer has sent a first batch. */
@@ -41,7 +41,7 @@ export interface EndTransaction extends TransactionalProducer {
   readonly commit: boolean
   /** EndTxn since version 5: the next transaction has another epoch, which the response contains (KIP-890). */
   readonly raisesEpoch: boolean
-  readonly reply: Reply<InitProducerIdAnswer>
+  readonly reply: Reply<InitProducerIdResult>
 }
 
 /** All markers that the coordinator asked for are committed. */

@@ -1,5 +1,5 @@
 import { type Decision, DecisionBuilder, ErrorCode, type Reply } from '@millrace/base'
-import type { InitProducerIdAnswer, ProducerIdentity } from '../producer-ids.ts'
+import type { InitProducerIdResult, ProducerIdentity } from '../producer-ids.ts'
 import { IdExpiry } from './id-expiry.ts'
 import type {
   AddPartitions,
@@ -126,7 +126,7 @@ class Shard implements TransactionShard {
         out.answer(request.transactionalId, request.reply, this.initProducer(request, out))
         break
       case 'addPartitions':
-        this.answerPartitions(request, out)
+        this.handlePartitions(request, out)
         break
       case 'verifyPartitions':
         this.verifyPartitions(request, out)
@@ -189,7 +189,7 @@ class Shard implements TransactionShard {
 
   // InitProducerId
 
-  private initProducer(request: InitProducer, out: Out): InitProducerIdAnswer {
+  private initProducer(request: InitProducer, out: Out): InitProducerIdResult {
     const { transactionalId, producerId, producerEpoch, timeoutMs } = request
     const isValidId = transactionalId !== '' && transactionalId.length <= MAX_ID_LENGTH
     if (!isValidId || (producerId === -1) !== (producerEpoch === -1)) return refused(ErrorCode.INVALID_REQUEST)
@@ -197,12 +197,12 @@ class Shard implements TransactionShard {
     const transaction = this.all.get(transactionalId)
     if (transaction === undefined) return this.create(request, out)
     const isKnown = producerId !== -1
-    const isRepeated = transaction.isRepeatedBy(request)
-    if (isKnown && !isRepeated && !transaction.isOf(request)) return refused(ErrorCode.PRODUCER_FENCED)
+    const isRetry = transaction.isRetriedBy(request)
+    if (isKnown && !isRetry && !transaction.isOf(request)) return refused(ErrorCode.PRODUCER_FENCED)
     if (!transaction.isOpen) return this.renew(transaction, request, out)
     if (!transaction.isEnding) {
       // The producer has begun a transaction in its current epoch, so it has received the response. This request was delayed, and nobody waits for it.
-      if (isRepeated) return refused(ErrorCode.PRODUCER_FENCED)
+      if (isRetry) return refused(ErrorCode.PRODUCER_FENCED)
       this.prepare(transaction, isKnown ? ABORT : ABORT_AND_FENCE, out)
     }
     // The client retries, and gets its epoch when the markers are written.
@@ -210,7 +210,7 @@ class Shard implements TransactionShard {
   }
 
   /** A producer that sends an identity has used the transactional id before it expired. */
-  private create(request: InitProducer, out: Out): InitProducerIdAnswer {
+  private create(request: InitProducer, out: Out): InitProducerIdResult {
     const { transactionalId, timeoutMs, producerId: previousProducerId, producerEpoch: replacedEpoch } = request
     const producerId = this.host.takeProducerId()
     if (producerId === null) return refused(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
@@ -220,10 +220,10 @@ class Shard implements TransactionShard {
   }
 
   /** Bumps the epoch, which fences all earlier producers with this transactional id. A retried request gets the epoch of the first one. */
-  private renew(transaction: Transaction, request: InitProducer, out: Out): InitProducerIdAnswer {
+  private renew(transaction: Transaction, request: InitProducer, out: Out): InitProducerIdResult {
     const { producerEpoch: replacedEpoch, timeoutMs } = request
     const change = { status: Empty, partitions: null, startMs: -1, timeoutMs }
-    if (transaction.isRepeatedBy(request)) {
+    if (transaction.isRetriedBy(request)) {
       const { previousProducerId } = transaction.log
       this.change(transaction, { ...change, replacedEpoch, previousProducerId }, out)
     } else if (transaction.isExhausted) {
@@ -240,7 +240,7 @@ class Shard implements TransactionShard {
   // Partitions
 
   /** Not all clients retry while the markers of the previous transaction are still being written, so the request waits for them. */
-  private answerPartitions(request: AddPartitions, out: Out): void {
+  private handlePartitions(request: AddPartitions, out: Out): void {
     const error = this.addPartitions(request, out)
     if (error === ErrorCode.CONCURRENT_TRANSACTIONS) this.all.get(request.transactionalId)?.waiting.push(request)
     else out.answer(request.transactionalId, request.reply, { error })
@@ -274,23 +274,23 @@ class Shard implements TransactionShard {
 
   // The end of a transaction
 
-  private endTransaction(request: EndTransaction, out: Out): InitProducerIdAnswer {
+  private endTransaction(request: EndTransaction, out: Out): InitProducerIdResult {
     const { transactionalId, commit, raisesEpoch } = request
     const transaction = this.all.get(transactionalId)
     if (transaction === undefined) return refused(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
     const { status } = transaction.log
     const isEnded = status === CompleteCommit || status === CompleteAbort
-    const isRepeated = raisesEpoch && (isEnded || transaction.isEnding) && transaction.isRepeatedBy(request)
+    const isRetry = raisesEpoch && (isEnded || transaction.isEnding) && transaction.isRetriedBy(request)
     // The producer may already be ending its next transaction, so a different decision is not an error. It retries when the markers are written.
-    const refusal = isRepeated ? ErrorCode.NONE : transaction.refusal(request)
+    const refusal = isRetry ? ErrorCode.NONE : transaction.refusal(request)
     if (refusal !== ErrorCode.NONE) return refused(refusal)
     if (transaction.isEnding) return refused(ErrorCode.CONCURRENT_TRANSACTIONS)
     const end = { commit, raisesEpoch, fences: false }
     if (status === Ongoing) return this.prepare(transaction, end, out)
     const isSameEnd = status === (commit ? CompleteCommit : CompleteAbort)
-    if (isSameEnd && (isRepeated || !raisesEpoch)) return identityOf(transaction)
+    if (isSameEnd && (isRetry || !raisesEpoch)) return identityOf(transaction)
     // Such a producer doesn't know whether the broker has seen its transaction, and may abort one without partitions.
-    if (raisesEpoch && !isRepeated && !commit) return this.prepare(transaction, end, out)
+    if (raisesEpoch && !isRetry && !commit) return this.prepare(transaction, end, out)
     return refused(ErrorCode.INVALID_TXN_STATE)
   }
 
@@ -298,7 +298,7 @@ class Shard implements TransactionShard {
    * Decides the end of a transaction. One that is aborted without its producer always bumps the epoch. After a timeout that producer can still ask for the new
    * epoch, or send an abort, and continue.
    */
-  private prepare(transaction: Transaction, end: TransactionEnd, out: Out): InitProducerIdAnswer {
+  private prepare(transaction: Transaction, end: TransactionEnd, out: Out): InitProducerIdResult {
     const { commit, raisesEpoch, fences } = end
     const { producerEpoch, isOpen } = transaction
     let nextProducerId = -1
@@ -355,7 +355,7 @@ class Shard implements TransactionShard {
     const ended = { status: status === PrepareCommit ? CompleteCommit : CompleteAbort, partitions: [] }
     const next = nextProducerId === -1 ? {} : { producerId: nextProducerId, producerEpoch: 0, nextProducerId: -1 }
     this.change(transaction, { ...ended, ...next }, out)
-    for (const request of transaction.waiting.splice(0)) this.answerPartitions(request, out)
+    for (const request of transaction.waiting.splice(0)) this.handlePartitions(request, out)
   }
 
   private checkOpen(transaction: Transaction, out: Out): void {
@@ -374,10 +374,10 @@ class Shard implements TransactionShard {
   }
 }
 
-function identityOf({ producerId, producerEpoch }: ProducerIdentity): InitProducerIdAnswer {
+function identityOf({ producerId, producerEpoch }: ProducerIdentity): InitProducerIdResult {
   return { error: ErrorCode.NONE, producerId, producerEpoch }
 }
 
-function refused(error: ErrorCode): InitProducerIdAnswer {
+function refused(error: ErrorCode): InitProducerIdResult {
   return { error, producerId: -1, producerEpoch: -1 }
 }

@@ -117,7 +117,7 @@ export class Transaction implements TransactionView {
   }
 
   /** Whether the producer missed the response with its current identity, and retries the request with the previous one. */
-  isRepeatedBy({ producerId, producerEpoch }: ProducerIdentity): boolean {
+  isRetriedBy({ producerId, producerEpoch }: ProducerIdentity): boolean {
     if (producerEpoch === -1 || producerEpoch !== this.replacedEpoch) return false
     if (producerId === this.producerId) return producerEpoch < this.producerEpoch
     return producerId === this.current.previousProducerId && this.producerEpoch === 0

@@ -71,8 +71,8 @@ export class HttpLogins {
     const { certificateSubject: subject, host } = request
     const named = subject === undefined ? null : this.security.certificates.nameOf(subject)
     if (this.needsCertificate && named === null) return 'needs certificate'
-    const { authenticator, refusedLogins } = this.security
-    if (authenticator !== null && refusedLogins.turnsAway(host)) return 'too many logins'
+    const { authenticator, authenticationFailures } = this.security
+    if (authenticator !== null && authenticationFailures.blocks(host)) return 'too many logins'
     const user = authenticator === null ? named : await this.loggedIn(authenticator, request)
     if (authenticator !== null && user === null) return 'needs login'
     return { principal: user === null ? ANONYMOUS : { type: 'User', name: user }, host }
@@ -85,7 +85,7 @@ export class HttpLogins {
     const { user, reason } = await check(authenticator, login)
     if (reason === null) return user
     const mechanism = login.scheme === 'other' ? login.name : login.scheme
-    this.security.refusedLogins.add({ listener: LISTENER, host, mechanism, user, reason })
+    this.security.authenticationFailures.add({ listener: LISTENER, host, mechanism, user, reason })
     await sleep(authenticator.settings.failureDelayMs)
     return null
   }

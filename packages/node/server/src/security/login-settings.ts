@@ -1,5 +1,5 @@
 import { parseList, parseWhole } from '@millrace/settings'
-import { type LoginSettings, type Mechanism, MECHANISMS, type VerifyToken } from '@millrace/kafka-api'
+import { type SaslSettings, type Mechanism, MECHANISMS, type VerifyToken } from '@millrace/kafka-api'
 import { type LoginModule, parseJaas, type ScramMechanism } from '@millrace/security'
 import type { ListenerSettings, Report } from './listener-settings.ts'
 import { tokenVerifier } from './tokens.ts'
@@ -9,7 +9,7 @@ const USER_OPTION = 'user_'
 const NAMES = MECHANISMS.join(', ')
 
 /** Reads `sasl.*` for a listener. Returns null after it has reported a problem. */
-export function readLogin(settings: ListenerSettings, report: Report): LoginSettings | null {
+export function readLogin(settings: ListenerSettings, report: Report): SaslSettings | null {
   let valid = true
   const check: Report = (key, message) => {
     valid = false
@@ -81,7 +81,7 @@ function readFirstUsers(
   settings: ListenerSettings,
   mechanisms: readonly Mechanism[],
   report: Report,
-): LoginSettings['firstUsers'] {
+): SaslSettings['firstUsers'] {
   const users = new Map<ScramMechanism, { name: string; password: string }>()
   for (const mechanism of mechanisms) {
     if (mechanism !== 'SCRAM-SHA-256' && mechanism !== 'SCRAM-SHA-512') continue

@@ -1,7 +1,7 @@
 import { type Address, isLoopback, type NodeCertificates, type TlsSettings } from '@millrace/base'
 import { isConnectionLimit, isSecurityKey, type ListenerKey, listenerKey, nearestBrokerKey } from '@millrace/settings'
 import type { SecurityProtocol } from '@millrace/broker'
-import type { LoginSettings } from '@millrace/kafka-api'
+import type { SaslSettings } from '@millrace/kafka-api'
 import { parsePrincipalMapping, type PrincipalMapping } from '@millrace/security'
 import type { Property } from '../properties.ts'
 import { ListenerSettings, type Report } from './listener-settings.ts'
@@ -12,7 +12,7 @@ import { readTls } from './tls-settings.ts'
 export interface ListenerProtection {
   readonly protocol: SecurityProtocol
   readonly tls: TlsSettings | null
-  readonly login: LoginSettings | null
+  readonly login: SaslSettings | null
   /** How certificates of clients become names. */
   readonly certificates: PrincipalMapping
 }

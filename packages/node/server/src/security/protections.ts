@@ -1,5 +1,5 @@
 import { type ByteStreams, MillraceError, type Tls, type TlsSettings, type World } from '@millrace/base'
-import { Authenticator, type ListenerSecurity, type RefusedLogins } from '@millrace/kafka-api'
+import { Authenticator, type ListenerSecurity, type AuthenticationFailures } from '@millrace/kafka-api'
 import type { ClusterImage } from '@millrace/metadata'
 import type { ListenerProtection, NodeSecurity } from './node-security.ts'
 
@@ -11,20 +11,20 @@ export async function withPeerSecurity(world: World, { peers }: NodeSecurity): P
 /** What the listeners of a node need to protect their connections. */
 export interface ProtectionParts {
   readonly world: World
-  readonly refusedLogins: RefusedLogins
+  readonly authenticationFailures: AuthenticationFailures
   readonly image: () => ClusterImage
 }
 
 /** Opens the files of a listener, and prepares its logins. */
 export async function openProtection(
   { tls, login, certificates }: ListenerProtection,
-  { world, refusedLogins, image }: ProtectionParts,
+  { world, authenticationFailures, image }: ProtectionParts,
 ): Promise<ListenerSecurity> {
   return {
     streams: await streamsOf(world, tls),
     authenticator: login === null ? null : new Authenticator(world, login, image),
     certificates,
-    refusedLogins,
+    authenticationFailures,
   }
 }
 

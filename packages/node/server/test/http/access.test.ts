@@ -1,5 +1,5 @@
 import { memoryWorld } from '@millrace/runtime'
-import { RefusedLogins } from '@millrace/kafka-api'
+import { AuthenticationFailures } from '@millrace/kafka-api'
 import { expect, test } from 'vitest'
 import { HttpAccess, HttpLogins } from '../../src/http/access.ts'
 
@@ -13,8 +13,8 @@ test('an address with too many wrong passwords has to wait, because each check t
     },
   }
   const clock = { monotonicUs: () => 0, wallMs: () => 0 }
-  const refusedLogins = new RefusedLogins({ ...memoryWorld({ name: 'n1' }), clock })
-  const security = { authenticator, refusedLogins, certificates: { nameOf: () => null } }
+  const authenticationFailures = new AuthenticationFailures({ ...memoryWorld({ name: 'n1' }), clock })
+  const security = { authenticator, authenticationFailures, certificates: { nameOf: () => null } }
   const access = new HttpAccess(new HttpLogins(security as never, false), () => true)
   const ask = async (host: string, password: string, path = '/metrics') => {
     const headers = { authorization: `Basic ${Buffer.from(`ada:${password}`).toString('base64')}` }
@@ -23,7 +23,7 @@ test('an address with too many wrong passwords has to wait, because each check t
   }
   const statuses: number[] = []
   for (let at = 0; at < 60; at++) statuses.push(await ask('10.0.0.1', 'wrong'))
-  refusedLogins.stop()
+  authenticationFailures.stop()
   expect([statuses.indexOf(429), checks]).toEqual([51, 51])
   expect([await ask('10.0.0.1', 'right'), await ask('10.0.0.1', 'right', '/livez')]).toEqual([429, 200])
   expect(await ask('10.0.0.2', 'right')).toBe(200)

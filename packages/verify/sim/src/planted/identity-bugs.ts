@@ -14,8 +14,8 @@ export const IDENTITY_BUGS: readonly PlantedBug[] = [
     'busy-topics',
     bug('a request that the next controller may carry out is sent to it again', [
       'cluster/controller/src/proposals.ts',
-      'answered(null, changes ? index : NOT_CARRIED_OUT)',
-      'answered(null, changes ? NOT_CARRIED_OUT : index)',
+      'callback(null, changes ? index : NOT_APPLIED)',
+      'callback(null, changes ? NOT_APPLIED : index)',
     ]),
   ),
   rare(

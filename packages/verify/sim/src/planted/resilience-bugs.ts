@@ -74,7 +74,7 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
     'held-back',
     bug('requests that are held back are dropped when their client closes', [
       'cluster/kafka-api/src/connections/connection.ts',
-      "this.state !== 'draining' || this.hasWholeFrame()",
+      "this.state !== 'draining' || this.hasCompleteFrame()",
       "this.state !== 'draining'",
     ]),
   ),

@@ -1,7 +1,7 @@
 import { encodeBatch } from '@millrace/records'
 import {
   createTransactionShard,
-  type InitProducerIdAnswer,
+  type InitProducerIdResult,
   type TransactionMarkers,
   type TransactionRequest,
 } from '@millrace/transactions'
@@ -34,7 +34,7 @@ describe('the log of a transaction coordinator', () => {
   it('says that a transaction is complete once its markers are written, and which they are', () => {
     const coordinator = new Coordinator()
     let producer = { producerId: -1, producerEpoch: -1 }
-    const reply = ({ producerId, producerEpoch }: InitProducerIdAnswer): void => {
+    const reply = ({ producerId, producerEpoch }: InitProducerIdResult): void => {
       producer = { producerId, producerEpoch }
     }
     coordinator.handle({ kind: 'initProducer', transactionalId, ...producer, timeoutMs: 1_000, reply })

@@ -59,7 +59,7 @@ export class Chores {
       busy.reading = true
       this.later(member, 2000, () => {
         busy.reading = false
-        member.answerRead()
+        member.completeRead()
         this.look(member)
       })
     }

@@ -9,8 +9,8 @@ import {
 import type { Connection } from './connection.ts'
 import { Exchange } from './exchange.ts'
 import type { Authenticator } from '../authentication/authenticator.ts'
-import type { RefusedLogins } from '../authentication/refused-logins.ts'
-import { NO_ANSWER, type SaslExchange, type SaslStep } from '../authentication/sasl-exchange.ts'
+import type { AuthenticationFailures } from '../authentication/authentication-failures.ts'
+import { NO_AUTH_BYTES, type SaslExchange, type SaslStep } from '../authentication/sasl-exchange.ts'
 import type { Mechanism } from '../authentication/settings.ts'
 
 /** A client that has not authenticated after this many checks is disconnected. They run once a second, except during a process pause. */
@@ -22,19 +22,19 @@ type Accepted = Extract<SaslStep, { kind: 'accepted' }>
 type Respond = (response: SaslAuthenticateResponse) => void
 
 /** What the SASL sessions of a listener share. */
-export interface LoginHost {
+export interface SaslSessionHost {
   readonly world: World
   readonly authenticator: Authenticator
-  readonly refusedLogins: RefusedLogins
+  readonly authenticationFailures: AuthenticationFailures
 }
 
 /**
  * The SASL session of a connection. Before authentication only ApiVersions is served. The client can re-authenticate on the same connection, and must do so
  * before the session expires (KIP-368).
  */
-export class Login {
+export class SaslSession {
   private readonly connection: Connection
-  private readonly host: LoginHost
+  private readonly host: SaslSessionHost
   private checks = 0
   /** Null before the handshake, and after authentication. */
   private exchange: SaslExchange | null = null
@@ -42,11 +42,11 @@ export class Login {
   /** After a handshake of version 0 the messages of the mechanism are frames without a header. */
   private bareMessages = false
   private isRefused = false
-  private isLoggedIn = false
+  private isAuthenticated = false
   private expiresUs = Infinity
   private delay: Timer | null = null
 
-  constructor(connection: Connection, host: LoginHost) {
+  constructor(connection: Connection, host: SaslSessionHost) {
     this.connection = connection
     this.host = host
     connection.maxRequestBytes = host.authenticator.settings.maxRequestBytes
@@ -61,7 +61,7 @@ export class Login {
     }
     const apiKey = ((frame[0] as number) << 8) | (frame[1] as number)
     if (apiKey === SaslHandshakeApi.key || apiKey === SaslAuthenticateApi.key) return true
-    if (!this.isLoggedIn && apiKey !== ApiVersionsApi.key)
+    if (!this.isAuthenticated && apiKey !== ApiVersionsApi.key)
       return this.close('login-missing', 'the client did not authenticate')
     // Requests that arrived in time are served, however long the node has held them back.
     if (this.connection.arrivedUs <= this.expiresUs) return true
@@ -70,7 +70,7 @@ export class Login {
 
   /** Called every second. */
   checkTimeout(): void {
-    if (this.isLoggedIn || this.isRefused || ++this.checks <= MAX_CHECKS) return
+    if (this.isAuthenticated || this.isRefused || ++this.checks <= MAX_CHECKS) return
     this.close('login-missing', `the client did not authenticate within ${MAX_CHECKS} seconds`)
   }
 
@@ -82,7 +82,7 @@ export class Login {
   handshake(exchange: Exchange<SaslHandshakeResponse>, name: string): void {
     const { authenticator } = this.host
     const mechanisms = [...authenticator.settings.mechanisms]
-    if (this.exchange !== null || (this.isLoggedIn && name !== this.mechanism)) {
+    if (this.exchange !== null || (this.isAuthenticated && name !== this.mechanism)) {
       exchange.respond({ errorCode: ErrorCode.ILLEGAL_SASL_STATE, mechanisms })
       return this.closeAfterResponse()
     }
@@ -115,11 +115,11 @@ export class Login {
   }
 
   private follow(step: SaslStep, respond: Respond): void {
-    if (step.kind === 'challenge') return respond({ ...RESPONSE, authBytes: step.answer })
+    if (step.kind === 'challenge') return respond({ ...RESPONSE, authBytes: step.reply })
     this.exchange = null
     const { name } = this.connection.caller.principal
     if (step.kind === 'refused') this.refuse(step.user, step.reason, respond)
-    else if (this.isLoggedIn && step.user !== name)
+    else if (this.isAuthenticated && step.user !== name)
       this.refuse(
         step.user,
         `the connection is authenticated as ${name}, and re-authentication cannot change the user`,
@@ -128,7 +128,7 @@ export class Login {
     else this.accept(step, respond)
   }
 
-  private accept({ answer, user, expiresAtMs }: Accepted, respond: Respond): void {
+  private accept({ reply, user, expiresAtMs }: Accepted, respond: Respond): void {
     const { connection, host } = this
     const { clock } = host.world
     const sessionMs = host.authenticator.settings.sessionMs.get(this.mechanism as Mechanism) ?? 0
@@ -137,10 +137,10 @@ export class Login {
       expiresAtMs === undefined ? Infinity : Math.max(1, expiresAtMs - clock.wallMs()),
     )
     this.expiresUs = clock.monotonicUs() + lifetimeMs * 1000
-    this.isLoggedIn = true
+    this.isAuthenticated = true
     connection.caller = { principal: { type: 'User', name: detachedText(user) }, host: connection.caller.host }
     connection.maxRequestBytes = Infinity
-    respond({ ...RESPONSE, authBytes: answer, sessionLifetimeMs: lifetimeMs === Infinity ? 0 : Math.floor(lifetimeMs) })
+    respond({ ...RESPONSE, authBytes: reply, sessionLifetimeMs: lifetimeMs === Infinity ? 0 : Math.floor(lifetimeMs) })
   }
 
   /** Every failure has the same message and the same delay, so that the client does not learn whether the user exists. */
@@ -158,7 +158,13 @@ export class Login {
   private report(user: string, reason: string): void {
     const { host, connection, mechanism } = this
     const { listener } = host.authenticator.settings
-    host.refusedLogins.add({ listener, host: connection.caller.host, mechanism: mechanism.slice(0, 50), user, reason })
+    host.authenticationFailures.add({
+      listener,
+      host: connection.caller.host,
+      mechanism: mechanism.slice(0, 50),
+      user,
+      reason,
+    })
   }
 
   private takeBareMessage(frame: Uint8Array): void {
@@ -192,7 +198,7 @@ export class Login {
 const RESPONSE: SaslAuthenticateResponse = {
   errorCode: ErrorCode.NONE,
   errorMessage: null,
-  authBytes: NO_ANSWER,
+  authBytes: NO_AUTH_BYTES,
   sessionLifetimeMs: 0,
 }
 

@@ -36,7 +36,7 @@ function bits(...operations: readonly Operation[]): number {
 export type Denied = (operation: Operation, type: ResourceType, name: string) => void
 
 /** The permissions of the principal of one request. `may…` authorizes what it requests; `sees…` only filters a response and is not logged. */
-export class Rights {
+export class Permissions {
   private readonly authorizer: Authorizer
   private readonly caller: Caller
   private readonly denied: Denied

@@ -2,7 +2,7 @@ import type { Timer, World } from '@millrace/base'
 import { TokenBucket } from '@millrace/security'
 
 /** A failed authentication attempt. */
-export interface RefusedLogin {
+export interface AuthenticationFailure {
   readonly listener: string
   /** The IP address of the client. */
   readonly host: string
@@ -23,7 +23,7 @@ const BURST = { count: 1, lengthMs: 1000 }
 const MAX_NAME = 100
 
 /** The authentication failures of an address. */
-interface RefusedHost {
+interface FailingHost {
   count: number
   readonly allowance: TokenBucket
 }
@@ -32,9 +32,9 @@ interface RefusedHost {
  * The audit log of authentication failures. It logs the first few of every ten seconds and one summary of the others. It also tracks which addresses fail so often
  * that their new connections are closed.
  */
-export class RefusedLogins {
+export class AuthenticationFailures {
   private readonly world: World
-  private readonly hosts = new Map<string, RefusedHost>()
+  private readonly hosts = new Map<string, FailingHost>()
   private timer: Timer | null = null
   private count = 0
   private closedConnections = 0
@@ -43,19 +43,19 @@ export class RefusedLogins {
     this.world = world
   }
 
-  add({ user, ...login }: RefusedLogin): void {
+  add({ user, ...failure }: AuthenticationFailure): void {
     this.timer ??= this.world.timers.after(INTERVAL_US, () => this.summarize())
-    const host = this.hosts.has(login.host) || this.hosts.size < MAX_HOSTS ? login.host : 'others'
+    const host = this.hosts.has(failure.host) || this.hosts.size < MAX_HOSTS ? failure.host : 'others'
     const refused = this.hosts.get(host) ?? { count: 0, allowance: new TokenBucket(BURST) }
     refused.count++
     refused.allowance.take(1, MAX_PER_SECOND, this.nowMs)
     this.hosts.set(host, refused)
     if (++this.count <= DETAILED)
-      this.world.log.warn({ ...login, user: user.slice(0, MAX_NAME).toWellFormed() }, 'authentication failed')
+      this.world.log.warn({ ...failure, user: user.slice(0, MAX_NAME).toWellFormed() }, 'authentication failed')
   }
 
   /** Whether a new connection of this address must be closed. */
-  turnsAway(host: string): boolean {
+  blocks(host: string): boolean {
     const isTooMuch = (this.hosts.get(host)?.allowance.waitMs(MAX_PER_SECOND, this.nowMs) ?? 0) > 0
     if (isTooMuch) this.closedConnections++
     return isTooMuch

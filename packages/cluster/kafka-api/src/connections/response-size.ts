@@ -1,10 +1,10 @@
 import type { ResponseBudget } from './response-budget.ts'
 
 /** The maximum size of a response, apart from its first item. Longer lists are returned in parts. */
-const MAX_ANSWER_BYTES = 64 * 1024 * 1024
+const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
 /** Counts the size of a response while its items are collected, because a short request can produce a large response. */
-export class AnswerSize {
+export class ResponseSize {
   /** An item did not fit, so later ones are left out too. */
   isReached = false
   /** The limit is lower than usual, so the full response may fit a little later. */
@@ -14,8 +14,8 @@ export class AnswerSize {
 
   /** The limit shrinks while clients do not read their pending responses. */
   constructor(budget: ResponseBudget) {
-    this.limit = budget.allowance(MAX_ANSWER_BYTES)
-    this.isReduced = this.limit < MAX_ANSWER_BYTES
+    this.limit = budget.allowance(MAX_RESPONSE_BYTES)
+    this.isReduced = this.limit < MAX_RESPONSE_BYTES
   }
 
   /** Adds an item if it fits into the response. The first one always does, so that clients make progress. */

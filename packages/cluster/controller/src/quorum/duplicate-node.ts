@@ -3,10 +3,10 @@ import type { Hello } from '@millrace/rpc'
 import { distinct } from './connections.ts'
 import { ask, isMember } from './inquiry.ts'
 
-export interface NamesakeHooks {
+export interface DuplicateNodeHooks {
   /** That of this node. */
   readonly hello: Hello
-  found(address: Address, namesake: Hello): void
+  found(address: Address, duplicate: Hello): void
   /** All have responded, or will not. */
   done?(): void
 }
@@ -15,15 +15,15 @@ export interface NamesakeHooks {
  * Looks for another process with this node's id, which belongs to a cluster, at the addresses that configuration and log have for this node.
  * With a copied configuration file or disk they lead to the node from which the copy was made; usually they lead to this process.
  */
-export function findNamesake(world: World, addresses: readonly Address[], hooks: NamesakeHooks): void {
+export function findDuplicateNode(world: World, addresses: readonly Address[], hooks: DuplicateNodeHooks): void {
   const { nodeId, processId } = hooks.hello
   const asked = distinct(addresses)
   let left = asked.length
   if (left === 0) hooks.done?.()
   for (const address of asked)
-    ask(world, address, hooks.hello, (resident) => {
-      if (isMember(resident) && resident.nodeId === nodeId && resident.processId !== processId)
-        hooks.found(address, resident)
+    ask(world, address, hooks.hello, (responder) => {
+      if (isMember(responder) && responder.nodeId === nodeId && responder.processId !== processId)
+        hooks.found(address, responder)
       if (--left === 0) hooks.done?.()
     })
 }

@@ -10,11 +10,11 @@ import {
 } from '@millrace/protocol'
 import type { ScramCredential, ScramMechanism } from '@millrace/security'
 import { describe, expect, test } from 'vitest'
-import { Authenticator, type LoginSettings, RefusedLogins } from '../../src/index.ts'
+import { Authenticator, type SaslSettings, AuthenticationFailures } from '../../src/index.ts'
 import { FakeImage } from '../fake-image.ts'
 import { type Harness, harness, type TestClient } from '../harness.ts'
 
-const SETTINGS: LoginSettings = {
+const SETTINGS: SaslSettings = {
   listener: 'CLIENTS',
   mechanisms: ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'],
   plainUsers: new Map([['alice', 'alice-secret']]),
@@ -30,13 +30,13 @@ const SETTINGS: LoginSettings = {
 const VERSIONS = { clientSoftwareName: 'test', clientSoftwareVersion: '1' }
 const GROUPS = { statesFilter: [], typesFilter: [] }
 
-function secured(change: Partial<LoginSettings> = {}, image = clusterOf({ bob: BOB })): Harness {
+function secured(change: Partial<SaslSettings> = {}, image = clusterOf({ bob: BOB })): Harness {
   return harness({
     security: (broker) => ({
       streams: broker.world.streams,
       authenticator: new Authenticator(broker.world, { ...SETTINGS, ...change }, () => image),
       certificates: { nameOf: () => null },
-      refusedLogins: new RefusedLogins(broker.world),
+      authenticationFailures: new AuthenticationFailures(broker.world),
     }),
   })
 }
@@ -224,13 +224,13 @@ describe('the challenge for an unknown user', () => {
   test('looks like that of the users whom Kafka’s tools, ours and others have created', () => {
     const text = Buffer.from('1k7qfh3v0lz9m2x8c4b6n5a1s')
     const byTool = credential('secret', 'sha256', 32, text)
-    const lookOf = (challenge: string): string => {
+    const parametersOf = (challenge: string): string => {
       const [salt = '', iterations] = challenge.split(' ')
       const bytes = Buffer.from(salt, 'base64')
       return /^[0-9a-z]{20,26}$/.test(bytes.toString('latin1')) ? `text ${iterations}` : `${bytes.length} ${iterations}`
     }
     const looks = (users: Readonly<Record<string, ScramCredential>>): Set<string> =>
-      new Set(challenges(secured({}, clusterOf(users)), names).map(lookOf))
+      new Set(challenges(secured({}, clusterOf(users)), names).map(parametersOf))
     expect(looks({})).toEqual(new Set(['32 4096']))
     expect(looks({ ann: byTool })).toEqual(new Set(['text 5000']))
     expect(looks({ ann: byTool, bob: BOB })).toEqual(new Set(['text 5000', '4 5000']))
