@@ -81,7 +81,7 @@ it('says what the user of the registry needs', async () => {
   const refused = await runProcess(['registry', ...argumentsOf('ada')])
   expect(refused).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/may not read the rules[^]*millrace acl add/),
+    stderr: expect.stringMatching(/may not read the ACLs[^]*millrace acl add/),
   })
 })
 

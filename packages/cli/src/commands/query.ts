@@ -40,9 +40,9 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
     from: options.from === undefined ? undefined : startPosition('--from', options.from),
     to: options.to === undefined ? undefined : startPosition('--to', options.to),
     partitions: options.partition,
-    mostRecords: options.limit,
-    mostBytes: options.maxBytes,
-    mostMs: duration('--max-time', options.maxTime),
+    maxRecords: options.limit,
+    maxBytes: options.maxBytes,
+    maxMs: duration('--max-time', options.maxTime),
   }
   const registry = await openRegistry(options)
   const decode = new RecordDecoder({ registry, key: options.keyFormat, value: options.valueFormat })
@@ -120,8 +120,8 @@ function report({ topic, records, ofRecords, bytes, firstMs, lastMs }: TopicSeen
   note(`Read ${countText(records)} of ${countOf(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}.`)
 }
 
-function withAdvice(one: ResultNote, { mostRecords }: { readonly mostRecords?: number | undefined }): ResultNote {
-  if (one.kind !== 'record-limit' || mostRecords !== undefined) return one
+function withAdvice(one: ResultNote, { maxRecords }: { readonly maxRecords?: number | undefined }): ResultNote {
+  if (one.kind !== 'record-limit' || maxRecords !== undefined) return one
   return { ...one, message: `${one.message} For others use --since 1h, --limit 100000 or --from earliest.` }
 }
 

@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import { createClient } from '@millrace/client'
 import type { Entrance } from '@millrace/console'
-import { ClusterLogins } from '@millrace/http-auth'
+import { ClusterAuthenticator } from '@millrace/http-auth'
 import type { ConnectionSettings } from '../client-settings.ts'
 
 const REFUSALS = {
@@ -16,7 +16,10 @@ export function loginEntrance({ sasl, ...connection }: ConnectionSettings): Entr
       fix: 'Give the login of the console itself with --command-config: security.protocol=SASL_SSL, sasl.mechanism=PLAIN or SCRAM-SHA-512, and sasl.jaas.config.',
     })
   const { mechanism } = sasl
-  const logins = new ClusterLogins({ connection: { ...connection, sasl, clientId: 'console-logins' }, claim: 'sub' })
+  const logins = new ClusterAuthenticator({
+    connection: { ...connection, sasl, clientId: 'console-logins' },
+    claim: 'sub',
+  })
   return {
     kind: 'login',
     enter: async ({ user, password }) => {

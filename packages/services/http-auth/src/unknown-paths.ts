@@ -1,7 +1,7 @@
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 
 /** Responds to requests that have no route, as Kafka Connect and Confluent's registry do. To be called before routes are added. */
-export function answerUnknownPaths(server: FastifyInstance): void {
+export function handleUnknownPaths(server: FastifyInstance): void {
   const paths: RegExp[] = []
   server.addHook('onRoute', ({ url }) => void paths.push(new RegExp(`^${url.replaceAll(/:\w+/g, '[^/]+')}/?$`)))
   server.setNotFoundHandler(async (request, reply) => {
@@ -12,6 +12,6 @@ export function answerUnknownPaths(server: FastifyInstance): void {
 }
 
 /** Responds to requests whose URL cannot be decoded, such as `/%zz`. For Fastify's `frameworkErrors` option: they have no route, and no hooks run for them. */
-export function answerBadAddress({ message }: FastifyError, _: FastifyRequest, reply: FastifyReply): void {
+export function handleBadUrl({ message }: FastifyError, _: FastifyRequest, reply: FastifyReply): void {
   void reply.code(400).send({ error_code: 400, message })
 }

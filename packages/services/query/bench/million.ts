@@ -43,7 +43,7 @@ for (const text of ['value.id = 0', '"id":0,']) {
   const startedAt = performance.now()
   const { client } = cluster
   const decode = new RecordDecoder()
-  const search = new TopicSearch({ client, topic: 'orders', filter: compileFilter(text), decode, mostFound: 1 })
+  const search = new TopicSearch({ client, topic: 'orders', filter: compileFilter(text), decode, maxFound: 1 })
   await search.run(new AbortController().signal)
   const { found, readRecords } = search.state
   const seconds = (performance.now() - startedAt) / 1_000

@@ -37,7 +37,7 @@ describe('a topic that is created again', () => {
     [
       'search',
       (client, topic) =>
-        new TopicSearch({ client, topic, filter: compileFilter('old'), decode, mostFound: 5 }).run(
+        new TopicSearch({ client, topic, filter: compileFilter('old'), decode, maxFound: 5 }).run(
           new AbortController().signal,
         ),
     ],
@@ -56,11 +56,11 @@ describe('a query', () => {
     [undefined, 4, ['deleted']],
     [8, 4, ['deleted']],
     [3, 3, ['record-limit']],
-  ])('of the last %s records says if some were deleted before it read them', async (mostRecords, count, kinds) => {
-    const topic = `expiring_${mostRecords}`
+  ])('of the last %s records says if some were deleted before it read them', async (maxRecords, count, kinds) => {
+    const topic = `expiring_${maxRecords}`
     await fill(topic, 'tea')
     const client = clientWith(() => cluster.client.admin.deleteRecords(topic, 0, 6))
-    const { rows, notes } = await runQuery(client, `select count(*) from ${topic}`, { decode, mostRecords })
+    const { rows, notes } = await runQuery(client, `select count(*) from ${topic}`, { decode, maxRecords })
     expect([rows, notes.map(({ kind }) => kind)]).toEqual([[[count]], kinds])
   })
 
@@ -109,7 +109,7 @@ describe('a query', () => {
 it('a search says that records are behind an open transaction, until it has ended', async () => {
   const { client } = cluster
   await fill('waiting', 'before')
-  const search = new TopicSearch({ client, topic: 'waiting', filter: compileFilter('behind'), decode, mostFound: 5 })
+  const search = new TopicSearch({ client, topic: 'waiting', filter: compileFilter('behind'), decode, maxFound: 5 })
   await using plain = client.producer()
   await using producer = client.producer({ transactionalId: 'waiting' })
   await producer.transaction(async (transaction) => {

@@ -143,7 +143,7 @@ function offsetsOf(records: readonly { readonly offset: number }[]): string {
 /** Returns the offsets that each statement finds. All run as one, because each query starts a process. */
 async function asked(topic: string, checks: readonly Check[]): Promise<readonly string[]> {
   const all = checks.map(({ text }, at) => `select ${at}, offset from (${text})`).join(' union all ')
-  const options = { decode: new RecordDecoder({ registry }), mostRows: 1e6 }
+  const options = { decode: new RecordDecoder({ registry }), maxRows: 1e6 }
   const { rows } = await runQuery(cluster.client, `with t as (select * from "${topic}") ${all}`, options)
   return checks.map((_, at) => offsetsOf(rows.flatMap(([of, offset]) => (of === at ? { offset: Number(offset) } : []))))
 }
@@ -162,7 +162,7 @@ async function searched(topic: string, text: string): Promise<string> {
     topic,
     filter: compileFilter(text),
     decode,
-    mostFound: 1_000,
+    maxFound: 1_000,
   })
   await search.run(new AbortController().signal)
   return offsetsOf(search.state.found)

@@ -1,6 +1,6 @@
 export { InvalidSchema, LANGUAGES } from './languages/language.ts'
 export type { Incompatibility, Language, ParsedSchema, ResolvedReference, SchemaType } from './languages/language.ts'
-export { rulesForSubjects } from './rest/access.ts'
+export { aclsForSubjects } from './rest/access.ts'
 export type { RegistryAccess, RegistryUser, RequestSource } from './rest/access.ts'
 export { startRegistry } from './rest/start.ts'
 export { byAge } from './subjects/compatibility.ts'

@@ -2,12 +2,12 @@ import { hostname } from 'node:os'
 import { addressText, HTTP_CHALLENGE, MillraceError } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
 import {
-  answerBadAddress,
-  answerUnknownPaths,
-  type ClusterLogins,
+  handleBadUrl,
+  handleUnknownPaths,
+  type ClusterAuthenticator,
   type KnownNames,
   localDomains,
-  strangerIn,
+  originProblem,
 } from '@millrace/http-auth'
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import { parseExactly } from '../converters/json-text.ts'
@@ -39,13 +39,13 @@ export type Handler = (request: FastifyRequest, reply: FastifyReply) => unknown
 /** Kafka Connect's REST API. Every worker serves all requests: it forwards to the leader, or to the owner of a task, those that it cannot handle itself. */
 export class RestServer {
   private readonly worker: RestWorker
-  private readonly logins: ClusterLogins | null
+  private readonly logins: ClusterAuthenticator | null
   private readonly domains = localDomains()
   private readonly listeners: readonly Listener[]
   private readonly servers: readonly FastifyInstance[]
 
   /** Without `logins` there is no authentication: anyone who reaches the worker may use it. */
-  constructor(worker: RestWorker, logins: ClusterLogins | null) {
+  constructor(worker: RestWorker, logins: ClusterAuthenticator | null) {
     this.worker = worker
     this.logins = logins
     this.listeners = listenersOf(worker.config)
@@ -151,13 +151,13 @@ export class RestServer {
     const server = fastify({
       bodyLimit: MAX_BODY_BYTES,
       forceCloseConnections: true,
-      frameworkErrors: answerBadAddress,
+      frameworkErrors: handleBadUrl,
       requestTimeout: REQUEST_MS,
       // Debezium's tutorial sends connectors to /connectors/.
       routerOptions: { ignoreTrailingSlash: true },
     })
     server.addHook('onRequest', async ({ headers, url }) => {
-      const problem = isProbe(url) ? null : strangerIn(headers, this.knownNames)
+      const problem = isProbe(url) ? null : originProblem(headers, this.knownNames)
       if (problem !== null) throw new RestError(403, problem)
     })
     if (this.logins !== null) server.addHook('onRequest', (request, reply) => this.checkLogin(request, reply))
@@ -183,7 +183,7 @@ export class RestServer {
       if (status >= 500) this.worker.log.error({ error }, 'request to the REST API failed')
       return reply.code(status).send({ error_code: status, message: this.worker.secrets.hideIn(message) })
     })
-    answerUnknownPaths(server)
+    handleUnknownPaths(server)
     const place = { server, worker: this.worker, rest: this }
     for (const add of routes) add(place)
     return server

@@ -1,5 +1,5 @@
 import { type Client, type ClientConfig, clientConfig, createClient } from '@millrace/client'
-import { ClusterLogins } from '@millrace/http-auth'
+import { ClusterAuthenticator } from '@millrace/http-auth'
 import type { Properties } from '../connector.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
 
@@ -58,10 +58,10 @@ export function connectorClients(config: WorkerConfig, own: Client, { connectors
 }
 
 /** Authenticates users of the cluster at the REST API; null if authentication is disabled. */
-export function loginsOf(config: WorkerConfig, { worker }: Connections): ClusterLogins | null {
+export function loginsOf(config: WorkerConfig, { worker }: Connections): ClusterAuthenticator | null {
   const { sasl } = worker
   if (config['rest.users'].length === 0 || !sasl) return null
-  return new ClusterLogins({
+  return new ClusterAuthenticator({
     connection: { ...worker, ...placeOf(config), sasl },
     claim: config.properties['sasl.oauthbearer.sub.claim.name'] ?? 'sub',
   })

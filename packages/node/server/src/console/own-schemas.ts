@@ -6,7 +6,7 @@ import {
   type RegistryAccess,
   RegistryRefusal,
   type RegistryUser,
-  rulesForSubjects,
+  aclsForSubjects,
   startRegistry,
   topicLog,
 } from '@millrace/registry-server'
@@ -68,7 +68,7 @@ class ReadingLog extends LateLog {
 function rightsIn({ broker, security }: NodeCluster): RegistryUser['may'] {
   const { config, image } = broker.context
   const hasLogin = security.authenticator !== null
-  const authorizer = hasLogin ? null : createAuthorizer(config.properties, rulesForSubjects(image.acls))
+  const authorizer = hasLogin ? null : createAuthorizer(config.properties, aclsForSubjects(image.acls))
   return (operation, type, name) => authorizer?.isAllowed(ANYBODY, operation, type, name) ?? true
 }
 

@@ -14,7 +14,7 @@ import type { Client } from '@millrace/client'
 import {
   type Registry,
   type RegistryAccess,
-  rulesForSubjects,
+  aclsForSubjects,
   type Serve,
   startRegistry,
   topicLog,
@@ -132,7 +132,7 @@ function accessOf(
   changes: RegistryChanges | null,
 ): RegistryAccess | null {
   const { config, image } = broker.context
-  const authorizer = createAuthorizer(config.properties, rulesForSubjects(image.acls))
+  const authorizer = createAuthorizer(config.properties, aclsForSubjects(image.acls))
   const isOpen = authorizer === null && security.authenticator === null && !protection.needsCertificate
   return isOpen ? null : registryAccess(logins, authorizer, (user) => changes?.loggedIn(user))
 }

@@ -3,7 +3,7 @@ import { text } from '@millrace/client'
 import { any, checkOptions, optionsOf } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
 import { describe, describeAsText, type Description } from '../graph/describe.ts'
-import { picture } from '../graph/picture.ts'
+import { diagram } from '../graph/diagram.ts'
 import { buildTopology, type Topology } from '../graph/topology.ts'
 import type { TimeOf } from '../graph/node.ts'
 import { checkApp, type VersionCheck } from '../run/check-version.ts'
@@ -156,7 +156,7 @@ export class App {
   describe(as: 'json'): Description
   describe(as: 'text' | 'svg' | 'json' = 'text'): string | Description {
     const description = describe(this.topology())
-    return as === 'json' ? description : as === 'svg' ? picture(description) : describeAsText(description)
+    return as === 'json' ? description : as === 'svg' ? diagram(description) : describeAsText(description)
   }
 
   private source<K, V>(

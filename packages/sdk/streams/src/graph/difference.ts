@@ -55,7 +55,7 @@ function workOf(lineage: Lineage, step: NodeDescription): string {
 }
 
 /** A string that identifies a topology, whichever version of this library wrote its description. */
-export function programOf({ parts }: Description): string {
+export function fingerprintOf({ parts }: Description): string {
   const steps = parts.map(({ nodes }) =>
     nodes.map(({ name, type, topic = '', inputs, settings, stores }) => [name, type, topic, inputs, settings, stores]),
   )

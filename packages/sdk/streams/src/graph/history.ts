@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { Description, NodeDescription } from './describe.ts'
-import { programOf } from './difference.ts'
+import { fingerprintOf } from './difference.ts'
 import { Lineage, topicsIn } from './lineage.ts'
 import { nameOfPart, type Part, type Topology } from './topology.ts'
 
@@ -39,7 +39,7 @@ export type LastAtWork = (topics: readonly string[]) => number
 
 const MAX_EARLIER = 20
 /** Limits the history of former steps and topics. */
-const MAX_REMEMBERED = 1000
+const MAX_HISTORY = 1000
 
 export function versionOf({ description }: StoredVersion): number {
   return description.version ?? 1
@@ -107,7 +107,7 @@ function nextSteps(
 }
 
 function latest<T>(entries: readonly (readonly [string, T])[]): Record<string, T> {
-  return Object.fromEntries(entries.slice(-MAX_REMEMBERED))
+  return Object.fromEntries(entries.slice(-MAX_HISTORY))
 }
 
 /** By topic: the name of the sub-topology that reads it. */
@@ -118,7 +118,7 @@ export function readersOf(description: Description): Record<string, string> {
 }
 
 function idOf(description: Description): string {
-  return createHash('sha256').update(programOf(description)).digest('base64url').slice(0, 12)
+  return createHash('sha256').update(fingerprintOf(description)).digest('base64url').slice(0, 12)
 }
 
 interface NamedTopics {

@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import { type Client, createClient } from '@millrace/client'
 import type { Description } from '../graph/describe.ts'
-import { compareTopologies, differenceAsText, programOf } from '../graph/difference.ts'
+import { compareTopologies, differenceAsText, fingerprintOf } from '../graph/difference.ts'
 import { versionOf } from '../graph/history.ts'
 import { outlineOf } from '../graph/outline.ts'
 import type { Refusal } from '../graph/refusals.ts'
@@ -70,7 +70,7 @@ async function refusalsOfTopics(client: Client, topology: Topology): Promise<Ref
 
 async function changesOf(client: Client, comparison: Comparison): Promise<string[]> {
   const { stored, description } = comparison
-  if (stored === null || programOf(stored.description) === programOf(description)) return []
+  if (stored === null || fingerprintOf(stored.description) === fingerprintOf(description)) return []
   const next = await successorOf(client, comparison)
   const difference = compareTopologies(stored.description, description)
   const added = difference.added.filter((step) => next.history.since[step] === versionOf(next))

@@ -2,11 +2,11 @@ import { MillraceError } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
 import { extendedJson } from '../task/state-format.ts'
 import type { StepError } from '../task/step-error.ts'
-import { refusal, timeRefusal, timestampOf, type TopicRules, type Written } from '../task/topic-rules.ts'
+import { refusal, timeRefusal, timestampOf, type TopicLimits, type Written } from '../task/topic-limits.ts'
 
 export interface DeadLetterTopic {
   readonly topic: string
-  readonly rules: TopicRules
+  readonly limits: TopicLimits
   readonly now: number
 }
 
@@ -19,33 +19,33 @@ const MESSAGE_LENGTHS = [2000, 200, 0]
  */
 export function deadLetter(
   error: StepError,
-  { topic, rules, now }: DeadLetterTopic,
+  { topic, limits, now }: DeadLetterTopic,
 ): { readonly record: Written; readonly isChanged: boolean } {
   const { step, message, input } = error
   const { key, value, headers, timestamp: time } = input ?? contentOf(error, now)
-  const hasTime = timeRefusal(rules, time, now) === null
+  const hasTime = timeRefusal(limits, time, now) === null
   const timestamp = hasTime ? timestampOf(time) : now
   const place = input === null ? {} : { topic: input.topic, partition: input.partition, offset: input.offset }
   const about = (text: string): RecordHeader[] =>
     headersOf({ step, error: text, ...place, ...(hasTime ? {} : { timestamp: time }) })
   // Compaction keeps one record of each key.
-  const ownKey = rules.isCompacted ? Buffer.from(Object.values(input === null ? [step, time] : place).join('-')) : null
+  const ownKey = limits.isCompacted ? Buffer.from(Object.values(input === null ? [step, time] : place).join('-')) : null
   const whole = { key: key ?? ownKey, value, timestamp, headers: [...headers, ...about(message)] }
-  const problem = refusal(rules, whole, now)
+  const problem = refusal(limits, whole, now)
   if (problem === null) return { record: whole, isChanged: !hasTime || whole.key !== key }
   const missing = headersOf({ missing: `the record ${problem}` })
   const record = [
-    ...MESSAGE_LENGTHS.slice(0, -1).map((most) => ({
+    ...MESSAGE_LENGTHS.slice(0, -1).map((maxLength) => ({
       ...whole,
-      headers: [...headers, ...about(message.slice(0, most))],
+      headers: [...headers, ...about(message.slice(0, maxLength))],
     })),
-    ...MESSAGE_LENGTHS.map((most) => ({
+    ...MESSAGE_LENGTHS.map((maxLength) => ({
       key: ownKey,
       value: null,
       timestamp,
-      headers: [...about(message.slice(0, most)), ...missing],
+      headers: [...about(message.slice(0, maxLength)), ...missing],
     })),
-  ].find((one) => refusal(rules, one, now) === null)
+  ].find((one) => refusal(limits, one, now) === null)
   if (record !== undefined) return { record, isChanged: true }
   throw new MillraceError('CONFIG_INVALID', `The dead letter topic ${topic} accepts no records: this one ${problem}.`, {
     fix: 'Change that setting of the topic.',

@@ -2,7 +2,7 @@ import { MillraceError, isRetriable } from '@millrace/base'
 import type { Part } from '../graph/topology.ts'
 import type { StepError } from '../task/step-error.ts'
 import type { OutputRecord } from '../task/task-options.ts'
-import { RefusedError } from '../task/topic-rules.ts'
+import { RefusedError } from '../task/topic-limits.ts'
 import { deadLetter } from './dead-letter.ts'
 import type { RunSettings } from './options.ts'
 import type { WrittenTopics } from './written-topics.ts'
@@ -18,7 +18,7 @@ export interface FailureParts {
 export class Failures {
   private readonly parts: FailureParts
   /** Whether a record was dropped or changed since the last commit because of the limits of a topic. */
-  private restsOnRules = false
+  private dependsOnLimits = false
 
   constructor(parts: FailureParts) {
     this.parts = parts
@@ -34,18 +34,18 @@ export class Failures {
     if (isRetriable(cause) && part.sinks.some(({ name }) => name === step)) throw cause
     if (onError === 'fail') throw error
     log.warn({ error }, 'record skipped')
-    if (cause instanceof RefusedError) this.restsOnRules = true
+    if (cause instanceof RefusedError) this.dependsOnLimits = true
     if (onError === 'skip') return
     const { deadLetter: topic } = onError
-    const { record, isChanged } = deadLetter(error, { topic, rules: written.rules(topic), now: Date.now() })
-    if (isChanged) this.restsOnRules = true
+    const { record, isChanged } = deadLetter(error, { topic, limits: written.limits(topic), now: Date.now() })
+    if (isChanged) this.dependsOnLimits = true
     send({ ...record, topic })
   }
 
   /** Called before a commit. If a limit was raised in the meantime, this rejects and the records are reprocessed, so that none is lost. */
   async confirm(): Promise<void> {
-    if (!this.restsOnRules) return
-    this.restsOnRules = false
+    if (!this.dependsOnLimits) return
+    this.dependsOnLimits = false
     if (await this.parts.written.read())
       throw new MillraceError('REQUEST_REFUSED', 'the settings of a topic that the task writes have changed', {
         retriable: true,

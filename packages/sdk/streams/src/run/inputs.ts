@@ -13,7 +13,7 @@ const RETRY_MS = 5
 export class Inputs {
   private readonly client: Client
   private readonly all: readonly Input[]
-  private readonly silentMs: number
+  private readonly idleMs: number
   /** By input: when it was last known to be caught up with its partition. */
   private readonly atEnd = new Map<Input, number>()
   private readonly createdAt = performance.now()
@@ -23,13 +23,13 @@ export class Inputs {
   private readonly heldSince = new Map<Input, number>()
   private isLooking = false
   private wake: (() => void) | null = null
-  private hasNews = false
+  private isWoken = false
   private failure: { readonly error: unknown } | null = null
 
-  /** A partition is treated as idle for up to `silentMs` after it was last seen to have no more records. */
-  constructor(client: Client, places: readonly InputPlace[], silentMs: number) {
+  /** A partition is treated as idle for up to `idleMs` after it was last seen to have no more records. */
+  constructor(client: Client, places: readonly InputPlace[], idleMs: number) {
     this.client = client
-    this.silentMs = silentMs
+    this.idleMs = idleMs
     this.all = places.map((place) => new Input(client, place, () => this.changed()))
   }
 
@@ -39,7 +39,7 @@ export class Inputs {
    */
   clock(): number {
     const now = performance.now()
-    const limit = now - this.silentMs
+    const limit = now - this.idleMs
     const seen = (input: Input): number => this.atEnd.get(input) ?? this.createdAt
     const unsure = this.all.filter((input) => input.head === undefined && seen(input) < limit)
     if (unsure.length > 0 && !this.isLooking) void this.look(unsure)
@@ -84,13 +84,13 @@ export class Inputs {
 
   /** Resolves when there may be a record, and after `ms` at the latest. */
   async wait(ms: number): Promise<void> {
-    if (!this.hasNews) await this.sleep(ms)
-    this.hasNews = false
+    if (!this.isWoken) await this.sleep(ms)
+    this.isWoken = false
   }
 
   /** Wakes the current `wait`, or the next one. */
   changed(): void {
-    this.hasNews = true
+    this.isWoken = true
     this.wake?.()
   }
 
@@ -148,7 +148,7 @@ export class Inputs {
     const { admin } = this.client
     const places = inputs.map(({ topic, partition }) => ({ topic, partition }))
     const ends = await admin.partitionOffsets(places, 'latest')
-    const limit = performance.now() - 2 * this.silentMs
+    const limit = performance.now() - 2 * this.idleMs
     if (!inputs.some((input) => (this.heldSince.get(input) ?? Infinity) < limit)) return ends
     const stable = await admin.partitionOffsets(places, 'last-stable')
     return inputs.map((input, at) => ((this.heldSince.get(input) ?? Infinity) < limit ? stable[at] : ends[at]) ?? null)

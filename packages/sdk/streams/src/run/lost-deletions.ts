@@ -24,8 +24,8 @@ export async function uncheckedTopics(parts: Omit<LostDeletionsParts, 'partition
   const found: string[] = []
   for (const topic of new Set(part.stores.flatMap((store) => store.topic ?? []))) {
     // The offsets of a group expire after days.
-    const isForgotten = (committed === 'none' || committed === 'others') && state.position.offsets[topic] !== undefined
-    const wasAway = isForgotten || (committedAt !== null && isOld(committedAt, Date.now()))
+    const isExpired = (committed === 'none' || committed === 'others') && state.position.offsets[topic] !== undefined
+    const wasAway = isExpired || (committedAt !== null && isOld(committedAt, Date.now()))
     if (unchecked.includes(topic) || (wasAway && (await isCompacted(parts, topic)))) found.push(topic)
   }
   return found

@@ -35,7 +35,7 @@ export interface StreamsMetrics {
 }
 
 /** A scrape should not wait for long when the cluster is unavailable. */
-const PATIENCE_MS = 2_000
+const TIMEOUT_MS = 2_000
 
 export async function workerMetrics(
   { client, application }: { readonly client: Client; readonly application: string },
@@ -45,7 +45,7 @@ export async function workerMetrics(
   const places = runners.flatMap(({ running }) => running?.loop.positions ?? [])
   const partitions = places.map(({ topic, partition }) => ({ topic, partition }))
   const ends = await client.admin
-    .partitionOffsets(partitions, 'last-stable', { timeoutMs: PATIENCE_MS })
+    .partitionOffsets(partitions, 'last-stable', { timeoutMs: TIMEOUT_MS })
     .catch(() => partitions.map(() => null))
   const endOf = new Map(partitions.map(({ topic, partition }, at) => [`${topic}/${partition}`, ends[at] ?? null]))
   return {

@@ -1,7 +1,7 @@
 import { type Logger, MillraceError } from '@millrace/base'
 import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
-import { FolderStorage, type SnapshotStorage } from './snapshot-storage.ts'
+import { DirectoryStorage, type SnapshotStorage } from './snapshot-storage.ts'
 
 /** Snapshots of the state, so that a worker without local state replays only the tail of the changelog. */
 export interface SnapshotOptions {
@@ -143,7 +143,7 @@ function snapshotSettings(given: SnapshotOptions): NonNullable<RunSettings['snap
   if (!isStorage && (typeof to !== 'string' || to === '')) throw invalid('snapshots.to', 'a directory or a storage', to)
   const everyMs = positiveMs(every, 'snapshots.every')
   if (everyMs > MAX_BETWEEN_SNAPSHOTS_MS) throw invalid('snapshots.every', 'at most 12h', every)
-  return { storage: typeof to === 'string' ? new FolderStorage(to) : to, everyMs }
+  return { storage: typeof to === 'string' ? new DirectoryStorage(to) : to, everyMs }
 }
 
 function invalid(name: string, expected: string, given: unknown, call = 'app.run'): MillraceError {

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode } from '@millrace/base'
 import type { Client, NewOffset, Producer, ProducerRecord, SentRecord, WorkGroup } from '@millrace/client'
 import { KafkaError, SendAllError, type SendError } from '@millrace/client'
-import type { Written } from '../task/topic-rules.ts'
+import type { Written } from '../task/topic-limits.ts'
 
 /** A record of a commit. */
 export type CommitRecord = Omit<Written, 'headers'> & Partial<Written> & Pick<ProducerRecord, 'topic' | 'partition'>
@@ -44,7 +44,7 @@ export class RefusedCommit extends Error {
   }
 }
 
-const AGAINST_RULES: ReadonlySet<number> = new Set([
+const REJECTION_CODES: ReadonlySet<number> = new Set([
   ErrorCode.MESSAGE_TOO_LARGE,
   ErrorCode.RECORD_LIST_TOO_LARGE,
   ErrorCode.INVALID_TIMESTAMP,
@@ -56,7 +56,7 @@ function explained(error: unknown, records: readonly CommitRecord[]): unknown {
   if (!(error instanceof SendAllError)) return error
   const found = records.flatMap((record, at) => {
     const outcome = error.outcomes[at]
-    return outcome instanceof KafkaError && AGAINST_RULES.has(outcome.code) ? [{ record, outcome }] : []
+    return outcome instanceof KafkaError && REJECTION_CODES.has(outcome.code) ? [{ record, outcome }] : []
   })
   if (found[0] === undefined) return error
   // After an attempt without a response, all records of a batch have the error of one of them.

@@ -21,8 +21,8 @@ export interface Member extends MemberData {
 }
 
 /** A copy that lags no more than this is caught up: as many changes as in Kafka Streams, or 1% of all. */
-const LACKS_RECORDS = 10_000
-const LACKS_SHARE = 0.01
+const MAX_LAG_RECORDS = 10_000
+const MAX_LAG_SHARE = 0.01
 
 /** More than the cost of any lag. */
 const OTHER_VERSION = 3
@@ -52,7 +52,7 @@ export function costOfMove(
   const newest = Math.max(0, changes(members))
   const own = changes(members.filter((member) => member.folder === folder))
   const lacks = newest - Math.max(0, own)
-  if (lacks <= Math.max(LACKS_RECORDS, newest * LACKS_SHARE)) return own < 0 ? 0.25 : 0
+  if (lacks <= Math.max(MAX_LAG_RECORDS, newest * MAX_LAG_SHARE)) return own < 0 ? 0.25 : 0
   const share = lacks / newest
   return standbys === 0 ? 0.5 + share / 4 : 1 + share
 }

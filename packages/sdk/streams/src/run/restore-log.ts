@@ -8,7 +8,7 @@ export class RestoreLog {
   private readonly task: string
   private readonly unit: 'records' | 'bytes'
   private readonly beganAt = performance.now()
-  private toldAt = this.beganAt
+  private loggedAt = this.beganAt
   private all = 0
 
   constructor(log: Logger, { task, unit }: { readonly task: string; readonly unit: 'records' | 'bytes' }) {
@@ -27,8 +27,8 @@ export class RestoreLog {
       this.all = 0
       return this.log.info({ task, [unit]: all, seconds }, 'state restored')
     }
-    if (now - this.toldAt < INTERVAL_MS) return
-    this.toldAt = now
+    if (now - this.loggedAt < INTERVAL_MS) return
+    this.loggedAt = now
     const secondsLeft = left === all ? null : Math.round((seconds / (all - left)) * left)
     this.log.info({ task, [unit]: all, left, seconds, secondsLeft }, 'state is being restored')
   }

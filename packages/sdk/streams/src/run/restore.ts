@@ -5,7 +5,7 @@ import type { Part } from '../graph/topology.ts'
 import { changelogOf } from '../graph/topology.ts'
 import { prepareRecord, readRow } from '../task/source.ts'
 import type { StoreChange, StoreSpec } from '../task/store.ts'
-import { ownTime } from '../task/topic-rules.ts'
+import { ownTime } from '../task/topic-limits.ts'
 import { type Begins, FROM_TOPIC } from './lives.ts'
 import type { State, StatePosition } from './state.ts'
 

@@ -18,7 +18,7 @@ export interface SnapshotStorage {
 }
 
 /** Stores snapshots in a directory, which all workers should share. */
-export class FolderStorage implements SnapshotStorage {
+export class DirectoryStorage implements SnapshotStorage {
   private readonly path: string
 
   constructor(path: string) {

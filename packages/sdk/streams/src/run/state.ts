@@ -49,7 +49,7 @@ export interface StateEntry extends StoredValue {
 }
 
 /** Creates a state directory from another source, such as a snapshot, or does nothing. */
-export type FillFolder = (path: string) => Promise<void>
+export type FillDirectory = (path: string) => Promise<void>
 
 /**
  * The state of a task in its own directory: a LevelDB database, which only one process can open. A key is the name of the store, a zero byte and the key
@@ -75,7 +75,7 @@ export class State implements AsyncDisposable {
    * Opens the directory, or creates it, optionally with `fill`. A corrupt database is deleted, because the changelogs have it all. Rejects with DIRECTORY_LOCKED
    * while another process has it open.
    */
-  static async open(path: string, fill: FillFolder = async () => undefined): Promise<State> {
+  static async open(path: string, fill: FillDirectory = async () => undefined): Promise<State> {
     if (!State.exists(path)) await fill(path)
     try {
       return await State.read(path)

@@ -33,7 +33,7 @@ export interface Versions {
   readonly history: History
 }
 
-export interface StartRules {
+export interface StartOptions {
   readonly dropState: readonly string[]
   readonly log: Logger
   /** Called when the version may start. If it rejects, the version is not stored. */
@@ -53,8 +53,8 @@ export interface Comparison {
  * Compares the topology with the one that wrote the state, which is stored in a topic because other workers may have the state. Rejects if they are
  * incompatible, and stores it otherwise. A worker of an earlier version can restart while others run: each of its tasks then decides.
  */
-export async function checkTopology(client: Client, given: Topology, rules: StartRules): Promise<Versions> {
-  const { dropState, log, prepare } = rules
+export async function checkTopology(client: Client, given: Topology, options: StartOptions): Promise<Versions> {
+  const { dropState, log, prepare } = options
   const comparison = await compareWithStored(client, given)
   const { stored, topology, description, isSame } = comparison
   const own = await knownVersion(client, comparison, dropState)

@@ -8,7 +8,7 @@ import { preparation } from '../task/source.ts'
 import { inOrder, type Store, type StoreChange } from '../task/store.ts'
 import type { Lates, OutputRecord, TaskHost } from '../task/task-options.ts'
 import { Task } from '../task/task.ts'
-import { refusal, timestampOf, withAnyTime } from '../task/topic-rules.ts'
+import { refusal, timestampOf, withAnyTime } from '../task/topic-limits.ts'
 import { Failures } from './failures.ts'
 import type { InputPlace } from './input.ts'
 import { Inputs } from './inputs.ts'
@@ -301,7 +301,7 @@ export class TaskLoop {
       const topic = topics.get(store)
       if (topic === undefined) return []
       const record = { topic, partition, key, value, headers: NO_HEADERS, timestamp: timestampOf(timestamp) }
-      return [withAnyTime(record, this.written.rules(topic), now)]
+      return [withAnyTime(record, this.written.limits(topic), now)]
     }
     return inOrder(part.stores, changes).map((group) => group.flatMap(recordsOf))
   }
@@ -318,7 +318,7 @@ export class TaskLoop {
   private addMarkers(): void {
     for (const { topic, marker } of this.task.takeMarkers()) {
       const record = { topic, key: null, value: null, headers: markerHeaders(marker), timestamp: Date.now() }
-      const problem = refusal(this.written.rules(topic), record, record.timestamp)
+      const problem = refusal(this.written.limits(topic), record, record.timestamp)
       if (problem !== null) throw unusable(topic, problem)
       for (let partition = 0; partition < (this.parts.counts.get(topic) ?? 0); partition++)
         this.records.push({ ...record, partition })
@@ -347,7 +347,7 @@ export class TaskLoop {
       timerKeys: (store) => timerKeys.get(store) ?? [],
       global,
       send: (record) => this.send(record),
-      rules: (topic) => this.written.rules(topic),
+      limits: (topic) => this.written.limits(topic),
       now: () => this.inputs.now,
       answered: () => this.inputs.changed(),
       mustPause: () => performance.now() >= this.turnEndsAt || this.task.isFull,

@@ -23,7 +23,7 @@ export interface TaskState extends AsyncDisposable {
 }
 
 /** The state directory of an application. */
-export function folderOf({ stateDir }: RunSettings, application: string): string {
+export function stateDirOf({ stateDir }: RunSettings, application: string): string {
   return join(stateDir, application)
 }
 
@@ -40,7 +40,7 @@ export async function openTaskState(parts: TaskStateParts): Promise<TaskState> {
     const present = await changelogIds(parts)
     await snapshots.restore(path, (position) => isRecent(position, present))
   }
-  const state = await State.open(join(folderOf(settings, topology.name), id), fill)
+  const state = await State.open(join(stateDirOf(settings, topology.name), id), fill)
   return {
     state,
     snapshots,

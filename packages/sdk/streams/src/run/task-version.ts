@@ -79,13 +79,13 @@ async function refusalsOfTask(
   const newer = new Lineage(stored.description)
   const fed = new Lineage(own).fedBy(topics).map(({ name }) => name)
   const affected = new Set([...fed, ...newer.fedBy(topics).map(({ name }) => name)])
-  const givenUp = fed.filter((step) => !newer.steps.has(step) || (stored.history.since[step] ?? 0) > version)
+  const dropped = fed.filter((step) => !newer.steps.has(step) || (stored.history.since[step] ?? 0) > version)
   const written = topicsIn(newer.downFrom(topics))
   const abandoned = abandonedTopics(stored.description, own).filter((topic) => written.includes(topic))
   return [
     ...(await lostOnTheWay(client, own.application, { topics: abandoned, dropState, mayGetMore: false })),
     ...refusalsOf(stored.description, own, dropState).filter(({ step }) => affected.has(step ?? '')),
-    ...givenUp.map((step) => ({ step, why: `${step} was dropped, and its state lacks records`, fix: '' })),
+    ...dropped.map((step) => ({ step, why: `${step} was dropped, and its state lacks records`, fix: '' })),
   ]
 }
 

@@ -16,7 +16,7 @@ import { checkNames, checkTopology, type Versions } from './stored-topology.ts'
 import { StorePlaces } from './store-places.ts'
 import type { TaskSurroundings } from './task-loop.ts'
 import { TaskRunner, type TaskStatus } from './task-runner.ts'
-import { folderOf } from './task-state.ts'
+import { stateDirOf } from './task-state.ts'
 import { completeConfigs, prepareTopics, tasksOf } from './topics.ts'
 import type { WorkerStore } from './worker-store.ts'
 
@@ -35,7 +35,7 @@ export async function startWorker(given: Topology, idleMs: number, options: RunO
     await completeConfigs(client, given).catch((error: unknown) =>
       settings.log.warn({ error }, 'cannot update the settings of internal topics'),
     )
-    const folder = folderOf(settings, given.name)
+    const folder = stateDirOf(settings, given.name)
     await mkdir(folder, { recursive: true })
     const copies = await LocalCopies.open(folder, settings.log)
     worker = new Worker({ ...versions, client, counts, settings, idleMs }, copies)
@@ -82,7 +82,7 @@ export class Worker implements AsyncDisposable {
       address,
       version,
       rollout: () => this.rollout.data(),
-      folder: folderOf(settings, topology.name),
+      folder: stateDirOf(settings, topology.name),
       standbys,
       stateful: () => [...this.stateful.keys()],
       copies: () => this.changes,

@@ -4,7 +4,7 @@ import { BatchError, type Client, type ConfigEntry, KafkaError, SendAllError } f
 import { changelogOf, type Part } from '../graph/topology.ts'
 import { StepError } from '../task/step-error.ts'
 import { UnstorableError } from '../task/store.ts'
-import { batchBytes, NO_RULES, RefusedError, type TopicRules } from '../task/topic-rules.ts'
+import { batchBytes, NO_LIMITS, RefusedError, type TopicLimits } from '../task/topic-limits.ts'
 import type { RunSettings } from './options.ts'
 import { type Refused, RefusedCommit } from './outputs.ts'
 
@@ -31,9 +31,9 @@ export class WrittenTopics {
   checksState = false
   private readonly client: Pick<Client, 'admin'>
   private readonly topics: readonly string[]
-  private readonly settings = new Map<string, TopicRules>()
+  private readonly settings = new Map<string, TopicLimits>()
   /** Stricter than the settings. */
-  private readonly learned = new Map<string, TopicRules>()
+  private readonly learned = new Map<string, TopicLimits>()
   private learnedBatchBytes = BATCH_BYTES
   private learnedAt = -Infinity
 
@@ -42,13 +42,13 @@ export class WrittenTopics {
     this.topics = topics
   }
 
-  rules(topic: string): TopicRules {
-    return this.learned.get(topic) ?? this.settings.get(topic) ?? NO_RULES
+  limits(topic: string): TopicLimits {
+    return this.learned.get(topic) ?? this.settings.get(topic) ?? NO_LIMITS
   }
 
   /** A size that all topics accept: a transaction cannot split a rejected batch. The producer only estimates the last record of a batch. */
   get maxBatchBytes(): number {
-    const least = Math.min(...this.topics.map((topic) => this.rules(topic).mostBytes))
+    const least = Math.min(...this.topics.map((topic) => this.limits(topic).maxBytes))
     return Math.max(1, Math.floor(Math.min(this.learnedBatchBytes, 0.875 * least)))
   }
 
@@ -65,9 +65,9 @@ export class WrittenTopics {
     let hasChanged = false
     for (const [at, topic] of this.topics.entries()) {
       if (outcomes[at] instanceof Error) continue
-      const rules = rulesOf(outcomes[at] as readonly ConfigEntry[])
-      if (isDeepStrictEqual(rules, this.settings.get(topic))) continue
-      this.settings.set(topic, rules)
+      const limits = limitsOf(outcomes[at] as readonly ConfigEntry[])
+      if (isDeepStrictEqual(limits, this.settings.get(topic))) continue
+      this.settings.set(topic, limits)
       this.learned.delete(topic)
       hasChanged = true
     }
@@ -100,13 +100,13 @@ export class WrittenTopics {
   /** Returns whether the limit is new. */
   private learn({ record, code }: Refused): boolean {
     const { topic, key, timestamp } = record
-    const known = this.rules(topic)
-    let change: Partial<TopicRules> | null = null
+    const known = this.limits(topic)
+    let change: Partial<TopicLimits> | null = null
     if (code === ErrorCode.INVALID_RECORD) change = key === null && !known.isCompacted ? { isCompacted: true } : null
     else if (code !== ErrorCode.INVALID_TIMESTAMP)
-      change = batchBytes(record) <= known.mostBytes ? { mostBytes: batchBytes(record) - 1 } : null
+      change = batchBytes(record) <= known.maxBytes ? { maxBytes: batchBytes(record) - 1 } : null
     else if (known.refusedTimes?.has(timestamp) !== true) {
-      const { beforeMs } = this.settings.get(topic) ?? NO_RULES
+      const { beforeMs } = this.settings.get(topic) ?? NO_LIMITS
       // It became too old in flight, and so would the next records of a backlog in each attempt.
       const margin = timestamp < Date.now() - beforeMs ? { beforeMs: beforeMs - Math.min(WAY_MS, beforeMs / 2) } : {}
       change = { ...margin, refusedTimes: new Set(known.refusedTimes).add(timestamp) }
@@ -127,7 +127,7 @@ function endsTransaction(outcome: unknown): boolean {
   return isRetriable(outcome) || (outcome instanceof KafkaError && outcome.code === ErrorCode.INVALID_PRODUCER_EPOCH)
 }
 
-export function rulesOf(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicRules {
+export function limitsOf(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicLimits {
   const text = (name: string): string | null => configs.find((one) => one.name === name)?.value ?? null
   const least = (...names: string[]): number => Math.min(...names.map((name) => Number(text(name) ?? Infinity)))
   // Before Kafka 3.6 there was one limit for both directions.
@@ -136,7 +136,7 @@ export function rulesOf(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[])
       ? Infinity
       : least(text(name) === null ? 'message.timestamp.difference.max.ms' : name)
   return {
-    mostBytes: Math.min(NO_RULES.mostBytes, least('max.message.bytes', 'segment.bytes')),
+    maxBytes: Math.min(NO_LIMITS.maxBytes, least('max.message.bytes', 'segment.bytes')),
     isCompacted: text('cleanup.policy')?.includes('compact') === true,
     beforeMs: limitMs('message.timestamp.before.max.ms'),
     afterMs: limitMs('message.timestamp.after.max.ms'),

@@ -3,7 +3,7 @@ import type { Receive } from '../graph/node.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
 import type { StepContext, Timers } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
-import { RefusedError } from '../task/topic-rules.ts'
+import { RefusedError } from '../task/topic-limits.ts'
 import { passLate, type WindowStep } from './fixed-windows.ts'
 import { isIncomplete } from './incomplete.ts'
 

@@ -56,10 +56,10 @@ interface Channel {
   /** From then on event time advances with the clock. Infinity for a task that is active or has not reported yet: only it knows what it still has to read. */
   idleFrom: number
   /** It is not idle before this time, even without records: after a restart, there may be records from the downtime. */
-  awakeUntil: number
+  activeUntil: number
   next: number
   /** Whether the task has sent a marker since the start. */
-  isHeard: boolean
+  hasReported: boolean
 }
 
 /** A record this far ahead of the clock does not advance the watermark, or all others would be late. */
@@ -95,7 +95,7 @@ export class SourceTime implements Reached {
   /** Whether it reads records that existed at the start. */
   private isCatchingUp = true
   /** By then, each active task that writes to the topic has reported. */
-  private heardAllAt = Infinity
+  private allReportedAt = Infinity
   private held = Infinity
   private updatedAt = -Infinity
   private readonly idleMs: number
@@ -112,13 +112,13 @@ export class SourceTime implements Reached {
     const channel = (name: string): Channel => {
       const [last, since, next = Infinity] = before.get(partitionOf(name)) ?? unknown
       const time = timeIn(last)
-      const common = { name, time, next, isHeard: false }
+      const common = { name, time, next, hasReported: false }
       if (tasks === null) {
         const idleFrom = time === -Infinity ? now : Math.min(since ?? Infinity, now + idleMs)
-        return { ...common, idleFrom, awakeUntil: -Infinity }
+        return { ...common, idleFrom, activeUntil: -Infinity }
       }
       // A task reports only once that it is idle, so this must be known after a restart, too.
-      return { ...common, idleFrom: since ?? Infinity, awakeUntil: time === -Infinity ? -Infinity : now + idleMs }
+      return { ...common, idleFrom: since ?? Infinity, activeUntil: time === -Infinity ? -Infinity : now + idleMs }
     }
     this.channels = new Map((tasks ?? ['']).map((name) => [partitionOf(name), channel(name)]))
     this.time = timeIn(before.get('')?.[0] ?? null)
@@ -128,9 +128,9 @@ export class SourceTime implements Reached {
     const channel = this.channels.get('')
     if (channel === undefined) return
     const isPlausible = time <= now + MAX_AHEAD_MS
-    if ((isPlausible && time > channel.time) || channel.awakeUntil <= now) this.isStale = true
+    if ((isPlausible && time > channel.time) || channel.activeUntil <= now) this.isStale = true
     if (isPlausible && time > channel.time) channel.time = time
-    channel.awakeUntil = now + this.idleMs
+    channel.activeUntil = now + this.idleMs
     const cameAt = this.isCatchingUp && time <= now && time > now - RECENT_MS ? time : now
     channel.idleFrom = cameAt + this.idleMs
   }
@@ -141,11 +141,11 @@ export class SourceTime implements Reached {
     this.isStale = true
     this.isUnread = isUnread
     if (!isUnread) this.isCatchingUp = false
-    if (this.channels.has('') || (isUnread && now >= this.heardAllAt)) return
-    if (!isUnread) this.heardAllAt = Math.min(this.heardAllAt, now + this.idleMs)
+    if (this.channels.has('') || (isUnread && now >= this.allReportedAt)) return
+    if (!isUnread) this.allReportedAt = Math.min(this.allReportedAt, now + this.idleMs)
     // A task that was idle may have records by now, and be about to start, too. Its marker may be among the unread records.
     for (const channel of this.channels.values())
-      if (!channel.isHeard) channel.awakeUntil = isUnread ? Infinity : this.heardAllAt
+      if (!channel.hasReported) channel.activeUntil = isUnread ? Infinity : this.allReportedAt
   }
 
   /** Its progress when a record of another topic with this timestamp is processed: earlier timestamps come first. */
@@ -161,8 +161,8 @@ export class SourceTime implements Reached {
     else if (hasMoved || channel.idleFrom === Infinity) channel.idleFrom = now - aheadMs
     if (hasMoved) channel.time = time
     channel.next = next ?? Infinity
-    channel.awakeUntil = -Infinity
-    channel.isHeard = true
+    channel.activeUntil = -Infinity
+    channel.hasReported = true
     this.isStale = true
   }
 
@@ -175,8 +175,8 @@ export class SourceTime implements Reached {
     const { time, clock, next, isIdle } = this
     const reached = new Merged()
     for (const channel of this.channels.values()) {
-      const { idleFrom, awakeUntil, time: own } = channel
-      const isIdleNow = now >= idleFrom && now >= awakeUntil
+      const { idleFrom, activeUntil, time: own } = channel
+      const isIdleNow = now >= idleFrom && now >= activeUntil
       reached.add(own, isIdleNow ? own + (now - idleFrom) : own, { isIdle: isIdleNow, next: channel.next })
     }
     this.time = Math.max(time, reached.time)
@@ -191,8 +191,8 @@ export class SourceTime implements Reached {
   reaches(time: number, now: number): number {
     if (time === Infinity || this.clock >= time || this.held < time) return Infinity
     let first = Infinity
-    for (const { idleFrom, awakeUntil, time: own } of this.channels.values()) {
-      const from = Math.max(idleFrom, awakeUntil)
+    for (const { idleFrom, activeUntil, time: own } of this.channels.values()) {
+      const from = Math.max(idleFrom, activeUntil)
       first = Math.min(first, now < from ? from : idleFrom + time - own)
     }
     return first
@@ -224,7 +224,7 @@ class Merged {
   /** Just before the next result that an idle input emits. */
   held = Infinity
   private least = Infinity
-  private leastIdle = Infinity
+  private minIdle = Infinity
   private furthest = -Infinity
 
   add(time: number, clock: number, { isIdle, next }: Pick<Reached, 'isIdle' | 'next'>): void {
@@ -233,7 +233,7 @@ class Merged {
       this.isIdle = false
       if (time < this.least) this.least = time
     } else if (time > -Infinity) {
-      if (time < this.leastIdle) this.leastIdle = time
+      if (time < this.minIdle) this.minIdle = time
       if (clock > this.furthest) this.furthest = clock
       if (next <= this.held && next - clock <= MAX_HELD_MS) this.held = next - 1
     }
@@ -241,7 +241,7 @@ class Merged {
 
   get time(): number {
     if (!this.isIdle) return Math.min(this.least, this.held)
-    return this.leastIdle === Infinity ? -Infinity : this.leastIdle
+    return this.minIdle === Infinity ? -Infinity : this.minIdle
   }
 
   get clock(): number {

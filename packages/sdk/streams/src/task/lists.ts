@@ -2,7 +2,7 @@ import type { Format, FormatContext } from '@millrace/client'
 import { partKeys, type PartKey } from './keys.ts'
 import { forState } from './state-format.ts'
 import type { Store, StoreSpec } from './store.ts'
-import { RefusedError } from './topic-rules.ts'
+import { RefusedError } from './topic-limits.ts'
 
 /** An item of a list. `mark` is for the step; 0 at first. */
 export interface Item<T> {

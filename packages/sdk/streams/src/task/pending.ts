@@ -4,7 +4,7 @@ import { TimeHeap } from './heap.ts'
 const MAX_ROWS = 1_000
 
 /** How long commits wait for a call without a timeout. It is far beyond what a slow call takes. */
-const LONGEST_WAIT_MS = 3_600_000
+const MAX_WAIT_MS = 3_600_000
 
 /** The rows of one task that are in asynchronous steps. */
 export class Pending {
@@ -78,9 +78,9 @@ export class Pending {
   waited(ms: number): void {
     this.waitedMs += ms
     for (const call of this.watched) {
-      if (this.waitedMs - call.since < LONGEST_WAIT_MS) return
+      if (this.waitedMs - call.since < MAX_WAIT_MS) return
       this.watched.delete(call)
-      call.giveUp(LONGEST_WAIT_MS)
+      call.giveUp(MAX_WAIT_MS)
     }
   }
 

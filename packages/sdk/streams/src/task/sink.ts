@@ -11,14 +11,14 @@ import {
   refusal,
   RefusedError,
   sizeRefusal,
-  type TopicRules,
+  type TopicLimits,
   withAnyTime,
-} from './topic-rules.ts'
+} from './topic-limits.ts'
 
 /** Where the records of a sink go. */
 export interface Destination {
   readonly send: (record: OutputRecord) => void
-  readonly rules: () => TopicRules
+  readonly limits: () => TopicLimits
   readonly now: () => number
 }
 
@@ -54,10 +54,10 @@ export function sinkOperator(node: SinkNode, to: Destination, pending: PendingWo
   return receive
 }
 
-function resultWriter(node: SinkNode, { send, rules, now }: Destination): (row: Row) => void {
+function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   return (row) => {
     const record = encode(node, row)
-    refuse(node, refusal(rules(), record, now()))
+    refuse(node, refusal(limits(), record, now()))
     send(record)
   }
 }
@@ -66,12 +66,12 @@ function resultWriter(node: SinkNode, { send, rules, now }: Destination): (row: 
  * For a repartition topic. Downstream steps subtract an old value, so they must receive it exactly if they received it when it was new: a value that cannot be
  * written is treated as missing, whatever the other one is.
  */
-function changeWriter(node: SinkNode, { send, rules, now }: Destination): (row: Row) => void {
+function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   const write = (row: Row): void => {
-    const record = withAnyTime(encode(node, row), rules(), now())
+    const record = withAnyTime(encode(node, row), limits(), now())
     const old = oldValueIn(record.headers)
     const bytes = (record.key?.length ?? 0) + (record.value?.length ?? 0) + (old?.length ?? 0) + INTERNAL_BYTES
-    refuse(node, sizeRefusal(rules(), bytes) ?? refusal(rules(), record, now()))
+    refuse(node, sizeRefusal(limits(), bytes) ?? refusal(limits(), record, now()))
     send(record)
   }
   const isWritten = (row: Row): boolean => {

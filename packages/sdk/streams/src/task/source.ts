@@ -3,7 +3,7 @@ import type { ConsumedRecord, Format } from '@millrace/client'
 import type { SourceNode } from '../graph/node.ts'
 import { isTime, Row } from '../row.ts'
 import { JSON_FORMAT } from './as-read.ts'
-import { ownTime } from './topic-rules.ts'
+import { ownTime } from './topic-limits.ts'
 
 /** Holds the old value of a change, in the records of a table that pass through a repartition topic. */
 export const OLD_VALUE = 'millrace-old'

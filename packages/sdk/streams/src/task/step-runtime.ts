@@ -29,7 +29,7 @@ export interface StepEnvironment {
 }
 
 /** On an idle topic, state that late records still need is retained for almost a day after the clock has closed it. */
-const REMEMBERED_MS = 23 * 3_600_000
+const RETENTION_MS = 23 * 3_600_000
 
 /** One step of one task: its timers, its event time and its counters. */
 export class StepRuntime implements StepContext {
@@ -122,7 +122,7 @@ export class StepRuntime implements StepContext {
    */
   moveTime(time: number, clock: number): number {
     this.time = time
-    this.past = Math.max(time, clock - REMEMBERED_MS)
+    this.past = Math.max(time, clock - RETENTION_MS)
     if (!this.hasTimers) return Infinity
     this.fire('event', clock)
     this.fire('records', Math.min(this.past, this.settled))
@@ -145,7 +145,7 @@ export class StepRuntime implements StepContext {
   /** When the next timer may be due, or Infinity: by the wall clock, or in event time without another record. */
   next(clock: 'event' | 'wall'): number {
     if (clock === 'wall') return this.nextOf('wall')
-    return Math.min(this.nextOf('event'), this.nextOf('records') + REMEMBERED_MS)
+    return Math.min(this.nextOf('event'), this.nextOf('records') + RETENTION_MS)
   }
 
   private nextOf(clock: TimerClock): number {

@@ -1,6 +1,6 @@
 import type { Format, FormatContext } from '@millrace/client'
 import type { KeyCodec } from './keys.ts'
-import { asBytes, INTERNAL_BYTES, NO_RULES, RefusedError, sizeRefusal, type TopicRules } from './topic-rules.ts'
+import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
 
 /**
  * What a step sees of its state. Reads are synchronous and read one key: there is no scan, because LevelDB has none that is synchronous. What has to
@@ -91,7 +91,7 @@ export interface StoreOptions {
   /** Whether values are frozen. */
   readonly freezes?: boolean
   /** The limits of the changelog. */
-  readonly rules?: () => TopicRules
+  readonly limits?: () => TopicLimits
   /** As `checksState` of the task. */
   readonly checks?: boolean
 }
@@ -116,7 +116,7 @@ export class TaskStore<K, V> implements Store<K, V> {
   private readonly context: { readonly key: FormatContext; readonly value: FormatContext }
   private readonly capacity: number
   private readonly freezes: boolean
-  private readonly rules: () => TopicRules
+  private readonly limits: () => TopicLimits
   private readonly checks: boolean
   private recent = new Entries<K, V>()
   private older = new Entries<K, V>()
@@ -125,12 +125,12 @@ export class TaskStore<K, V> implements Store<K, V> {
   private isWriting = false
 
   constructor(spec: StoreSpec<K, V>, topic: string, options: StoreOptions) {
-    const { read, capacity, freezes = false, rules = () => NO_RULES, checks = false } = options
+    const { read, capacity, freezes = false, limits = () => NO_LIMITS, checks = false } = options
     this.spec = spec
     this.readCommitted = read
     this.capacity = capacity
     this.freezes = freezes
-    this.rules = rules
+    this.limits = limits
     this.checks = checks
     this.context = { key: { topic, part: 'key' }, value: { topic, part: 'value' } }
   }
@@ -227,7 +227,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     const { keys, value: format, name: store } = this.spec
     const key = keys.encode(given, this.context.key)
     const bytes = value === undefined ? null : asBytes(format.encode(value, this.context.value))
-    const problem = sizeRefusal(this.rules(), key.length + (bytes?.length ?? 0) + INTERNAL_BYTES)
+    const problem = sizeRefusal(this.limits(), key.length + (bytes?.length ?? 0) + INTERNAL_BYTES)
     if (problem !== null) throw new RefusedError(`the value in the state store ${store} ${problem}`)
     return { store, key, value: bytes, timestamp }
   }

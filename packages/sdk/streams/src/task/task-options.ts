@@ -3,7 +3,7 @@ import type { Part } from '../graph/topology.ts'
 import type { ChannelTimes } from './event-time.ts'
 import type { StepError } from './step-error.ts'
 import type { Store, StoreChange, StoredValue } from './store.ts'
-import type { TopicRules } from './topic-rules.ts'
+import type { TopicLimits } from './topic-limits.ts'
 
 /** A record to write. Without `partition` the key determines it. */
 export interface OutputRecord {
@@ -30,7 +30,7 @@ export interface TaskHost {
   /** Takes a record for the transaction, or for the next write before the commit. */
   send(record: OutputRecord): void
   /** The current limits of a topic that the task writes. Default: none. */
-  rules?(topic: string): TopicRules
+  limits?(topic: string): TopicLimits
   /** The current time on the clock of `advance`, without its pauses. Timeouts start from it, because the last call of `advance` can be long ago. */
   now?(): number
   /** A row has left an asynchronous step. */

@@ -14,7 +14,7 @@ import { StepRuntime } from './step-runtime.ts'
 import { type ReadCommitted, type Store, TaskStore } from './store.ts'
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
 import { type Source, sourceTime, OF_STEP, nodeTimes } from './part-times.ts'
-import { NO_RULES, type TopicRules } from './topic-rules.ts'
+import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
 
 /**
  * One sub-topology for one partition. It has no threads, promises or clocks of its own: records and the time come in through `process` and
@@ -80,8 +80,8 @@ export class Task {
       part.stores.map((spec) => {
         const read: ReadCommitted = (key) => host.read(spec.name, key)
         const topic = changelogOf(application, spec)
-        const rules = (): TopicRules => this.rules(topic)
-        return [spec.name, new TaskStore(spec, topic, { read, capacity, freezes, rules, checks })]
+        const limits = (): TopicLimits => this.limits(topic)
+        return [spec.name, new TaskStore(spec, topic, { read, capacity, freezes, limits, checks })]
       }),
     )
     this.equalKey = options.hasSortedKeys === true ? withSortedFields : (key) => key
@@ -243,7 +243,7 @@ export class Task {
       if (node.kind === 'source') continue
       const pending = this.pendingWork(node.name)
       if (node.kind === 'sink') {
-        const to = { send: host.send.bind(host), rules: () => this.rules(node.topic), now: () => this.wallClock }
+        const to = { send: host.send.bind(host), limits: () => this.limits(node.topic), now: () => this.wallClock }
         receivers.set(node.name, errors.guarded(node.name, sinkOperator(node, to, pending)))
         continue
       }
@@ -272,8 +272,8 @@ export class Task {
     return { receivers, steps }
   }
 
-  private rules(topic: string): TopicRules {
-    return this.host.rules?.(topic) ?? NO_RULES
+  private limits(topic: string): TopicLimits {
+    return this.host.limits?.(topic) ?? NO_LIMITS
   }
 
   private read({ node, time, forward }: Source, record: ConsumedRecord): void {

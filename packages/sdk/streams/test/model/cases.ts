@@ -78,7 +78,7 @@ function programOf(flows: Flows): Program {
 /** Writes results of which some are large or have no key, and beside them records whose times are far from the clock. Returns those that the topic takes. */
 function refusable({ app, failures }: Flows, { stream, model }: Flow): Program['model'] {
   const [large, keyless, ahead, old] = [failures.flaw(), failures.flaw(), failures.flaw(), failures.flaw()]
-  const { mostBytes, isCompacted, beforeMs, afterMs } = failures.out
+  const { maxBytes, isCompacted, beforeMs, afterMs } = failures.out
   const padded = (value: Value): Value => (large.hits(value) ? { ...value, u: TOO_LARGE } : value)
   const keyOf = (value: Value, key: string): string | null => (keyless.hits(value) ? null : key)
   stream
@@ -93,7 +93,7 @@ function refusable({ app, failures }: Flows, { stream, model }: Flow): Program['
   return (input) => [
     ...model(input)
       .map(({ key, value }) => ({ key: keyOf(value, key), value: padded(value) }))
-      .filter(({ key, value }) => value.u.length < mostBytes && (key !== null || !isCompacted)),
+      .filter(({ key, value }) => value.u.length < maxBytes && (key !== null || !isCompacted)),
     ...input
       .map(({ topic, key, value }) => ({ topic, key, value: value as Value }))
       .filter(({ topic, value }) => topic === 's0' && offsetMs(value) <= afterMs && -offsetMs(value) <= beforeMs),
@@ -151,7 +151,7 @@ export function faultsOf({ program, failures, arrivals, disturbances }: Case, se
       to: end + 48 * HOUR,
       idleMs: program.app.idleMs,
       random: new Random(seed + 1),
-      ...(failures.areDrawn && { rules: (topic: string) => failures.rules(topic) }),
+      ...(failures.areDrawn && { limits: (topic: string) => failures.limits(topic) }),
     }).live()
     const found = rowsAsText(resultsOf(outcome), program.kind)
     const [missing, extra] = [without(expected, found), without(found, expected)]

@@ -1,5 +1,5 @@
 import type { Aggregate } from '@millrace/streams'
-import type { TopicRules } from '../../src/task/topic-rules.ts'
+import type { TopicLimits } from '../../src/task/topic-limits.ts'
 import type { Value } from './items.ts'
 import type { Random } from './random.ts'
 
@@ -9,7 +9,7 @@ const DAY = 86_400_000
 const MAX_BYTES = 2000
 export const TOO_LARGE = 'x'.repeat(MAX_BYTES)
 
-const ANYTHING: TopicRules = { mostBytes: Infinity, isCompacted: false, beforeMs: Infinity, afterMs: Infinity }
+const ANYTHING: TopicLimits = { maxBytes: Infinity, isCompacted: false, beforeMs: Infinity, afterMs: Infinity }
 
 /** For which values a function of a step fails. */
 export interface Flaw {
@@ -24,9 +24,9 @@ export interface Flaw {
  */
 export class Failures {
   /** Those of the topic `out`. */
-  readonly out: TopicRules
+  readonly out: TopicLimits
   private readonly random: Random | null
-  private readonly internal: TopicRules
+  private readonly internal: TopicLimits
   /** Steps whose internal topics take only small records. */
   private readonly limited: string[] = []
 
@@ -34,7 +34,7 @@ export class Failures {
     this.random = random
     const either = <T>(limit: T, none: T): T => (random?.chance(0.5) === true ? limit : none)
     this.out = {
-      mostBytes: either(MAX_BYTES, Infinity),
+      maxBytes: either(MAX_BYTES, Infinity),
       isCompacted: either(true, false),
       beforeMs: either(100 * DAY, Infinity),
       afterMs: either(100 * DAY, Infinity),
@@ -80,10 +80,10 @@ export class Failures {
     this.limited.push(step)
   }
 
-  rules(topic: string): TopicRules {
+  limits(topic: string): TopicLimits {
     if (topic === 'out') return this.out
     const isLimited = this.limited.some((step) => topic.includes(`-${step}-`))
-    return isLimited ? { ...this.internal, mostBytes: MAX_BYTES } : this.internal
+    return isLimited ? { ...this.internal, maxBytes: MAX_BYTES } : this.internal
   }
 
   /** Whether an error is one of those that were drawn. */

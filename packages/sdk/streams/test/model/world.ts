@@ -7,7 +7,7 @@ import { markerHeaders } from '../../src/task/event-time.ts'
 import { inOrder, type StoreChange, type StoredValue } from '../../src/task/store.ts'
 import type { OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
 import { Task } from '../../src/task/task.ts'
-import type { TopicRules } from '../../src/task/topic-rules.ts'
+import type { TopicLimits } from '../../src/task/topic-limits.ts'
 import type { Random } from './random.ts'
 
 export const PARTITIONS = 2
@@ -70,7 +70,7 @@ export interface Run {
   /** With `atLeastOnce`, a crash can leave the results of a commit behind without its offsets, and with a part of its changes. */
   readonly mayRepeat?: boolean
   /** Default: the topics take everything. */
-  readonly rules?: (topic: string) => TopicRules
+  readonly limits?: (topic: string) => TopicLimits
 }
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
@@ -250,14 +250,14 @@ export class World {
 
   /** As a broker does. The loop of a task sees to the timestamps of changelogs. */
   private checkRules({ sent, part }: Running, changes: readonly StoreChange[]): void {
-    const { rules, topology } = this.run
-    if (rules === undefined) return
+    const { limits, topology } = this.run
+    if (limits === undefined) return
     const topics = new Map(part.stores.map((store) => [store.name, changelogOf(topology.name, store)]))
     const stored = changes.map((change) => ({ ...change, topic: topics.get(change.store) ?? '', timestamp: this.now }))
     for (const { topic, key, value, timestamp } of [...sent, ...stored]) {
-      const { mostBytes, isCompacted, beforeMs, afterMs } = rules(topic)
+      const { maxBytes, isCompacted, beforeMs, afterMs } = limits(topic)
       const problems = {
-        size: (value?.length ?? 0) > mostBytes,
+        size: (value?.length ?? 0) > maxBytes,
         key: isCompacted && key === null,
         fraction: !Number.isInteger(timestamp),
         timestamp: timestamp < this.now - beforeMs || timestamp > this.now + afterMs,
@@ -269,7 +269,7 @@ export class World {
 
   private start(running: Running): Task {
     const { part, partition, database, times } = running
-    const { topology, idleMs, mayRepeat = false, rules } = this.run
+    const { topology, idleMs, mayRepeat = false, limits } = this.run
     return new Task({
       application: topology.name,
       part,
@@ -282,9 +282,9 @@ export class World {
         },
         send: (record) => void running.sent.push(record),
         failed: (error) => void this.failed.push(error.message),
-        ...(rules && { rules }),
+        ...(limits && { limits }),
       },
-      checksState: rules !== undefined,
+      checksState: limits !== undefined,
       now: this.now,
       idleMs,
       commitMs: COMMIT_MS,

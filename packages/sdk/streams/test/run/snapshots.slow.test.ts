@@ -3,14 +3,14 @@ import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { SnapshotStorage } from '@millrace/streams'
 import { describe, expect, it, vi } from 'vitest'
-import { FolderStorage } from '../../src/run/snapshot-storage.ts'
+import { DirectoryStorage } from '../../src/run/snapshot-storage.ts'
 import { Snapshots } from '../../src/run/snapshots.ts'
 import { State } from '../../src/run/state.ts'
 import { storageContract } from './storage-contract.ts'
 import { LOG, stateFolder } from './workers.ts'
 
 describe('snapshots in a folder', () => {
-  storageContract(async () => new FolderStorage(await stateFolder()))
+  storageContract(async () => new DirectoryStorage(await stateFolder()))
 })
 
 const complete = async (): Promise<boolean> => true
@@ -55,7 +55,7 @@ async function save(storage: SnapshotStorage, state: State): Promise<void> {
 
 it('a state on another disk begins with the newest snapshot, and a table is uploaded once', async () => {
   const [folder, other] = [await stateFolder(), await stateFolder()]
-  const storage = new FolderStorage(await stateFolder())
+  const storage = new DirectoryStorage(await stateFolder())
   await using state = await State.open(join(folder, 'task'))
   await fill(state, 0, 3000)
   await save(storage, state)
@@ -75,7 +75,7 @@ it('a state on another disk begins with the newest snapshot, and a table is uplo
 
 it('takes an older snapshot if an object of the newest is missing, and none if all are useless', async () => {
   const folder = await stateFolder()
-  const storage = new FolderStorage(await stateFolder())
+  const storage = new DirectoryStorage(await stateFolder())
   await using state = await State.open(join(folder, 'task'))
   await fill(state, 0, 1000)
   await save(storage, state)
@@ -91,7 +91,7 @@ it('takes an older snapshot if an object of the newest is missing, and none if a
 
 it('an upload or a download that ends in the middle leaves nothing that looks whole', async () => {
   const folder = await stateFolder()
-  const inner = new FolderStorage(await stateFolder())
+  const inner = new DirectoryStorage(await stateFolder())
   await using state = await State.open(join(folder, 'task'))
   await fill(state, 0, 3000)
   let calls = 0
@@ -119,7 +119,7 @@ it('an upload or a download that ends in the middle leaves nothing that looks wh
 
 it('old snapshots are deleted with the objects that only they have', async () => {
   const folder = await stateFolder()
-  const storage = new FolderStorage(await stateFolder())
+  const storage = new DirectoryStorage(await stateFolder())
   const path = join(folder, 'task')
   for (let round = 1; round <= 4; round++) {
     // Another database has other tables.
@@ -138,7 +138,7 @@ it('old snapshots are deleted with the objects that only they have', async () =>
 })
 
 it('a worker that lacks changes makes no snapshot', async () => {
-  const storage = new FolderStorage(await stateFolder())
+  const storage = new DirectoryStorage(await stateFolder())
   await using state = await State.open(join(await stateFolder(), 'task'))
   const snapshots = snapshotsIn(storage)
   await snapshots.take(state, async () => false)
@@ -159,7 +159,7 @@ it('queries wait while the state is copied', async () => {
 })
 
 it('a new worker begins with the newest snapshot, also after the clock of one was a day ahead', async () => {
-  const storage = new FolderStorage(await stateFolder())
+  const storage = new DirectoryStorage(await stateFolder())
   await using state = await State.open(join(await stateFolder(), 'task'))
   const save = async (count: number): Promise<void> => {
     const value = Buffer.from(String(count))

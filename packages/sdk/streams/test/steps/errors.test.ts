@@ -1,7 +1,7 @@
 import { json } from '@millrace/client'
 import { collect, count, StepError, type Stream, streams, testDriver } from '@millrace/streams'
 import { expect, it, onTestFinished } from 'vitest'
-import { NO_RULES } from '../../src/task/topic-rules.ts'
+import { NO_LIMITS } from '../../src/task/topic-limits.ts'
 
 function failing(): ReturnType<typeof streams> {
   const app = streams('failing')
@@ -82,9 +82,9 @@ it('a function that changes a value of the state fails in a test', () => {
 })
 
 it.each([{ tumbling: '1m' }, { session: '1m' }] as const)('a window %j whose state is full has a result', (window) => {
-  const { mostBytes } = NO_RULES
-  Object.assign(NO_RULES, { mostBytes: 400 })
-  onTestFinished(() => void Object.assign(NO_RULES, { mostBytes }))
+  const { maxBytes } = NO_LIMITS
+  Object.assign(NO_LIMITS, { maxBytes: 400 })
+  onTestFinished(() => void Object.assign(NO_LIMITS, { maxBytes }))
   const app = streams('full')
   const input = app.stream('in', { value: json<number>() }) as Stream<string, number>
   input

@@ -1,7 +1,7 @@
 import { json, text } from '@millrace/client'
 import { type Aggregate, count, type StepError, type Stream, streams, sum, testDriver } from '@millrace/streams'
 import { expect, it, onTestFinished } from 'vitest'
-import { NO_RULES } from '../../src/task/topic-rules.ts'
+import { NO_LIMITS } from '../../src/task/topic-limits.ts'
 
 // What the library keeps in the state is right after a record has failed.
 
@@ -166,9 +166,9 @@ it.each([
   orders.join('named', users, { key: (user) => user as string }, (_, name) => name.length)
   const failed: unknown[] = []
   const driver = testDriver(app, { onError: (error) => failed.push(error) })
-  const { mostBytes } = NO_RULES
-  onTestFinished(() => void Object.assign(NO_RULES, { mostBytes }))
-  Object.assign(NO_RULES, { mostBytes: 1000 })
+  const { maxBytes } = NO_LIMITS
+  onTestFinished(() => void Object.assign(NO_LIMITS, { maxBytes }))
+  Object.assign(NO_LIMITS, { maxBytes: 1000 })
   driver.topic('users').send({ key: 'small', value: 'ada' })
   driver.topic('users').send({ key: 'large', value: 'x'.repeat(800) })
   const results = ['small', id, 'small'].map((value) => {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import compress, { type FastifyCompressOptions } from '@fastify/compress'
 import type { Logger } from '@millrace/base'
 import type { ClusterView } from '@millrace/diagnostics'
-import { isOfBrowser, localDomains, strangerIn } from '@millrace/http-auth'
+import { isFromBrowser, localDomains, originProblem } from '@millrace/http-auth'
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { ConsoleCluster } from '../cluster.ts'
 import type { ProgramWatches } from '../connect/connect-watch.ts'
@@ -82,7 +82,7 @@ function protect(server: FastifyInstance, { hasLogin }: Sessions): void {
       .header('referrer-policy', 'same-origin')
       .header('cache-control', 'no-store')
     const isForm = method !== 'GET' && method !== 'HEAD'
-    const problem = isForm || isOfBrowser(headers) ? strangerIn(headers, names) : null
+    const problem = isForm || isFromBrowser(headers) ? originProblem(headers, names) : null
     if (problem !== null) throw new Refusal(403, problem)
   })
 }

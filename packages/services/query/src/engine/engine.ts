@@ -7,7 +7,7 @@ import type { Answer, RequestName, Requests } from './messages.ts'
 const PROGRAM = fileURLToPath(new URL('../query-engine.js', import.meta.url))
 
 export interface EngineOptions {
-  readonly mostMemoryBytes: number
+  readonly maxMemoryBytes: number
   /** Kills the process at once. Its reason becomes the error of the pending requests. */
   readonly signal: AbortSignal
 }
@@ -33,7 +33,7 @@ export class Engine implements AsyncDisposable {
   constructor(options: EngineOptions) {
     options.signal.throwIfAborted()
     this.options = options
-    this.child = fork(PROGRAM, [String(options.mostMemoryBytes)], {
+    this.child = fork(PROGRAM, [String(options.maxMemoryBytes)], {
       // The options and the environment of this process must not be exposed to users' statements.
       execArgv: ['--no-warnings'],
       env: process.env['TZ'] === undefined ? {} : { TZ: process.env['TZ'] },
@@ -73,12 +73,12 @@ export class Engine implements AsyncDisposable {
   }
 
   private reason(error: Error | null): Error {
-    const { signal, mostMemoryBytes } = this.options
+    const { signal, maxMemoryBytes } = this.options
     if (signal.aborted) return signal.reason as Error
     if (this.output.includes('OUT OF MEMORY'))
       return new QueryLimitError(
         'memory',
-        `The query needs more than ${Math.round(mostMemoryBytes / 1e6)} MB of memory.`,
+        `The query needs more than ${Math.round(maxMemoryBytes / 1e6)} MB of memory.`,
       )
     const why = error?.message ?? (this.output.trim() || 'it was killed')
     return new MillraceError('IO_FAILED', `The process that runs the query has exited: ${why}`)

@@ -27,13 +27,13 @@ export interface Requests {
   /** Creates the table of a topic. */
   create: { readonly ask: { readonly topic: string }; readonly answer: null }
   insert: { readonly ask: { readonly topic: string; readonly rows: readonly TopicRow[] }; readonly answer: null }
-  /** Starts a statement that was checked. Its result ends before a row that is larger than `mostRowBytes`. */
+  /** Starts a statement that was checked. Its result ends before a row that is larger than `maxRowBytes`. */
   run: {
-    readonly ask: { readonly sql: string; readonly mostRowBytes?: number; readonly names?: ShownNames }
+    readonly ask: { readonly sql: string; readonly maxRowBytes?: number; readonly names?: ShownNames }
     readonly answer: { readonly columns: readonly string[] }
   }
-  /** The next rows of the statement, at most `most`. None are left after an empty response. */
-  next: { readonly ask: { readonly most: number }; readonly answer: readonly (readonly SqlValue[])[] }
+  /** The next rows of the statement, at most `max`. None are left after an empty response. */
+  next: { readonly ask: { readonly max: number }; readonly answer: readonly (readonly SqlValue[])[] }
   /** What is known so far about the result of the statement. */
   notes: { readonly ask: object; readonly answer: readonly ResultNote[] }
   /** Removes the rows of a topic. */

@@ -27,8 +27,8 @@ const { DatabaseSync: Database } = process.getBuiltinModule('node:sqlite')
 
 /** The view with the statement of the user. No topic can have this name. */
 const RESULT = 'the result'
-const LARGEST_ANSWER = 4e6
-const LARGEST_ROW = 150e6
+const MAX_RESPONSE_BYTES = 4e6
+const MAX_ROW_BYTES = 150e6
 /** Several rows in one statement take half the time. */
 const ROWS_AT_ONCE = 20
 /** With more records, a join must not compare all pairs. */
@@ -36,8 +36,8 @@ const MAX_WITHOUT_INDEX = 1_000
 
 /** Handles the requests of the parent process. */
 export function serve(): void {
-  const [, , mostMemoryBytes] = process.argv
-  watch(Number(mostMemoryBytes))
+  const [, , maxMemoryBytes] = process.argv
+  watch(Number(maxMemoryBytes))
   beKilledFirst()
   const program = new Program()
   process.on('message', (ask: AnyAsk) => {
@@ -55,15 +55,15 @@ export function serve(): void {
 }
 
 /** Kills this process when it needs too much memory, or when its parent has exited, which this thread would not notice during a statement. */
-function watch(mostMemoryBytes: number): void {
+function watch(maxMemoryBytes: number): void {
   const code = `
-    const { workerData: { most, parent } } = require('node:worker_threads')
+    const { workerData: { max, parent } } = require('node:worker_threads')
     setInterval(() => {
-      const isFull = process.memoryUsage.rss() > most
+      const isFull = process.memoryUsage.rss() > max
       if (isFull) require('node:fs').writeSync(2, 'OUT OF MEMORY')
       if (isFull || process.ppid !== parent) process.kill(process.pid, 'SIGKILL')
     }, 10)`
-  new Worker(code, { eval: true, workerData: { most: mostMemoryBytes, parent: process.ppid } }).unref()
+  new Worker(code, { eval: true, workerData: { max: maxMemoryBytes, parent: process.ppid } }).unref()
 }
 
 /** A statement can exhaust a container's memory between two checks. The OOM killer should then choose this process, and not the node. */
@@ -83,7 +83,7 @@ class Program {
   private rows: Iterator<Record<string, SqlValue>> | null = null
   private statement: StatementSync | null = null
   private inserted = 0
-  private mostRowBytes = LARGEST_ROW
+  private maxRowBytes = MAX_ROW_BYTES
   private spellings: Spellings | null = null
   private notes: ResultNote[] = []
   /** The kinds of doubt that have a note. A harmless one must not hide another. */
@@ -113,11 +113,11 @@ class Program {
       this.insert(topic, rows)
       return null
     },
-    run: ({ sql, mostRowBytes = LARGEST_ROW, names = new Map() }) => {
-      this.mostRowBytes = mostRowBytes
+    run: ({ sql, maxRowBytes = MAX_ROW_BYTES, names = new Map() }) => {
+      this.maxRowBytes = maxRowBytes
       return { columns: this.run(sql, names) }
     },
-    next: ({ most }) => this.next(most),
+    next: ({ max }) => this.next(max),
     notes: () => [...this.notes, ...(this.spellings?.notes ?? [])],
     clear: ({ topic }) => {
       this.db.exec(`delete from ${quoted(topic)}`)
@@ -212,10 +212,10 @@ class Program {
     return this.columns
   }
 
-  private next(most: number): readonly (readonly SqlValue[])[] {
+  private next(max: number): readonly (readonly SqlValue[])[] {
     const found: (readonly SqlValue[])[] = []
     let size = 0
-    while (found.length < most && size < LARGEST_ANSWER) {
+    while (found.length < max && size < MAX_RESPONSE_BYTES) {
       const { value, done = false } = this.rows?.next() ?? { value: null, done: true }
       if (done) {
         this.rows = null
@@ -225,9 +225,9 @@ class Program {
       const values = this.columns.map((name) => shownValue(row[name] ?? null))
       const bytes = sizeOfRow(values)
       // The caller must have room for it, too.
-      if (bytes > LARGEST_ROW) throw new Error(`A row of the result has more than ${LARGEST_ROW / 1e6} MB.`)
-      if (bytes > this.mostRowBytes) {
-        const message = `The result ends before a row of more than ${this.mostRowBytes / 1e6} MB. Select less data in the statement.`
+      if (bytes > MAX_ROW_BYTES) throw new Error(`A row of the result has more than ${MAX_ROW_BYTES / 1e6} MB.`)
+      if (bytes > this.maxRowBytes) {
+        const message = `The result ends before a row of more than ${this.maxRowBytes / 1e6} MB. Select less data in the statement.`
         this.notes.push({ kind: 'row-limit', message })
         this.rows = null
         break

@@ -10,7 +10,7 @@ interface Wanted {
   readonly side: Side
   readonly count: number
   /** The result ends with the record that reaches this many bytes. Default: no limit. */
-  readonly mostBytes?: number | undefined
+  readonly maxBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
   /** Returns what is kept of a record until all were read: itself, or only its position and timestamp. Throws to stop. */
   readonly keep?: ((record: ConsumedRecord) => ConsumedRecord) | undefined
@@ -21,7 +21,7 @@ export interface MergedRecords {
   readonly records: readonly ConsumedRecord[]
   /** What is left of the ranges: the records before the newest ones, or after the oldest ones. */
   readonly rest: readonly OffsetRange[]
-  /** Whether `mostBytes` has left records out. */
+  /** Whether `maxBytes` has left records out. */
   readonly isFull: boolean
 }
 
@@ -34,41 +34,41 @@ const MAX_WASTED_BYTES = 4e6
 export async function mergedRecords(
   client: Client,
   ranges: readonly OffsetRange[],
-  { side, count, mostBytes = Number.POSITIVE_INFINITY, signal, keep = (record) => record }: Wanted,
+  { side, count, maxBytes = Number.POSITIVE_INFINITY, signal, keep = (record) => record }: Wanted,
 ): Promise<MergedRecords> {
   const size = Math.ceil(count / Math.max(1, ranges.filter(({ start, end }) => end > start).length))
   const partitions = ranges.map((range) => new PartitionRecords(range, side, size))
   let keptBytes = 0
   const kept = (record: ConsumedRecord): ConsumedRecord => {
-    if (mostBytes === Number.POSITIVE_INFINITY) return keep(record)
+    if (maxBytes === Number.POSITIVE_INFINITY) return keep(record)
     keptBytes += bytesOf(record)
-    return keep(keptBytes > KEPT_RESULTS * mostBytes ? withoutData(record) : copyOf(record))
+    return keep(keptBytes > KEPT_RESULTS * maxBytes ? withoutData(record) : copyOf(record))
   }
   let open = count === 0 ? [] : partitions.filter(({ isAtEnd }) => !isAtEnd)
   let taken: readonly Held[] = []
   while (open.length > 0) {
-    await readWindows(client, open, { room: { count, bytes: mostBytes / open.length }, signal, keep: kept })
+    await readWindows(client, open, { room: { count, bytes: maxBytes / open.length }, signal, keep: kept })
     const all = mergeOrder(
       partitions.map((one) => one.records),
       side,
     )
-    taken = withinBytes(all.slice(0, count), mostBytes)
+    taken = withinBytes(all.slice(0, count), maxBytes)
     const counts = Map.groupBy(taken, ({ record }) => record.partition)
     for (const one of partitions) one.taken = counts.get(one.range.partition)?.length ?? 0
     // Where all records are taken, the next ones could belong to the result, too.
     open = partitions.filter((one) => !one.isAtEnd && one.taken === one.records.length)
-    if (taken.reduce((sum, { bytes }) => sum + bytes, 0) >= mostBytes)
+    if (taken.reduce((sum, { bytes }) => sum + bytes, 0) >= maxBytes)
       open = open.filter((one) => one.records.at(-1) !== taken.at(-1))
   }
   const rest = partitions.map((one) => one.rest)
   const chosen = (side === 'newest' ? taken.toReversed() : taken).map(({ record }) => record)
-  const records = keptBytes > KEPT_RESULTS * mostBytes ? await readAgain(client, chosen, signal) : chosen
+  const records = keptBytes > KEPT_RESULTS * maxBytes ? await readAgain(client, chosen, signal) : chosen
   return { records, rest, isFull: taken.length < count && offsetsIn(rest) > 0 }
 }
 
-function withinBytes(records: readonly Held[], mostBytes: number): readonly Held[] {
+function withinBytes(records: readonly Held[], maxBytes: number): readonly Held[] {
   let sum = 0
-  const last = records.findIndex(({ bytes }) => (sum += bytes) >= mostBytes)
+  const last = records.findIndex(({ bytes }) => (sum += bytes) >= maxBytes)
   return last === -1 ? records : records.slice(0, last + 1)
 }
 
@@ -89,7 +89,7 @@ async function readWindows(
   while (reading.size > 0) {
     const windows = Array.from(reading, (one) => one.unread)
     let wastedBytes = 0
-    for await (const records of readRanges(client, windows, { signal, mostRecords: room.count + 1 })) {
+    for await (const records of readRanges(client, windows, { signal, maxRecords: room.count + 1 })) {
       const own = byNumber.get((records[0] as ConsumedRecord).partition) as PartitionRecords
       for (const record of records)
         if (!own.add(record, keep)) {

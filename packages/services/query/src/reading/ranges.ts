@@ -45,13 +45,13 @@ export async function rangesOf(
   })
   const [starts, ends] = [await offsetsOf(admin, whole, from), await offsetsOf(admin, whole, to)]
   return whole.flatMap((range, at) => {
-    const [least, most] = [starts[at] ?? null, ends[at] ?? null]
-    if (least === null || most === null) {
+    const [min, max] = [starts[at] ?? null, ends[at] ?? null]
+    if (min === null || max === null) {
       if (onlyLed) return []
       throw withoutLeader(range)
     }
-    const start = Math.max(range.start, least)
-    return { ...range, start, end: Math.max(start, Math.min(range.end, most)) }
+    const start = Math.max(range.start, min)
+    return { ...range, start, end: Math.max(start, Math.min(range.end, max)) }
   })
 }
 
@@ -95,14 +95,14 @@ export function offsetsIn(ranges: readonly OffsetRange[]): number {
 interface Reading {
   readonly signal?: AbortSignal | undefined
   /** How many records of a partition will be used, if that is less than its range may have. */
-  readonly mostRecords?: number
+  readonly maxRecords?: number
 }
 
 /** Reads the committed records of ranges, in batches of one partition each. What was deleted meanwhile is left out. Stops early when `signal` is aborted. */
 export async function* readRanges(
   client: Client,
   ranges: readonly OffsetRange[],
-  { signal, mostRecords = Number.POSITIVE_INFINITY }: Reading = {},
+  { signal, maxRecords = Number.POSITIVE_INFINITY }: Reading = {},
 ): AsyncGenerator<readonly ConsumedRecord[]> {
   const assign = ranges
     .filter(({ start, end }) => end > start)
@@ -116,7 +116,7 @@ export async function* readRanges(
     // For a few records, fetch few bytes, too.
     maxPartitionBytes: Math.min(
       MAX_PARTITION_BYTES,
-      Math.max(...assign.map(({ from, to }) => bytesFor(Math.min(mostRecords, to - from.offset)))),
+      Math.max(...assign.map(({ from, to }) => bytesFor(Math.min(maxRecords, to - from.offset)))),
     ),
     ...(signal !== undefined && { signal }),
   })

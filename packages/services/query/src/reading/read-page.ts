@@ -24,7 +24,7 @@ export interface PageRequest {
   readonly partitions?: readonly number[] | undefined
   readonly count: number
   /** The page ends with the record that reaches this many bytes. Default 8 MB, or less in a process with little memory. */
-  readonly mostBytes?: number | undefined
+  readonly maxBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -111,12 +111,12 @@ interface Parts {
 /** For a page around a time, `starts` are the offsets of that time. */
 async function readAt(
   client: Client,
-  { at, count, mostBytes = BUDGETS.pageBytes, signal }: PageRequest,
+  { at, count, maxBytes = BUDGETS.pageBytes, signal }: PageRequest,
   { all, starts }: { readonly all: readonly OffsetRange[]; readonly starts: Offsets },
 ): Promise<Parts> {
-  const share = typeof at === 'object' && 'timeMs' in at ? mostBytes / 2 : mostBytes
-  const read = (ranges: readonly OffsetRange[], side: Side, most: number): Promise<MergedRecords> =>
-    mergedRecords(client, ranges, { side, count: most, mostBytes: share, signal })
+  const share = typeof at === 'object' && 'timeMs' in at ? maxBytes / 2 : maxBytes
+  const read = (ranges: readonly OffsetRange[], side: Side, max: number): Promise<MergedRecords> =>
+    mergedRecords(client, ranges, { side, count: max, maxBytes: share, signal })
   if (at === 'newest' || (typeof at === 'object' && 'before' in at)) {
     const [before, newer] = splitAt(all, at === 'newest' ? {} : at.before, 'end')
     const { records, rest, isFull } = await read(before, 'newest', count)

@@ -34,14 +34,14 @@ type Batch = readonly ConsumedRecord[]
 
 /** The records of batches in pieces that are decoded together: neither many records nor many bytes. */
 export async function* piecesOf(batches: AsyncIterable<Batch> | Iterable<Batch>): AsyncGenerator<Batch> {
-  const mostBytes = BUDGETS.readAheadBytes / PIECES_IN_BUDGET
+  const maxBytes = BUDGETS.readAheadBytes / PIECES_IN_BUDGET
   let piece: ConsumedRecord[] = []
   let bytes = 0
   for await (const records of batches)
     for (const record of records) {
       piece.push(record)
       bytes += bytesOf(record)
-      if (piece.length < PIECE_RECORDS && bytes < mostBytes) continue
+      if (piece.length < PIECE_RECORDS && bytes < maxBytes) continue
       yield piece
       piece = []
       bytes = 0

@@ -136,10 +136,10 @@ export class ConditionParser {
       }
     }
     if (this.takes('between') !== null) {
-      const least = compared(left, '>=', this.operand())
+      const min = compared(left, '>=', this.operand())
       this.needs('and')
-      const most = compared(left, '<=', this.operand())
-      return allOf([least, most])
+      const max = compared(left, '<=', this.operand())
+      return allOf([min, max])
     }
     if (this.takes('in') === null) throw this.wrong('a comparison such as =')
     this.needs('(')

@@ -17,7 +17,7 @@ export interface SearchOptions {
   readonly to?: StartPosition | undefined
   readonly partitions?: readonly number[] | undefined
   /** A run stops after this many matches, or after 10 MB of them. */
-  readonly mostFound: number
+  readonly maxFound: number
   /** Where another search of the same topic has stopped. */
   readonly position?: SearchPosition | undefined
 }
@@ -109,18 +109,18 @@ export class TopicSearch {
   }
 
   /**
-   * Searches until `mostFound` more records or 10 MB were found, all was read, or `signal` is aborted. After `extend` it also stops where the earlier search
+   * Searches until `maxFound` more records or 10 MB were found, all was read, or `signal` is aborted. After `extend` it also stops where the earlier search
    * began. The next run resumes there.
    */
   async run(signal: AbortSignal): Promise<void> {
     if (this.stretches.length === 0) await this.extend()
     else await this.partitionsOfSameTopic()
     const stretch = this.stretches[0] as Stretch
-    const most = stretch.found.length + this.options.mostFound
+    const max = stretch.found.length + this.options.maxFound
     let size = FIRST_SLICE
     let isFull = false
-    while (!signal.aborted && !isFull && stretch.found.length < most && offsetsIn(stretch.left) > 0) {
-      isFull = await this.searchSlice(stretch, { size, room: most - stretch.found.length, signal })
+    while (!signal.aborted && !isFull && stretch.found.length < max && offsetsIn(stretch.left) > 0) {
+      isFull = await this.searchSlice(stretch, { size, room: max - stretch.found.length, signal })
       size = Math.min(2 * size, LARGEST_SLICE)
     }
     const at = this.stretches.indexOf(stretch)

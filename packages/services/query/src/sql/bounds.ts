@@ -14,18 +14,18 @@ export interface QueryBounds {
    * The maximum number of records per topic: the first ones after `from`, else the last ones. Default: 10,000 if neither these bounds nor the statement say where to
    * begin, otherwise all.
    */
-  readonly mostRecords?: number | undefined
+  readonly maxRecords?: number | undefined
   /** The query fails if it would read more of a topic. Default 1 GB. */
-  readonly mostBytes?: number | undefined
+  readonly maxBytes?: number | undefined
   /** The query fails if it takes longer. Default one minute. */
-  readonly mostMs?: number | undefined
+  readonly maxMs?: number | undefined
   /** The query fails if the copy of the records and the statement need more. Default 2 GB. */
-  readonly mostMemoryBytes?: number | undefined
+  readonly maxMemoryBytes?: number | undefined
 }
 
 export const DEFAULTS = {
-  mostRecords: 10_000,
-  mostBytes: 1e9,
-  mostMs: 60_000,
-  mostMemoryBytes: 2e9,
+  maxRecords: 10_000,
+  maxBytes: 1e9,
+  maxMs: 60_000,
+  maxMemoryBytes: 2e9,
 }

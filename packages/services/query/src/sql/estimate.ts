@@ -27,13 +27,13 @@ export async function estimateQuery(
   sql: string,
   options: EstimateOptions = {},
 ): Promise<readonly TopicEstimate[]> {
-  const timeout = AbortSignal.timeout(DEFAULTS.mostMs)
+  const timeout = AbortSignal.timeout(DEFAULTS.maxMs)
   const signal = options.signal === undefined ? timeout : AbortSignal.any([timeout, options.signal])
-  await using engine = new Engine({ mostMemoryBytes: options.mostMemoryBytes ?? DEFAULTS.mostMemoryBytes, signal })
+  await using engine = new Engine({ maxMemoryBytes: options.maxMemoryBytes ?? DEFAULTS.maxMemoryBytes, signal })
   const { topics } = await planQuery(client, engine, sql, options)
   const bytesOf = options.bytesOf ?? (topics.length === 0 ? () => null : await storedBytes(client, topics))
-  return topics.map(({ topic, ranges, mostRecords, ofRecords, ofPartitions }) => {
-    const records = Math.min(mostRecords, offsetsIn(ranges))
+  return topics.map(({ topic, ranges, maxRecords, ofRecords, ofPartitions }) => {
+    const records = Math.min(maxRecords, offsetsIn(ranges))
     const stored = bytesOf(topic)
     // Like `ofRecords` it is only about the partitions that are read.
     const ofBytes = stored === null ? null : Math.round((stored * ranges.length) / ofPartitions)

@@ -31,7 +31,7 @@ export interface FollowOptions {
 export async function followQuery(client: Client, sql: string, options: FollowOptions): Promise<void> {
   const { signal, decode, onRows } = options
   try {
-    await using engine = new Engine({ mostMemoryBytes: DEFAULTS.mostMemoryBytes, signal })
+    await using engine = new Engine({ maxMemoryBytes: DEFAULTS.maxMemoryBytes, signal })
     const plan = await planQuery(client, engine, sql, { partitions: options.partitions })
     const topic = await topicToFollow(engine, plan)
     const names = new Map<string, Set<string>>()
@@ -83,7 +83,7 @@ async function topicToFollow(engine: Engine, { sql, topics }: QueryPlan): Promis
   if (first === undefined || second !== undefined) throw notPlain('It must read one topic.')
   // Functions such as count have a result also where there is no record.
   await engine.ask('run', { sql })
-  if ((await engine.ask('next', { most: 1 })).length > 0) throw notPlain('It aggregates over all records.')
+  if ((await engine.ask('next', { max: 1 })).length > 0) throw notPlain('It aggregates over all records.')
   return first.topic
 }
 

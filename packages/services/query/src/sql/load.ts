@@ -16,7 +16,7 @@ export interface TopicSeen {
   readonly records: number
   /** How many offsets the partitions have that are read, which is about the number of their records. */
   readonly ofRecords: number
-  /** Whether older or later records within the bounds were left out, because there are more than `mostRecords`. */
+  /** Whether older or later records within the bounds were left out, because there are more than `maxRecords`. */
   readonly isCut: boolean
   /** Keys, values and headers. */
   readonly bytes: number
@@ -32,13 +32,13 @@ interface Loading {
   readonly client: Client
   readonly engine: Engine
   readonly writer: RowWriter
-  readonly mostBytes: number
+  readonly maxBytes: number
   readonly signal: AbortSignal
   readonly onProgress: (seen: TopicSeen) => void
 }
 
 /** This much stays in memory while the newest or oldest records of a topic are selected. Beyond it only positions are kept, and the records are fetched again. */
-function mostKeptBytes(): number {
+function maxKeptBytes(): number {
   return Math.min(20e6, BUDGETS.readAheadBytes)
 }
 
@@ -49,7 +49,7 @@ export async function loadTopic(
 ): Promise<{ readonly seen: TopicSeen; readonly notes: readonly ResultNote[] }> {
   const counter = new SeenRecords(plan, loading)
   let { ranges } = plan
-  if (offsetsIn(ranges) <= plan.mostRecords) await loadRanges(ranges, counter, loading)
+  if (offsetsIn(ranges) <= plan.maxRecords) await loadRanges(ranges, counter, loading)
   else ranges = await loadSome(plan, counter, loading)
   const { seen } = counter
   return { seen, notes: await missedNotes(loading.client, plan, { ranges, records: seen.records }) }
@@ -59,14 +59,14 @@ export async function loadTopic(
 async function loadSome(plan: TopicPlan, counter: SeenRecords, loading: Loading): Promise<readonly OffsetRange[]> {
   const { client, signal } = loading
   const side = plan.isFromStart ? 'oldest' : 'newest'
-  const count = plan.mostRecords
+  const count = plan.maxRecords
   const { records, rest } = await mergedRecords(client, plan.ranges, { side, count, signal, keep: counter.keep })
   counter.isCut = offsetsIn(rest) > 0
   const chosen = plan.ranges.map((range, at) => {
     const left = rest[at] as OffsetRange
     return side === 'newest' ? { ...range, start: left.end } : { ...range, end: left.start }
   })
-  if (counter.keptBytes > mostKeptBytes()) await loadRanges(chosen, counter, loading)
+  if (counter.keptBytes > maxKeptBytes()) await loadRanges(chosen, counter, loading)
   else for await (const piece of piecesOf([records])) await counter.insert(piece)
   return chosen
 }
@@ -118,7 +118,7 @@ class SeenRecords {
   readonly keep = (record: ConsumedRecord): ConsumedRecord => {
     this.keptBytes += bytesOf(record)
     this.refuseAbove(this.keptBytes)
-    return this.keptBytes <= mostKeptBytes() ? record : withoutData(record)
+    return this.keptBytes <= maxKeptBytes() ? record : withoutData(record)
   }
 
   checkBytes(records: readonly ConsumedRecord[]): void {
@@ -127,9 +127,9 @@ class SeenRecords {
   }
 
   private refuseAbove(bytes: number): void {
-    if (bytes <= this.loading.mostBytes) return
-    const most = Math.round(this.loading.mostBytes / 1e6)
-    throw new QueryLimitError('bytes', `The query reads more than ${most} MB of topic ${this.plan.topic}.`)
+    if (bytes <= this.loading.maxBytes) return
+    const max = Math.round(this.loading.maxBytes / 1e6)
+    throw new QueryLimitError('bytes', `The query reads more than ${max} MB of topic ${this.plan.topic}.`)
   }
 
   async insert(records: readonly ConsumedRecord[]): Promise<void> {

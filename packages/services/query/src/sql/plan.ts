@@ -18,7 +18,7 @@ export interface TopicPlan {
   readonly ofRecords: number
   /** How many partitions the topic has, also those that are not read. */
   readonly ofPartitions: number
-  readonly mostRecords: number
+  readonly maxRecords: number
   readonly isFromStart: boolean
 }
 
@@ -96,7 +96,7 @@ function asTable(topic: string): string {
 async function timeOf(engine: Engine, expression: string | null): Promise<number> {
   if (expression === null) return 0
   await engine.ask('run', { sql: `select ${expression}` })
-  const [[time] = []] = await engine.ask('next', { most: 1 })
+  const [[time] = []] = await engine.ask('next', { max: 1 })
   return timeIn(String(time)) || 0
 }
 
@@ -107,7 +107,7 @@ interface Limits {
 }
 
 async function planTopic(client: Client, topic: string, { bounds, shortcuts, fromMs }: Limits): Promise<TopicPlan> {
-  const { to, sinceMs, mostRecords } = bounds
+  const { to, sinceMs, maxRecords } = bounds
   const from = sinceMs === undefined ? bounds.from : { timestamp: Math.max(0, Date.now() - sinceMs) }
   const { topicId, partitions: described } = await client.admin.describeTopic(topic)
   const known = described.map(({ partition }) => partition)
@@ -128,7 +128,7 @@ async function planTopic(client: Client, topic: string, { bounds, shortcuts, fro
     written: await client.admin.partitionOffsets(ranges, 'latest'),
     ofRecords: offsetsIn(all),
     ofPartitions: known.length,
-    mostRecords: mostRecords ?? (isBounded ? Number.POSITIVE_INFINITY : DEFAULTS.mostRecords),
+    maxRecords: maxRecords ?? (isBounded ? Number.POSITIVE_INFINITY : DEFAULTS.maxRecords),
     isFromStart: bounds.from !== undefined,
   }
 }

@@ -15,7 +15,7 @@ export interface QueryOptions extends QueryBounds {
   /** Called while a topic is read. */
   readonly onProgress?: ((seen: TopicSeen) => void) | undefined
   /** The result ends before a row that has more, and a note reports that. Default: a row of more than 150 MB is an error. */
-  readonly mostRowBytes?: number | undefined
+  readonly maxRowBytes?: number | undefined
 }
 
 export type QueryRow = readonly SqlValue[]
@@ -40,24 +40,24 @@ export async function withQuery<T>(
   options: QueryOptions,
   use: (query: OpenQuery) => Promise<T>,
 ): Promise<T> {
-  const mostMs = options.mostMs ?? DEFAULTS.mostMs
+  const maxMs = options.maxMs ?? DEFAULTS.maxMs
   const timeout = new AbortController()
-  const timer = setTimeout(() => timeout.abort(tooLong(mostMs)), Math.min(mostMs, MAX_TIMER_MS))
+  const timer = setTimeout(() => timeout.abort(tooLong(maxMs)), Math.min(maxMs, MAX_TIMER_MS))
   const signal = AbortSignal.any([timeout.signal, ...(options.signal === undefined ? [] : [options.signal])])
   try {
-    await using engine = new Engine({ mostMemoryBytes: options.mostMemoryBytes ?? DEFAULTS.mostMemoryBytes, signal })
+    await using engine = new Engine({ maxMemoryBytes: options.maxMemoryBytes ?? DEFAULTS.maxMemoryBytes, signal })
     const plan = await planQuery(client, engine, sql, options)
-    const { mostBytes = DEFAULTS.mostBytes, mostRowBytes = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
+    const { maxBytes = DEFAULTS.maxBytes, maxRowBytes = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
     const seen: TopicSeen[] = []
     const ofRecords: ResultNote[] = []
     const names = new Map<string, Set<string>>()
     for (const topic of plan.topics) {
       const writer = new RowWriter(options.decode, plan, names)
-      const own = await loadTopic(topic, { client, engine, writer, mostBytes, signal, onProgress })
+      const own = await loadTopic(topic, { client, engine, writer, maxBytes, signal, onProgress })
       seen.push(own.seen)
       ofRecords.push(...(own.seen.isCut ? [cutNote(topic)] : []), ...own.notes, ...writer.gaps.notes)
     }
-    const { columns } = await engine.ask('run', { sql, mostRowBytes, names })
+    const { columns } = await engine.ask('run', { sql, maxRowBytes, names })
     const notes = async (): Promise<readonly ResultNote[]> => [...ofRecords, ...(await engine.ask('notes', {}))]
     return await use({ columns, seen, rows: rowsOf(engine), notes })
   } catch (error) {
@@ -68,22 +68,22 @@ export async function withQuery<T>(
   }
 }
 
-function cutNote({ topic, mostRecords, isFromStart }: TopicPlan): ResultNote {
-  const message = `Only the ${isFromStart ? 'first' : 'last'} ${mostRecords} of the records of ${topic} were read.`
-  return { kind: 'record-limit', message, topic, count: mostRecords }
+function cutNote({ topic, maxRecords, isFromStart }: TopicPlan): ResultNote {
+  const message = `Only the ${isFromStart ? 'first' : 'last'} ${maxRecords} of the records of ${topic} were read.`
+  return { kind: 'record-limit', message, topic, count: maxRecords }
 }
 
 /** In Node, a longer timer would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-function tooLong(mostMs: number): QueryLimitError {
-  return new QueryLimitError('time', `The query took longer than ${mostMs / 1_000} s.`)
+function tooLong(maxMs: number): QueryLimitError {
+  return new QueryLimitError('time', `The query took longer than ${maxMs / 1_000} s.`)
 }
 
 /** What is left of the result of the statement that runs. */
 export async function* rowsOf(engine: Engine): AsyncGenerator<readonly QueryRow[]> {
   for (;;) {
-    const rows = await engine.ask('next', { most: ROWS_PER_BATCH })
+    const rows = await engine.ask('next', { max: ROWS_PER_BATCH })
     if (rows.length === 0) return
     yield rows
   }
@@ -101,19 +101,19 @@ export interface QueryResult {
 
 export interface ResultLimits {
   /** Default 1,000. */
-  readonly mostRows?: number | undefined
+  readonly maxRows?: number | undefined
   /** No more rows are returned after this many bytes, and none that is larger. Default 20 MB. */
-  readonly mostResultBytes?: number | undefined
+  readonly maxResultBytes?: number | undefined
 }
 
 /** Reads the topics of a statement and returns its first rows. Rejects with `MillraceError`, whose `fix` says what to do. */
 export function runQuery(
   client: Client,
   sql: string,
-  { mostRows = 1_000, mostResultBytes = 20e6, ...options }: QueryOptions & ResultLimits,
+  { maxRows = 1_000, maxResultBytes = 20e6, ...options }: QueryOptions & ResultLimits,
 ): Promise<QueryResult> {
-  return withQuery(client, sql, { mostRowBytes: mostResultBytes, ...options }, async ({ columns, seen, ...query }) => {
-    const { rows, hasMore } = await firstRows(query.rows, { mostRows, mostResultBytes })
+  return withQuery(client, sql, { maxRowBytes: maxResultBytes, ...options }, async ({ columns, seen, ...query }) => {
+    const { rows, hasMore } = await firstRows(query.rows, { maxRows, maxResultBytes })
     const message = `The result has more rows than these ${rows.length}.`
     const notes = [...(await query.notes()), ...(hasMore ? [{ kind: 'row-limit', message } as const] : [])]
     return { columns, rows, isCut: notes.some(({ kind }) => kind === 'row-limit'), seen, notes }
@@ -122,13 +122,13 @@ export function runQuery(
 
 async function firstRows(
   all: OpenQuery['rows'],
-  { mostRows, mostResultBytes }: { readonly mostRows: number; readonly mostResultBytes: number },
+  { maxRows, maxResultBytes }: { readonly maxRows: number; readonly maxResultBytes: number },
 ): Promise<{ readonly rows: readonly QueryRow[]; readonly hasMore: boolean }> {
   const rows: QueryRow[] = []
   let bytes = 0
   for await (const batch of all)
     for (const row of batch) {
-      if (rows.length === mostRows || bytes > mostResultBytes) return { rows, hasMore: true }
+      if (rows.length === maxRows || bytes > maxResultBytes) return { rows, hasMore: true }
       rows.push(row)
       bytes += sizeOfRow(row)
     }

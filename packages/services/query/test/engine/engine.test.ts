@@ -11,7 +11,7 @@ it('a process that could not be started says why, and gets no signal', async () 
   ) {
     setImmediate(() => this.emit('error', new Error('spawn node EMFILE')))
   })
-  const engine = new Engine({ mostMemoryBytes: 1e9, signal: new AbortController().signal })
+  const engine = new Engine({ maxMemoryBytes: 1e9, signal: new AbortController().signal })
   const error = await engine.ask('notes', {}).catch((one: unknown) => one)
   await engine[Symbol.asyncDispose]()
   expect(error).toMatchObject({ code: 'IO_FAILED', message: expect.stringContaining('EMFILE') as string })

@@ -51,7 +51,7 @@ it('pages end at their records or bytes, and have each record once in the order 
     const wanted = {
       side: random.below(2) === 0 ? 'oldest' : 'newest',
       count: 1 + random.below(30),
-      mostBytes: 1 + random.below(2e6),
+      maxBytes: 1 + random.below(2e6),
     } as const
     const left = wanted.side === 'oldest' ? all : all.toReversed()
     let ranges: readonly OffsetRange[] = ends.map((end, partition) => ({
@@ -64,7 +64,7 @@ it('pages end at their records or bytes, and have each record once in the order 
       records.map(({ timestamp, value }) => [timestamp, value?.length])
     for (let at = 0; at < left.length;) {
       const page: ConsumedRecord[] = []
-      for (let bytes = 0; at < left.length && page.length < wanted.count && bytes < wanted.mostBytes; at++) {
+      for (let bytes = 0; at < left.length && page.length < wanted.count && bytes < wanted.maxBytes; at++) {
         page.push(left[at] as ConsumedRecord)
         bytes += left[at]?.value?.length ?? 0
       }

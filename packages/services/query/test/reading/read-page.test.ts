@@ -125,7 +125,7 @@ describe('a page of records', () => {
       topic: 'half',
       filter: compileFilter('a'),
       decode: new RecordDecoder(),
-      mostFound: 9,
+      maxFound: 9,
     })
     await search.run(new AbortController().signal)
     expect(search.state).toMatchObject({ totalRecords: 1, notes: [{ kind: 'without-leader', count: 1 }] })

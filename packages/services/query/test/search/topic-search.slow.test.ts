@@ -15,10 +15,10 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-function search(filter: string, mostFound: number, options: Partial<SearchOptions> = {}): TopicSearch {
+function search(filter: string, maxFound: number, options: Partial<SearchOptions> = {}): TopicSearch {
   const { client } = cluster
   const decode = new RecordDecoder()
-  return new TopicSearch({ client, topic: 'orders', filter: compileFilter(filter), decode, mostFound, ...options })
+  return new TopicSearch({ client, topic: 'orders', filter: compileFilter(filter), decode, maxFound, ...options })
 }
 
 function idsOf({ state }: TopicSearch): readonly number[] {

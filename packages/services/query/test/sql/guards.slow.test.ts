@@ -19,7 +19,7 @@ describe('a statement that a stranger has written', () => {
   it('is ended when it computes for too long, and the process of the caller goes on meanwhile', async () => {
     let turns = 0
     const timer = setInterval(() => turns++, 10)
-    await expect(query(`${ENDLESS} select count(*) from c`, { mostMs: 2_000 })).rejects.toMatchObject({
+    await expect(query(`${ENDLESS} select count(*) from c`, { maxMs: 2_000 })).rejects.toMatchObject({
       message: 'The query took longer than 2 s.',
       limit: 'time',
     })
@@ -29,7 +29,7 @@ describe('a statement that a stranger has written', () => {
 
   it('is ended when it needs too much memory', async () => {
     const sql = `${ENDLESS} select max(length(b)) from (select randomblob(10000) as b from c order by 1 limit 1e9)`
-    await expect(query(sql, { mostMemoryBytes: 300e6 })).rejects.toMatchObject({ limit: 'memory' })
+    await expect(query(sql, { maxMemoryBytes: 300e6 })).rejects.toMatchObject({ limit: 'memory' })
   })
 
   it('returns no more than its caller has room for', async () => {

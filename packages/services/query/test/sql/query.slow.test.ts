@@ -148,8 +148,8 @@ describe('a query', () => {
   it('says which limits it has reached', async () => {
     const { notes } = await runQuery(cluster.client, 'select key from orders', {
       decode: new RecordDecoder(),
-      mostRecords: 7,
-      mostRows: 5,
+      maxRecords: 7,
+      maxRows: 5,
     })
     expect(notes.map(({ message }) => message)).toEqual([
       'Only the last 7 of the records of orders were read.',

@@ -67,11 +67,11 @@ describe('what a query reads', () => {
         timestamp: 1e12 + id,
       })
     const sql = "select count(*), min(value->>'id'), max(value->>'id') from large"
-    const last = await query(sql, { mostRecords: 24 })
+    const last = await query(sql, { maxRecords: 24 })
     expect(last.rows).toEqual([[24, 2, 25]])
     expect(last.seen).toMatchObject([{ records: 24, isCut: true }])
-    expect((await query(sql, { mostRecords: 24, from: 'earliest' })).rows).toEqual([[24, 0, 23]])
-    await expect(query(sql, { mostRecords: 24, mostBytes: 10e6 })).rejects.toThrow('more than 10 MB of topic large')
+    expect((await query(sql, { maxRecords: 24, from: 'earliest' })).rows).toEqual([[24, 0, 23]])
+    await expect(query(sql, { maxRecords: 24, maxBytes: 10e6 })).rejects.toThrow('more than 10 MB of topic large')
   })
 
   it('is decoded in pieces of few bytes, and a row larger than the result is left out', async () => {
@@ -86,7 +86,7 @@ describe('what a query reads', () => {
       }
     }
     const sql = "select 'small' union all select group_concat(value) from scans"
-    const result = await runQuery(cluster.client, sql, { decode: new Measuring(), mostResultBytes: 5e6 })
+    const result = await runQuery(cluster.client, sql, { decode: new Measuring(), maxResultBytes: 5e6 })
     expect(pieces).toEqual([9, 9, 6])
     expect(result).toMatchObject({ rows: [['small']], isCut: true, notes: [{ kind: 'row-limit' }] })
   })

@@ -19,7 +19,7 @@ export interface RegistryUser {
   readonly name: string
   /**
    * Whether the cluster's ACLs allow it. The resource is the cluster, or a topic with the name of a subject without its context, such as `orders-value`.
-   * Decide by {@link rulesForSubjects}, because the ACLs of the topic `orders` apply to this one, too.
+   * Decide by {@link aclsForSubjects}, because the ACLs of the topic `orders` apply to this one, too.
    */
   may(operation: Operation, type: ResourceType, name: string): boolean
 }
@@ -39,7 +39,7 @@ function topicOf(name: string): string {
  * The ACLs that apply to subjects: those of the subject's topic together with those of a topic that has the subject's own name. So an ACL for
  * `orders-value` can let a client register schemas that may not write to `orders`, and what is denied for `orders` is denied for its subjects.
  */
-export function rulesForSubjects(acls: Acls): Acls {
+export function aclsForSubjects(acls: Acls): Acls {
   return {
     get size() {
       return acls.size
@@ -58,7 +58,7 @@ export function rulesForSubjects(acls: Acls): Acls {
   }
 }
 
-const DECORATOR = 'rights'
+const DECORATOR = 'permissions'
 /** No authentication and no ACLs. */
 const ANYBODY: RegistryUser = { name: 'ANONYMOUS', may: () => true }
 
@@ -67,12 +67,12 @@ export function addAccess(server: FastifyInstance, state: RegistryState, access:
   server.decorateRequest(DECORATOR)
   server.addHook('onRequest', async (request) => {
     const user = access === null || isProbe(request) ? ANYBODY : await access.enter(sourceOf(request))
-    request.setDecorator(DECORATOR, new Rights(user, state))
+    request.setDecorator(DECORATOR, new Permissions(user, state))
   })
 }
 
-export function rightsOf(request: FastifyRequest): Rights {
-  return request.getDecorator<Rights>(DECORATOR)
+export function permissionsOf(request: FastifyRequest): Permissions {
+  return request.getDecorator<Permissions>(DECORATOR)
 }
 
 function isProbe({ routeOptions }: FastifyRequest): boolean {
@@ -86,10 +86,10 @@ function sourceOf({ headers, raw: { socket } }: FastifyRequest): RequestSource {
 }
 
 type Place = Pick<Version, 'subject' | 'version'>
-type Right = 'DESCRIBE' | 'WRITE' | 'DELETE' | 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS'
+type Permission = 'DESCRIBE' | 'WRITE' | 'DELETE' | 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS'
 
 /** The permissions of a request's user. Check them where the request is decided, because the relevant aliases and references can change until then. */
-export class Rights {
+export class Permissions {
   private readonly user: RegistryUser
   private readonly state: RegistryState
 
@@ -99,14 +99,14 @@ export class Rights {
   }
 
   /** Throws if the user is not authorized for this operation on the subject. */
-  check(right: Right, subject: string): void {
-    if (!this.has(right, subject)) throw this.refusal(right, subject)
+  check(permission: Permission, subject: string): void {
+    if (!this.has(permission, subject)) throw this.refusal(permission, subject)
   }
 
   /** The subject that a request resolves to. If the request names an alias, the permission on this subject applies. */
-  checked(right: Right, asked: string): string {
+  checked(permission: Permission, asked: string): string {
     const subject = withoutAlias(this.state, asked)
-    this.check(right, subject)
+    this.check(permission, subject)
     return subject
   }
 
@@ -120,9 +120,9 @@ export class Rights {
       )
   }
 
-  checkSettings(right: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS', subject: string): void {
-    if (parseSubject(subject).name !== '') this.check(right, subject)
-    else if (right === 'ALTER_CONFIGS') this.checkCluster()
+  checkSettings(permission: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS', subject: string): void {
+    if (parseSubject(subject).name !== '') this.check(permission, subject)
+    else if (permission === 'ALTER_CONFIGS') this.checkCluster()
   }
 
   /** Whether the subject may appear in a listing. */
@@ -173,13 +173,13 @@ export class Rights {
     throw new RegistryRefusal(40301, 403, message)
   }
 
-  private has(right: Right, subject: string): boolean {
-    return this.user.may(Operation[right], ResourceType.TOPIC, parseSubject(subject).name)
+  private has(permission: Permission, subject: string): boolean {
+    return this.user.may(Operation[permission], ResourceType.TOPIC, parseSubject(subject).name)
   }
 
-  private refusal(right: Right, subject: string): RegistryRefusal {
+  private refusal(permission: Permission, subject: string): RegistryRefusal {
     const topic = topicOf(parseSubject(subject).name)
-    const message = `${this.user.name} needs the ${right} permission on the topic '${topic}' for this request to subject '${subject}'.`
+    const message = `${this.user.name} needs the ${permission} permission on the topic '${topic}' for this request to subject '${subject}'.`
     return new RegistryRefusal(40301, 403, message)
   }
 }

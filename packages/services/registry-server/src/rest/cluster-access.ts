@@ -1,9 +1,9 @@
 import { ErrorCode, type Logger, MillraceError } from '@millrace/base'
 import { type Acl as ListedAcl, type Client, type ClientOptions, KafkaError, type SaslOptions } from '@millrace/client'
 import { type Acl, AclTable, type Authorizer, Operation, ResourceType, StandardAuthorizer } from '@millrace/security'
-import { ClusterLogins } from '@millrace/http-auth'
+import { ClusterAuthenticator } from '@millrace/http-auth'
 import { RegistryRefusal } from '../subjects/refusal.ts'
-import { type RegistryAccess, type RegistryUser, rulesForSubjects } from './access.ts'
+import { type RegistryAccess, type RegistryUser, aclsForSubjects } from './access.ts'
 
 /** How long a change of the ACLs may take to apply. */
 const VALID_MS = 10_000
@@ -17,7 +17,7 @@ export interface AuthorizerSettings {
 interface ClusterAccessParts {
   readonly client: Client
   readonly log: Logger
-  readonly logins: ClusterLogins
+  readonly authenticator: ClusterAuthenticator
   readonly settings: AuthorizerSettings
 }
 
@@ -35,20 +35,20 @@ export class ClusterAccess implements RegistryAccess {
 
   /** Rejects if the registry may not read the ACLs. */
   static async open(
-    parts: Omit<ClusterAccessParts, 'logins'>,
+    parts: Omit<ClusterAccessParts, 'authenticator'>,
     connection: ClientOptions & { readonly sasl: SaslOptions },
   ): Promise<ClusterAccess> {
-    const logins = new ClusterLogins({
+    const authenticator = new ClusterAuthenticator({
       connection: { ...connection, clientId: 'schema-registry-logins' },
       claim: 'sub',
     })
-    const access = new ClusterAccess({ ...parts, logins })
+    const access = new ClusterAccess({ ...parts, authenticator })
     await access.read()
     return access
   }
 
   async enter({ headers, host }: Parameters<RegistryAccess['enter']>[0]): Promise<RegistryUser> {
-    const login = await this.parts.logins.check(headers.authorization)
+    const login = await this.parts.authenticator.check(headers.authorization)
     if ('problem' in login) throw refusalFor(login.problem)
     await this.refresh()
     const { authorizer } = this
@@ -59,7 +59,7 @@ export class ClusterAccess implements RegistryAccess {
     }
   }
 
-  /** While the cluster does not answer, the ACLs stay as they were. */
+  /** While the cluster does not respond, the ACLs stay as they were. */
   private async refresh(): Promise<void> {
     if (performance.now() < this.readUntilMs) return
     this.reading ??= this.read()
@@ -80,8 +80,12 @@ export class ClusterAccess implements RegistryAccess {
 
 function refusalFor(problem: 'needs login' | 'busy'): RegistryRefusal {
   return problem === 'busy'
-    ? new RegistryRefusal(429, 429, 'Too many users log in at the same time. Try again in a second.')
-    : new RegistryRefusal(401, 401, 'Log in as a user of the cluster: HTTP Basic with its password, or a bearer token.')
+    ? new RegistryRefusal(429, 429, 'Too many authentications are in progress. Retry in a second.')
+    : new RegistryRefusal(
+        401,
+        401,
+        'Authenticate as a user of the cluster: HTTP Basic with its password, or a bearer token.',
+      )
 }
 
 function withoutAuthorizer(error: unknown): null {
@@ -100,7 +104,7 @@ function authorizerWith(listed: readonly ListedAcl[], settings: AuthorizerSettin
     const acl = aclOf(one)
     if (acl !== null) acls.add(acl)
   }
-  return new StandardAuthorizer(rulesForSubjects(acls), settings)
+  return new StandardAuthorizer(aclsForSubjects(acls), settings)
 }
 
 /** Null for what only newer brokers know. */

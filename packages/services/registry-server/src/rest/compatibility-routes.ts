@@ -6,7 +6,7 @@ import { refusals } from '../subjects/refusal.ts'
 import { problemsOfNext } from '../subjects/registration.ts'
 import { configFor } from '../subjects/settings.ts'
 import type { Work } from '../subjects/work.ts'
-import { rightsOf } from './access.ts'
+import { permissionsOf } from './access.ts'
 import { Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 import { draftOf } from './subject-routes.ts'
@@ -17,7 +17,7 @@ export function addCompatibilityRoutes(server: FastifyInstance, requests: Reques
     const parameters = new Parameters(request)
     const draft = draftOf(requests, request)
     const work = (): Work<readonly string[]> => problemsOfNext(requests, subjectFor(request, parameters, draft), draft)
-    return answerOf(parameters, await requests.latestWork(request, work))
+    return responseOf(parameters, await requests.latestWork(request, work))
   })
   server.post('/compatibility/subjects/:subject/versions/:version', async (request) => {
     const parameters = new Parameters(request)
@@ -26,17 +26,20 @@ export function addCompatibilityRoutes(server: FastifyInstance, requests: Reques
     const work = (): Work<Verdict> =>
       verdictOn(requests, draft, { subject: subjectFor(request, parameters, draft), version })
     const { messages, warnings } = await requests.latestWork(request, work)
-    return { ...answerOf(parameters, messages), ...(parameters.flag('verbose') && warnings.length > 0 && { warnings }) }
+    return {
+      ...responseOf(parameters, messages),
+      ...(parameters.flag('verbose') && warnings.length > 0 && { warnings }),
+    }
   })
 }
 
 function subjectFor(request: FastifyRequest, { subject }: Parameters, draft: Draft): string {
-  const rights = rightsOf(request)
-  rights.checkReferences(draft)
-  return rights.checked('DESCRIBE', subject)
+  const permissions = permissionsOf(request)
+  permissions.checkReferences(draft)
+  return permissions.checked('DESCRIBE', subject)
 }
 
-function answerOf(parameters: Parameters, messages: readonly string[]): object {
+function responseOf(parameters: Parameters, messages: readonly string[]): object {
   return { is_compatible: messages.length === 0, ...(parameters.flag('verbose') && { messages }) }
 }
 

@@ -18,12 +18,12 @@ export class OpenRequests {
   }
 
   /** Resolves when all have completed, or after this timeout. From now on, each response closes its connection. */
-  async end(longestMs: number): Promise<void> {
+  async end(timeoutMs: number): Promise<void> {
     this.isEnding = true
     for (const response of this.responses) response.shouldKeepAlive = false
     if (this.responses.size === 0) return
     await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, longestMs)
+      const timer = setTimeout(resolve, timeoutMs)
       this.ended = () => {
         clearTimeout(timer)
         resolve()

@@ -56,10 +56,10 @@ export class Parameters {
   }
 
   /** The part of the list that `offset` and `limit` ask for. */
-  page<T>(list: readonly T[], most = MAX_LISTED): readonly T[] {
+  page<T>(list: readonly T[], max = MAX_LISTED): readonly T[] {
     const [offset, limit] = ['offset', 'limit'].map((name) => this.integer(name)) as [number, number]
     const first = Math.max(0, offset)
-    return list.slice(first, first + (limit > 0 ? Math.min(limit, most) : most))
+    return list.slice(first, first + (limit > 0 ? Math.min(limit, max) : max))
   }
 
   private integer(name: string): number {

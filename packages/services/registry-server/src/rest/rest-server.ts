@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { HTTP_CHALLENGE, isRetriable, type Logger, RateLimitedLog } from '@millrace/base'
-import { answerBadAddress, answerUnknownPaths, isOfBrowser, localDomains, strangerIn } from '@millrace/http-auth'
+import { handleBadUrl, handleUnknownPaths, isFromBrowser, localDomains, originProblem } from '@millrace/http-auth'
 import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { InvalidSchema } from '../languages/language.ts'
 import { RegistryRefusal } from '../subjects/refusal.ts'
@@ -41,7 +41,7 @@ export function createRestServer(requests: Requests, { info, log, access }: Rest
   const server = fastify({
     bodyLimit: MAX_BODY_BYTES,
     forceCloseConnections: true,
-    frameworkErrors: answerBadAddress,
+    frameworkErrors: handleBadUrl,
     requestTimeout: REQUEST_MS,
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: MAX_PARAMETER_CHARACTERS },
     rewriteUrl: ({ url = '/' }) => withoutContext(url),
@@ -55,9 +55,9 @@ export function createRestServer(requests: Requests, { info, log, access }: Rest
     }
   })
   server.addHook('onRequest', async (request, reply) => {
-    reply.type(answerType(request)).header('cache-control', 'no-cache, no-store, must-revalidate')
+    reply.type(responseType(request)).header('cache-control', 'no-cache, no-store, must-revalidate')
   })
-  refuseStrangers(server)
+  checkOrigins(server)
   addAccess(server, requests.state, access)
   // Clients retry their requests while the cluster cannot serve them.
   const failures = new RateLimitedLog(log, CLOCK)
@@ -67,9 +67,9 @@ export function createRestServer(requests: Requests, { info, log, access }: Rest
       failures.error(String(status), { error, url: request.url }, 'a request to the schema registry failed')
     if (status === 401) reply.header('www-authenticate', HTTP_CHALLENGE)
     if (status === 429) reply.header('retry-after', '1')
-    return reply.code(status).type(answerType(request)).send({ error_code: errorCode, message })
+    return reply.code(status).type(responseType(request)).send({ error_code: errorCode, message })
   })
-  answerUnknownPaths(server)
+  handleUnknownPaths(server)
   addRoutes(server, requests, { ...info, isOpen: access === null })
   return server
 }
@@ -83,15 +83,15 @@ export function addRoutes(server: FastifyInstance, requests: Requests, info: Sho
 }
 
 /** Clients other than browsers may use any host name. From browsers, cross-origin requests and DNS rebinding are rejected. */
-function refuseStrangers(server: FastifyInstance): void {
+function checkOrigins(server: FastifyInstance): void {
   const names = { own: [hostname()], domains: localDomains(), further: [], origin: '', advice: ADVICE }
   server.addHook('onRequest', async ({ headers }) => {
-    const problem = isOfBrowser(headers) ? strangerIn(headers, names) : null
+    const problem = isFromBrowser(headers) ? originProblem(headers, names) : null
     if (problem !== null) throw new RegistryRefusal(403, 403, problem)
   })
 }
 
-function answerType({ headers: { accept = '' } }: FastifyRequest): string {
+function responseType({ headers: { accept = '' } }: FastifyRequest): string {
   return accept.includes('application/json') && !accept.includes('schemaregistry') ? 'application/json' : CONTENT_TYPE
 }
 

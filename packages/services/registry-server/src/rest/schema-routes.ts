@@ -8,8 +8,8 @@ import { refusals } from '../subjects/refusal.ts'
 import { withoutAlias } from '../subjects/settings.ts'
 import type { RegistryState } from '../subjects/state.ts'
 import type { StoredSchema, Version } from '../subjects/stored-schema.ts'
-import { rightsOf } from './access.ts'
-import { schemaAnswer, shownAs, textOf, versionAnswer } from './answers.ts'
+import { permissionsOf } from './access.ts'
+import { schemaResponse, shownAs, textOf, versionResponse } from './responses.ts'
 import { Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
@@ -31,7 +31,7 @@ function addListRoute(server: FastifyInstance, requests: Requests): void {
   const { state, schemas } = requests
   server.get('/schemas', async (request) => {
     const parameters = new Parameters(request)
-    const { sees } = rightsOf(request)
+    const { sees } = permissionsOf(request)
     const [aliases, all] = await requests.latest(() => {
       const known = parameters.flag('aliases') ? aliasesBySubject(state) : NO_ALIASES
       return [known, versionsFor(state, parameters, known).filter(({ subject }) => sees(subject))]
@@ -41,7 +41,7 @@ function addListRoute(server: FastifyInstance, requests: Requests): void {
     return Readable.from(
       jsonList(parameters.page(all, MAX_SCHEMAS), (version) => {
         const own = (aliases.get(version.subject) ?? []).filter(sees)
-        return { ...versionAnswer(schemas, version, shown), ...(own.length > 0 && { aliases: own }) }
+        return { ...versionResponse(schemas, version, shown), ...(own.length > 0 && { aliases: own }) }
       }),
     )
   })
@@ -78,22 +78,22 @@ function addIdRoutes(server: FastifyInstance, requests: Requests): void {
   const schemaFor = (request: FastifyRequest): StoredSchema => {
     const parameters = new Parameters(request)
     const subject = plainSubject(parameters.text('subject'))
-    return rightsOf(request).readable([schemaWithId(state, parameters.id, subject)], subject)[0]
+    return permissionsOf(request).readable([schemaWithId(state, parameters.id, subject)], subject)[0]
   }
   const find = (request: FastifyRequest): Promise<StoredSchema> => requests.known(() => schemaFor(request))
   const findUses = async (request: FastifyRequest): Promise<readonly Version[]> => {
     const parameters = new Parameters(request)
     const wanted = { subject: parameters.text('subject'), deleted: parameters.flag('deleted') }
-    const { sees } = rightsOf(request)
+    const { sees } = permissionsOf(request)
     return requests.latest(() => usesOf(state, schemaFor(request), wanted).filter(({ subject }) => sees(subject)))
   }
   server.get('/schemas/ids/:id', async (request) => {
     const parameters = new Parameters(request)
     const schema = await find(request)
     const maxId = parameters.flag('fetchMaxId') ? { maxId: state.schemas.highestId(schema.context) } : {}
-    const { reads } = rightsOf(request)
+    const { reads } = permissionsOf(request)
     const { subject, version } = mainUse(state, schema, { subject: parameters.text('subject'), reads }) ?? {}
-    return { subject, version, ...schemaAnswer(schemas, schema, shownAs(parameters)), ...maxId }
+    return { subject, version, ...schemaResponse(schemas, schema, shownAs(parameters)), ...maxId }
   })
   server.get('/schemas/ids/:id/schema', async (request) => {
     const parameters = new Parameters(request)
@@ -118,10 +118,10 @@ function addGuidRoutes(server: FastifyInstance, requests: Requests): void {
       const guid = new Parameters(request).inPath('guid')
       const found = state.schemas.withGuid(guid.toLowerCase())
       if (found.length === 0) throw refusals.noSchema(guid)
-      return rightsOf(request).readable(found)
+      return permissionsOf(request).readable(found)
     })
   server.get('/schemas/guids/:guid', async (request) => {
-    return schemaAnswer(schemas, (await find(request))[0], shownAs(new Parameters(request)))
+    return schemaResponse(schemas, (await find(request))[0], shownAs(new Parameters(request)))
   })
   server.get('/schemas/guids/:guid/ids', async (request) => {
     const all = await find(request)

@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { contextsOf, deleteContext } from '../subjects/deletion.ts'
 import { plainContext } from '../subjects/names.ts'
 import { RegistryRefusal } from '../subjects/refusal.ts'
-import { rightsOf } from './access.ts'
+import { permissionsOf } from './access.ts'
 import { Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
@@ -52,7 +52,7 @@ function addContextRoutes(server: FastifyInstance, requests: Requests): void {
   })
   server.delete('/contexts/:context', async (request, reply) => {
     const context = plainContext(new Parameters(request).inPath('context'))
-    rightsOf(request).checkCluster()
+    permissionsOf(request).checkCluster()
     await requests.change(() => deleteContext(state, context))
     return reply.code(204).send()
   })

@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import type { Config } from '../subjects/config.ts'
 import { refusals } from '../subjects/refusal.ts'
 import { changeConfig, changeMode, configFor, deleteConfig, deleteMode, modeFor } from '../subjects/settings.ts'
-import { rightsOf } from './access.ts'
+import { permissionsOf } from './access.ts'
 import { bodyOf, Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
@@ -22,7 +22,7 @@ function addConfigRoutes(server: FastifyInstance, requests: Requests, path: stri
   server.get(path, async (request) => {
     const parameters = new Parameters(request)
     const { subject } = parameters
-    rightsOf(request).checkSettings('DESCRIBE_CONFIGS', subject)
+    permissionsOf(request).checkSettings('DESCRIBE_CONFIGS', subject)
     return requests.latest(() => {
       if (parameters.flag('defaultToGlobal')) return configFor(state, subject)
       const own = state.configs.get(subject)
@@ -33,14 +33,14 @@ function addConfigRoutes(server: FastifyInstance, requests: Requests, path: stri
   })
   server.put(path, async (request) => {
     const { subject } = new Parameters(request)
-    rightsOf(request).checkSettings('ALTER_CONFIGS', subject)
+    permissionsOf(request).checkSettings('ALTER_CONFIGS', subject)
     const body = bodyOf(request)
     const config = await requests.change(() => changeConfig(state, { subject, request: body }, limits))
     return asRequested(config, body)
   })
   server.delete(path, async (request) => {
     const { subject } = new Parameters(request)
-    rightsOf(request).checkSettings('ALTER_CONFIGS', subject)
+    permissionsOf(request).checkSettings('ALTER_CONFIGS', subject)
     return requests.change(() => deleteConfig(state, subject))
   })
 }
@@ -56,7 +56,7 @@ function addModeRoutes(server: FastifyInstance, requests: Requests, path: string
   server.get(path, async (request) => {
     const parameters = new Parameters(request)
     const { subject } = parameters
-    rightsOf(request).checkSettings('DESCRIBE_CONFIGS', subject)
+    permissionsOf(request).checkSettings('DESCRIBE_CONFIGS', subject)
     return requests.latest(() => {
       if (parameters.flag('defaultToGlobal')) return { mode: modeFor(state, subject) }
       const own = state.modes.get(subject)
@@ -67,13 +67,13 @@ function addModeRoutes(server: FastifyInstance, requests: Requests, path: string
   server.put(path, async (request) => {
     const parameters = new Parameters(request)
     const change = { subject: parameters.subject, request: bodyOf(request), force: parameters.flag('force') }
-    rightsOf(request).checkSettings('ALTER_CONFIGS', change.subject)
+    permissionsOf(request).checkSettings('ALTER_CONFIGS', change.subject)
     return { mode: await requests.change(() => changeMode(state, change, limits)) }
   })
   server.delete(path, async (request) => {
     const parameters = new Parameters(request)
     const deletion = { subject: parameters.subject, recursive: parameters.flag('recursive') }
-    rightsOf(request).checkSettings('ALTER_CONFIGS', deletion.subject)
+    permissionsOf(request).checkSettings('ALTER_CONFIGS', deletion.subject)
     return { mode: await requests.change(() => deleteMode(state, deletion)) }
   })
 }

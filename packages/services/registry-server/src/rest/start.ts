@@ -4,14 +4,14 @@ import { DEFAULT_LIMITS, type Limits } from '../subjects/limits.ts'
 import { type BrokenRecord, RegistryState } from '../subjects/state.ts'
 import type { OpenRegistryLog } from '../topic/registry-log.ts'
 import type { RegistryAccess } from './access.ts'
-import { keepingIds } from './keeping-ids.ts'
+import { reservingIds } from './id-reservation.ts'
 import { OpenRequests } from './open-requests.ts'
 import { Requests } from './requests.ts'
 import { createRestServer } from './rest-server.ts'
 import type { ServerInfo } from './server-routes.ts'
 
 /** The grace period for in-flight requests when a registry stops. */
-const LONGEST_END_MS = 3_000
+const CLOSE_TIMEOUT_MS = 3_000
 
 export interface RegistryOptions {
   /** Reads and writes the records. */
@@ -52,13 +52,13 @@ export async function startRegistry(options: RegistryOptions): Promise<Registry>
   const { topic, log, host, port, info, limits, access = null, isPassive = false, serve } = options
   const state = new RegistryState((record) => log.warn({ ...record }, 'a record of the schema registry cannot be used'))
   const opened = await topic(state.apply, state.markBroken, state.restart, state.preview)
-  const records = isPassive ? opened : keepingIds(opened, state, log)
+  const records = isPassive ? opened : reservingIds(opened, state, log)
   const requests = new Requests(state, records, { ...DEFAULT_LIMITS, ...limits })
   const server = createRestServer(requests, { info, log, access })
   const open = new OpenRequests(server.server)
   let bound: Served | null = null
   const close = async (): Promise<void> => {
-    const answered = open.end(LONGEST_END_MS)
+    const answered = open.end(CLOSE_TIMEOUT_MS)
     if (bound === null) server.server.close()
     await bound?.close(answered)
     await answered

@@ -6,8 +6,8 @@ import { refusals } from '../subjects/refusal.ts'
 import { register } from '../subjects/registration.ts'
 import { withoutAlias } from '../subjects/settings.ts'
 import type { Version } from '../subjects/stored-schema.ts'
-import { rightsOf } from './access.ts'
-import { schemaAnswer, shownAs, textOf, versionAnswer } from './answers.ts'
+import { permissionsOf } from './access.ts'
+import { schemaResponse, shownAs, textOf, versionResponse } from './responses.ts'
 import { bodyOf, chosenNumber, givenSchema, Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
@@ -27,7 +27,7 @@ function addReadingRoutes(server: FastifyInstance, requests: Requests): void {
   server.get('/subjects', async (request) => {
     const parameters = new Parameters(request)
     const prefix = parameters.texts('subjectPrefix')[0] ?? ':*:'
-    const { sees } = rightsOf(request)
+    const { sees } = permissionsOf(request)
     return requests.latest(() => parameters.page(listedSubjects(state, prefix, listingOf(parameters)).filter(sees)))
   })
   server.post('/subjects/:subject', async (request) => {
@@ -35,23 +35,23 @@ function addReadingRoutes(server: FastifyInstance, requests: Requests): void {
     const listing = listingOf(parameters)
     const draft = draftOf(requests, request, { findsRetained: listing.deleted || listing.deletedOnly })
     const normalize = parameters.flag('normalize')
-    const rights = rightsOf(request)
+    const permissions = permissionsOf(request)
     const version = await requests.latestWork(request, () => {
-      const subject = rights.checked('DESCRIBE', parameters.subject)
-      rights.checkReferences(draft)
+      const subject = permissions.checked('DESCRIBE', parameters.subject)
+      permissions.checkReferences(draft)
       return lookUp(state, schemas, { ...listing, subject, draft, normalize })
     })
-    return versionAnswer(schemas, version, shownAs(parameters))
+    return versionResponse(schemas, version, shownAs(parameters))
   })
   server.get('/subjects/:subject/metadata', async (request) => {
     const parameters = new Parameters(request)
     const values = parameters.texts('value')
     const properties = parameters.texts('key').map((key, at) => [key, values[at] ?? ''] as const)
     return requests.latest(() => {
-      const subject = rightsOf(request).checked('DESCRIBE', parameters.subject)
+      const subject = permissionsOf(request).checked('DESCRIBE', parameters.subject)
       const versions = listed(state, subject, listingOf(parameters))
       if (versions.length === 0) throw refusals.noSubject(subject)
-      return versionAnswer(schemas, withProperties(versions, properties), shownAs(parameters))
+      return versionResponse(schemas, withProperties(versions, properties), shownAs(parameters))
     })
   })
 }
@@ -61,7 +61,7 @@ function addVersionRoutes(server: FastifyInstance, requests: Requests): void {
   server.get('/subjects/:subject/versions', async (request) => {
     const parameters = new Parameters(request)
     return requests.latest(() => {
-      const subject = rightsOf(request).checked('DESCRIBE', parameters.subject)
+      const subject = permissionsOf(request).checked('DESCRIBE', parameters.subject)
       const listing = listingOf(parameters)
       const versions = listed(state, subject, listing)
       const isKnown = listing.deletedOnly ? state.schemas.versionsOf(subject).length > 0 : versions.length > 0
@@ -72,7 +72,7 @@ function addVersionRoutes(server: FastifyInstance, requests: Requests): void {
   const path = '/subjects/:subject/versions/:version'
   server.get(path, async (request) => {
     const parameters = new Parameters(request)
-    return versionAnswer(schemas, await versionFor(requests, request), shownAs(parameters))
+    return versionResponse(schemas, await versionFor(requests, request), shownAs(parameters))
   })
   server.get(`${path}/schema`, async (request) => {
     const parameters = new Parameters(request)
@@ -83,7 +83,7 @@ function addVersionRoutes(server: FastifyInstance, requests: Requests): void {
     const parameters = new Parameters(request)
     const { subject, version } = await versionFor(requests, request)
     const referrers = state.schemas.referrersOf(subject, version)
-    const { sees } = rightsOf(request)
+    const { sees } = permissionsOf(request)
     const wanted = referrers.filter((use) => sees(use.subject) && (!use.deleted || parameters.flag('deleted')))
     const ids = new Set(wanted.map(({ schema }) => schema.id))
     return parameters.page([...ids].sort((a, b) => a - b))
@@ -96,7 +96,7 @@ function versionFor(requests: Requests, request: FastifyRequest): Promise<Versio
   const deleted = parameters.flag('deleted')
   const find = (): Version => {
     const subject = withoutAlias(requests.state, parameters.subject)
-    rightsOf(request).checkReading(subject, version)
+    permissionsOf(request).checkReading(subject, version)
     return versionOf(requests.state, { subject, version, deleted })
   }
   return version === 'latest' ? requests.latest(find) : requests.known(find)
@@ -110,28 +110,28 @@ function addChangingRoutes(server: FastifyInstance, requests: Requests): void {
     const draft = draftOf(requests, request)
     const [id, version] = [chosenNumber(body, 'id'), chosenNumber(body, 'version')]
     const normalize = parameters.flag('normalize')
-    const rights = rightsOf(request)
+    const permissions = permissionsOf(request)
     const registered = await requests.changeAfterWork(request, () => {
-      const subject = rights.checked('WRITE', parameters.subject)
-      rights.checkReferences(draft)
+      const subject = permissions.checked('WRITE', parameters.subject)
+      permissions.checkReferences(draft)
       return register({ state, schemas, limits }, { subject, draft, id, version, normalize })
     })
     const { schema } = registered
     const shown = shownAs(parameters)
     // Clients cache this response in place of what they sent. The Python client sends compiled .proto files, and can read nothing else later.
     const text = shown.format === '' ? { schema: draft.given.schema } : {}
-    return { id: schema.id, version: registered.version, ...schemaAnswer(schemas, schema, shown), ...text }
+    return { id: schema.id, version: registered.version, ...schemaResponse(schemas, schema, shown), ...text }
   })
   server.delete('/subjects/:subject', async (request) => {
     const parameters = new Parameters(request)
     const { subject } = parameters
-    rightsOf(request).check('DELETE', subject)
+    permissionsOf(request).check('DELETE', subject)
     return requests.change(() => deleteSubject(state, { subject, permanent: parameters.flag('permanent') }))
   })
   server.delete('/subjects/:subject/versions/:version', async (request) => {
     const parameters = new Parameters(request)
     const { subject, version } = parameters
-    rightsOf(request).check('DELETE', subject)
+    permissionsOf(request).check('DELETE', subject)
     return requests.change(() => deleteVersion(state, { subject, version, permanent: parameters.flag('permanent') }))
   })
 }

@@ -34,7 +34,7 @@ const LOOKS = { first: 5, longest: 200 }
 /** How often the end offset is requested again while a caller waits for it. A response may come from a broker that has missed the latest changes. */
 const ASK_AGAIN_MS = 1_000
 /** After this timeout the request is retried, because its broker may have died. */
-const ANSWER_MS = 3_000
+const REQUEST_TIMEOUT_MS = 3_000
 
 /** How many records are applied before yielding. A node that opens a large registry must keep responding to its cluster. */
 const MAX_AT_ONCE = 500
@@ -59,8 +59,8 @@ export class TopicReader {
   /** Why the last request for the end offset failed. */
   private lastRefusal: Error | null = null
   /** Resolves when the current request for the end offset has completed. */
-  private question: Promise<unknown> = Promise.resolve()
-  private nextQuestion: Promise<LogEnd> | null = null
+  private endRequest: Promise<unknown> = Promise.resolve()
+  private nextEndRequest: Promise<LogEnd> | null = null
   private readonly waiting = new Set<() => void>()
 
   constructor(parts: ReaderParts) {
@@ -143,16 +143,16 @@ export class TopicReader {
 
   /** One request at a time. Callers that arrive during one share the next: its response covers everything that was written before they arrived. */
   private askEnd(): Promise<LogEnd> {
-    this.nextQuestion ??= this.question.then(() => {
-      this.nextQuestion = null
-      const answer = this.parts.topic.end({ signal: this.closing.signal, timeoutMs: ANSWER_MS })
-      this.question = answer.catch(() => undefined)
+    this.nextEndRequest ??= this.endRequest.then(() => {
+      this.nextEndRequest = null
+      const answer = this.parts.topic.end({ signal: this.closing.signal, timeoutMs: REQUEST_TIMEOUT_MS })
+      this.endRequest = answer.catch(() => undefined)
       return answer
     })
-    return this.nextQuestion
+    return this.nextEndRequest
   }
 
-  private change(atMostMs: number, signal: AbortSignal): Promise<void> {
+  private change(timeoutMs: number, signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
         timer.cancel()
@@ -160,7 +160,7 @@ export class TopicReader {
         signal.removeEventListener('abort', end)
         resolve()
       }
-      const timer = this.parts.clock.after(atMostMs, () => {
+      const timer = this.parts.clock.after(timeoutMs, () => {
         this.look()
         end()
       })

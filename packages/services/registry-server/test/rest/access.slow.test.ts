@@ -2,7 +2,7 @@ import { readHttpLogin } from '@millrace/base'
 import { type Acl, AclTable, ANONYMOUS, Operation, ResourceType, StandardAuthorizer } from '@millrace/security'
 import fastify from 'fastify'
 import { expect, test } from 'vitest'
-import { type RegistryAccess, rulesForSubjects } from '../../src/rest/access.ts'
+import { type RegistryAccess, aclsForSubjects } from '../../src/rest/access.ts'
 import { Requests } from '../../src/rest/requests.ts'
 import { addRoutes } from '../../src/rest/rest-server.ts'
 import { DEFAULT_LIMITS } from '../../src/subjects/limits.ts'
@@ -15,7 +15,7 @@ import { record, TestRegistry } from './registry.ts'
 /** Users log in with their name, and rules read `alice WRITE orders`, `deny alice READ orders` or `alice READ orders*`. */
 class Cluster implements RegistryAccess {
   private readonly acls = new AclTable()
-  private readonly authorizer = new StandardAuthorizer(rulesForSubjects(this.acls), {
+  private readonly authorizer = new StandardAuthorizer(aclsForSubjects(this.acls), {
     superUsers: ['User:admin'],
     allowWithoutRules: false,
   })

@@ -16,7 +16,7 @@ interface QueryJobOptions {
   readonly client: Client
   readonly sql: string
   readonly decode: RecordDecoder
-  readonly mostBytes: number
+  readonly maxBytes: number
   /** The stored bytes of a topic; null if they are unknown. */
   readonly bytesOf: (topic: string) => number | null
 }
@@ -60,32 +60,32 @@ export class QueryJob implements Job {
     this.tookMs = Date.now() - this.startedMs
   }
 
-  private async ask({ client, sql, decode, mostBytes, bytesOf }: QueryJobOptions): Promise<QueryResult> {
+  private async ask({ client, sql, decode, maxBytes, bytesOf }: QueryJobOptions): Promise<QueryResult> {
     const { signal } = this.stopping
     this.isWaiting = false
-    const estimates = await estimateQuery(client, sql, { signal, bytesOf, mostMemoryBytes: BUDGETS.queryMemoryBytes })
+    const estimates = await estimateQuery(client, sql, { signal, bytesOf, maxMemoryBytes: BUDGETS.queryMemoryBytes })
     checkSize(
       estimates.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
-      mostBytes,
+      maxBytes,
     )
     return runQuery(client, sql, {
       decode,
-      mostBytes,
-      mostRows: MAX_ROWS,
-      mostResultBytes: BUDGETS.resultBytes,
-      mostMs: MAX_MS,
-      mostMemoryBytes: BUDGETS.queryMemoryBytes,
+      maxBytes,
+      maxRows: MAX_ROWS,
+      maxResultBytes: BUDGETS.resultBytes,
+      maxMs: MAX_MS,
+      maxMemoryBytes: BUDGETS.queryMemoryBytes,
       signal,
       onProgress: (seen) => void this.seen.set(seen.topic, seen),
     })
   }
 }
 
-function checkSize(bytes: number, mostBytes: number): void {
-  if (bytes <= mostBytes) return
+function checkSize(bytes: number, maxBytes: number): void {
+  if (bytes <= maxBytes) return
   throw new MillraceError(
     'REQUEST_REFUSED',
-    `Not run: it would read ${sizeText(bytes)}, and ${sizeText(mostBytes)} are allowed.`,
+    `Not run: it would read ${sizeText(bytes)}, and ${sizeText(maxBytes)} are allowed.`,
     {
       fix: "Add a bound, such as: time > datetime('now', '-1 hour'), or let it read more.",
     },

@@ -119,7 +119,7 @@ async function estimateText(request: PageRequest, sql: string): Promise<Markup> 
       estimateQuery(visitor.client, sql, {
         signal,
         bytesOf: (topic) => bytesOf(request, topic),
-        mostMemoryBytes: BUDGETS.queryMemoryBytes,
+        maxMemoryBytes: BUDGETS.queryMemoryBytes,
       }),
     )
     if (estimates.length === 0) return html`<p class="soft below">Reads no topic.</p>`
@@ -198,7 +198,7 @@ async function start(request: ChangeRequest): Promise<Changed> {
     client: visitor.client,
     sql,
     decode: new RecordDecoder({ registry: cluster.schemas ?? null }),
-    mostBytes: MAX_READ[max],
+    maxBytes: MAX_READ[max],
     bytesOf: (topic) => bytesOf(request, topic),
   })
   queries.add(visitor, run, job)

@@ -38,9 +38,9 @@ function isMultiple(large: number, small: number): boolean {
 export function compareLimits(reader: Limits, writer: Limits, path: string): Problems {
   return Object.entries(reader).flatMap(([keyword, now]) => {
     const before = writer[keyword]
-    const isLeast = /min/i.test(keyword)
-    if (before !== undefined && (isLeast ? now <= before : now >= before)) return []
-    const change = before === undefined ? 'ADDED' : isLeast ? 'INCREASED' : 'DECREASED'
+    const isMin = /min/i.test(keyword)
+    if (before !== undefined && (isMin ? now <= before : now >= before)) return []
+    const change = before === undefined ? 'ADDED' : isMin ? 'INCREASED' : 'DECREASED'
     const type = `${keyword.replaceAll(/[A-Z]/g, '_$&').toUpperCase()}_${change}`
     const what = `the reader requires ${keyword} ${now}, the writer ${before === undefined ? 'has no such limit' : before}`
     return [problem(type, `${path}/${keyword}`, what)]

@@ -75,10 +75,10 @@ function hasType({ kind }: Part): boolean {
 /** Whether a lower limit of one is above an upper limit of the other. */
 function areApart(a: Limits, b: Limits): boolean {
   const isAbove = (lower: Limits, upper: Limits): boolean =>
-    Object.entries(lower).some(([least, from]) =>
-      Object.entries(upper).some(([most, to]) => {
-        if (!/min/i.test(least) || !/max/i.test(most)) return false
-        return `${least}${most}`.includes('exclusive') ? from >= to : from > to
+    Object.entries(lower).some(([min, from]) =>
+      Object.entries(upper).some(([max, to]) => {
+        if (!/min/i.test(min) || !/max/i.test(max)) return false
+        return `${min}${max}`.includes('exclusive') ? from >= to : from > to
       }),
     )
   return isAbove(a, b) || isAbove(b, a)

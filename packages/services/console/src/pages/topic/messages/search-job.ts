@@ -48,7 +48,7 @@ export class SearchJob implements Job {
       decode: decoder,
       from: typeof start === 'object' ? { timestamp: start.timeMs } : undefined,
       partitions: partition === null ? undefined : [partition],
-      mostFound: FOUND_IN_A_RUN,
+      maxFound: FOUND_IN_A_RUN,
     }
     this.search = new TopicSearch(this.options)
   }

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 import { RecordBuffer } from '../../../client/src/records/batch-writer.ts'
 import { deadLetter } from '../../src/run/dead-letter.ts'
-import { rulesOf } from '../../src/run/written-topics.ts'
+import { limitsOf } from '../../src/run/written-topics.ts'
 import { StepError } from '../../src/task/step-error.ts'
-import { batchBytes, NO_RULES, ownTime, refusal, type TopicRules, withAnyTime } from '../../src/task/topic-rules.ts'
+import { batchBytes, NO_LIMITS, ownTime, refusal, type TopicLimits, withAnyTime } from '../../src/task/topic-limits.ts'
 
 it('knows the size of a batch to the byte', () => {
   for (const length of [0, 1, 50, 57, 63, 64, 8185, 8191, 8192, 1 << 20]) {
@@ -19,19 +19,19 @@ it('knows the size of a batch to the byte', () => {
   }
 })
 
-it('reads the rules from the settings of a topic, also from those of old brokers', () => {
-  const read = (configs: Record<string, string>): TopicRules =>
-    rulesOf(Object.entries(configs).map(([name, value]) => ({ name, value })))
-  expect(read({})).toEqual(NO_RULES)
+it('reads the limits from the settings of a topic, also from those of old brokers', () => {
+  const read = (configs: Record<string, string>): TopicLimits =>
+    limitsOf(Object.entries(configs).map(([name, value]) => ({ name, value })))
+  expect(read({})).toEqual(NO_LIMITS)
   expect(read({ 'cleanup.policy': 'delete,compact' }).isCompacted).toBe(true)
-  expect(read({ 'max.message.bytes': '9000000', 'segment.bytes': '2000000' }).mostBytes).toBe(2_000_000)
+  expect(read({ 'max.message.bytes': '9000000', 'segment.bytes': '2000000' }).maxBytes).toBe(2_000_000)
   expect(read({ 'message.timestamp.difference.max.ms': '5' })).toMatchObject({ beforeMs: 5, afterMs: 5 })
-  expect(read({ 'message.timestamp.after.max.ms': '5', 'message.timestamp.type': 'LogAppendTime' })).toEqual(NO_RULES)
+  expect(read({ 'message.timestamp.after.max.ms': '5', 'message.timestamp.type': 'LogAppendTime' })).toEqual(NO_LIMITS)
 })
 
 it('an internal topic keeps times that no timestamp can have', () => {
   for (const timestamp of [-5, 8.64e15]) {
-    const record = withAnyTime({ key: null, value: null, headers: [], timestamp }, NO_RULES, 1000)
+    const record = withAnyTime({ key: null, value: null, headers: [], timestamp }, NO_LIMITS, 1000)
     expect([0, 1000]).toContain(record.timestamp)
     expect(ownTime(record)).toEqual({ timestamp, headers: [] })
   }
@@ -40,11 +40,11 @@ it('an internal topic keeps times that no timestamp can have', () => {
 const NOW = 1_000_000
 const INPUT = { topic: 'in', partition: 2, offset: 7, key: null, value: Buffer.alloc(500), timestamp: 5, headers: [] }
 
-function letter(limits: Partial<TopicRules>, message = 'wrong'): Record<string, unknown> {
-  const rules = { ...NO_RULES, ...limits }
+function letter(overrides: Partial<TopicLimits>, message = 'wrong'): Record<string, unknown> {
+  const limits = { ...NO_LIMITS, ...overrides }
   const error = new StepError('map 1', { record: null, input: INPUT }, new Error(message))
-  const { record } = deadLetter(error, { topic: 'failed', rules, now: NOW })
-  expect(refusal(rules, record, NOW)).toBeNull()
+  const { record } = deadLetter(error, { topic: 'failed', limits, now: NOW })
+  expect(refusal(limits, record, NOW)).toBeNull()
   const headers = record.headers.map(({ key, value }) => [key, String(value)])
   return { ...record, key: record.key && String(record.key), ...Object.fromEntries(headers) }
 }
@@ -53,11 +53,11 @@ it('changes a dead letter only as far as its topic needs it', () => {
   expect(letter({})).toMatchObject({ key: null, value: INPUT.value, timestamp: 5, 'millrace-offset': '7' })
   expect(letter({ isCompacted: true })).toMatchObject({ key: 'in-2-7', value: INPUT.value })
   expect(letter({ beforeMs: 1000 })).toMatchObject({ timestamp: NOW, 'millrace-timestamp': '5' })
-  expect(letter({ mostBytes: 5000 }, 'x'.repeat(9000))).toMatchObject({ value: INPUT.value })
-  expect(letter({ mostBytes: 400 }, 'x'.repeat(9000))).toMatchObject({
+  expect(letter({ maxBytes: 5000 }, 'x'.repeat(9000))).toMatchObject({ value: INPUT.value })
+  expect(letter({ maxBytes: 400 }, 'x'.repeat(9000))).toMatchObject({
     value: null,
     'millrace-offset': '7',
     'millrace-missing': expect.stringContaining('max.message.bytes') as string,
   })
-  expect(() => letter({ mostBytes: 100 })).toThrow('The dead letter topic failed accepts no records')
+  expect(() => letter({ maxBytes: 100 })).toThrow('The dead letter topic failed accepts no records')
 })

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { localDomains, strangerIn } from '../src/strangers.ts'
+import { localDomains, originProblem } from '../src/origin-check.ts'
 
 const names = {
   own: ['worker-1.example'],
@@ -35,7 +35,7 @@ it.each([
   // A page whose own server passes its requests on.
   [{ host: 'connect:8083', origin: 'https://ui.example', 'sec-fetch-site': 'same-origin' }],
 ])('answers a program or page with %j', (headers) => {
-  expect(strangerIn(headers, names)).toBeNull()
+  expect(originProblem(headers, names)).toBeNull()
 })
 
 it.each([
@@ -56,7 +56,7 @@ it.each([
   [{ host: '10.0.0.5:8083', origin: 'https://ui.example', 'sec-fetch-site': 'same-site' }, /Set the origins/],
   [{ host: '10.0.0.5:8083', origin: 'null' }, /Set the origins/],
 ])('refuses a page with %j', (headers, message) => {
-  expect(strangerIn(headers, names)).toMatch(message)
+  expect(originProblem(headers, names)).toMatch(message)
 })
 
 it('reads the domains of its network, but no top-level domain', () => {

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { ClusterLogins } from '../src/cluster-logins.ts'
+import { ClusterAuthenticator } from '../src/cluster-authenticator.ts'
 
 /** Longer than the time for which a check is retried. */
 const AFTER_RETRIES_MS = 16_000
@@ -13,7 +13,10 @@ it('names the user of a cluster whose password is right', async () => {
   await using cluster = await createTestCluster({ nodes: 1, users: { server: 'its-own', ada: 'pass:word' } })
   const { bootstrap, authority } = cluster
   const sasl = { mechanism: 'PLAIN', username: 'server', password: 'its-own' } as const
-  const logins = new ClusterLogins({ connection: { bootstrap, tls: { ca: authority ?? '' }, sasl }, claim: 'sub' })
+  const logins = new ClusterAuthenticator({
+    connection: { bootstrap, tls: { ca: authority ?? '' }, sasl },
+    claim: 'sub',
+  })
   expect(await logins.check(basic('ada:pass:word'))).toEqual({ user: 'ada' })
   for (const wrong of [undefined, basic('ada:wrong'), basic('eve:pass:word'), basic('ada:'), 'Bearer a.b.c'])
     expect(await logins.check(wrong)).toEqual({ problem: 'needs login' })
@@ -23,7 +26,10 @@ it('a login is checked again after a minute, also when the time was set back', a
   const cluster = await createTestCluster({ nodes: 1, users: { server: 'its-own', ada: 'secret' } })
   const { bootstrap, authority } = cluster
   const sasl = { mechanism: 'PLAIN', username: 'server', password: 'its-own' } as const
-  const logins = new ClusterLogins({ connection: { bootstrap, tls: { ca: authority ?? '' }, sasl }, claim: 'sub' })
+  const logins = new ClusterAuthenticator({
+    connection: { bootstrap, tls: { ca: authority ?? '' }, sasl },
+    claim: 'sub',
+  })
   expect(await logins.check(basic('ada:secret'))).toEqual({ user: 'ada' })
   await cluster.close()
   expect(await logins.check(basic('ada:secret'))).toEqual({ user: 'ada' })
@@ -51,7 +57,7 @@ it('sixteen users can log in at a time, and the next one must try again', async 
   await once(silent, 'listening')
   const bootstrap = [`127.0.0.1:${(silent.address() as AddressInfo).port}`]
   const sasl = { mechanism: 'PLAIN', username: 'worker', password: 'secret' } as const
-  const logins = new ClusterLogins({ connection: { bootstrap, sasl }, claim: 'sub' })
+  const logins = new ClusterAuthenticator({ connection: { bootstrap, sasl }, claim: 'sub' })
   const logIn = (password: number) =>
     logins.check(`Basic ${Buffer.from(`ada:${password}`).toString('base64')}`).catch(() => 'no answer')
   const checks = Array.from({ length: 16 }, (_, at) => logIn(at))

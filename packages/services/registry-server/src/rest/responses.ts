@@ -25,7 +25,7 @@ export function textOf(schemas: ParsedSchemas, schema: StoredSchema, format: str
   }
 }
 
-export function schemaAnswer(schemas: ParsedSchemas, schema: StoredSchema, shown: Shown): object {
+export function schemaResponse(schemas: ParsedSchemas, schema: StoredSchema, shown: Shown): object {
   const { guid, schemaType, metadata, ruleSet, context } = schema
   const references = schema.references.map((reference) =>
     shown.referenceFormat.toLowerCase() === 'qualified'
@@ -42,10 +42,10 @@ export function schemaAnswer(schemas: ParsedSchemas, schema: StoredSchema, shown
   }
 }
 
-export function versionAnswer(
+export function versionResponse(
   schemas: ParsedSchemas,
   { subject, version, schema, deleted }: Version,
   shown: Shown,
 ): object {
-  return { subject, version, id: schema.id, ...schemaAnswer(schemas, schema, shown), ...(deleted && { deleted }) }
+  return { subject, version, id: schema.id, ...schemaResponse(schemas, schema, shown), ...(deleted && { deleted }) }
 }

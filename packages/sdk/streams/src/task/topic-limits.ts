@@ -1,9 +1,9 @@
 import type { RecordHeader } from '@millrace/client'
 
 /** The limits of a topic. A task checks each record where it is created, because a rejected commit does not identify the input that caused it. */
-export interface TopicRules {
+export interface TopicLimits {
   /** The maximum size of a batch. */
-  readonly mostBytes: number
+  readonly maxBytes: number
   readonly isCompacted: boolean
   /** How far a timestamp may be before the clock, and after it. */
   readonly beforeMs: number
@@ -13,7 +13,7 @@ export interface TopicRules {
 }
 
 /** The size limit is that of a request. */
-export const NO_RULES: TopicRules = { mostBytes: 100e6, isCompacted: false, beforeMs: Infinity, afterMs: Infinity }
+export const NO_LIMITS: TopicLimits = { maxBytes: 100e6, isCompacted: false, beforeMs: Infinity, afterMs: Infinity }
 
 /** A producer writes the timestamps of a batch as deltas, and larger ones would be rounded. */
 const LAST_TIMESTAMP = 2 ** 52
@@ -35,26 +35,24 @@ export function timestampOf(time: number): number {
 }
 
 /** Why a topic would reject a record now; null if it accepts it. */
-export function refusal(rules: TopicRules, record: Written, now: number): string | null {
-  if (rules.isCompacted && record.key === null) return 'has no key, and the topic is compacted (cleanup.policy)'
-  return timeRefusal(rules, record.timestamp, now) ?? sizeRefusal(rules, batchBytes(record))
+export function refusal(limits: TopicLimits, record: Written, now: number): string | null {
+  if (limits.isCompacted && record.key === null) return 'has no key, and the topic is compacted (cleanup.policy)'
+  return timeRefusal(limits, record.timestamp, now) ?? sizeRefusal(limits, batchBytes(record))
 }
 
-export function timeRefusal(rules: TopicRules, time: number, now: number): string | null {
+export function timeRefusal(limits: TopicLimits, time: number, now: number): string | null {
   const timestamp = timestampOf(time)
   if (timestamp > LAST_TIMESTAMP) return `has the timestamp ${timestamp}, which is too far ahead for a record`
-  if (timestamp > now + rules.afterMs)
-    return `has the timestamp ${timestamp}, more than ${rules.afterMs} ms after the clock of this machine (message.timestamp.after.max.ms)`
-  if (timestamp < now - rules.beforeMs)
-    return `has the timestamp ${timestamp}, more than ${rules.beforeMs} ms before the clock of this machine (message.timestamp.before.max.ms)`
-  if (rules.refusedTimes?.has(timestamp) !== true) return null
+  if (timestamp > now + limits.afterMs)
+    return `has the timestamp ${timestamp}, more than ${limits.afterMs} ms after the clock of this machine (message.timestamp.after.max.ms)`
+  if (timestamp < now - limits.beforeMs)
+    return `has the timestamp ${timestamp}, more than ${limits.beforeMs} ms before the clock of this machine (message.timestamp.before.max.ms)`
+  if (limits.refusedTimes?.has(timestamp) !== true) return null
   return `has the timestamp ${timestamp}, which the topic has rejected (message.timestamp.before.max.ms or message.timestamp.after.max.ms)`
 }
 
-export function sizeRefusal({ mostBytes }: TopicRules, bytes: number): string | null {
-  return bytes <= mostBytes
-    ? null
-    : `has ${bytes} bytes, and its topic accepts at most ${mostBytes} (max.message.bytes)`
+export function sizeRefusal({ maxBytes }: TopicLimits, bytes: number): string | null {
+  return bytes <= maxBytes ? null : `has ${bytes} bytes, and its topic accepts at most ${maxBytes} (max.message.bytes)`
 }
 
 /** The maximum overhead of a record in an internal topic: the batch, and the headers for its event time and its old value. */
@@ -84,9 +82,9 @@ function lengthBytes(length: number): number {
 const OWN_TIME = 'millrace-early'
 
 /** The record for an internal topic, which must preserve any event time, whatever timestamps it accepts. */
-export function withAnyTime<R extends Written>(record: R, rules: TopicRules, now: number): R {
+export function withAnyTime<R extends Written>(record: R, limits: TopicLimits, now: number): R {
   const { timestamp: time, headers } = record
-  const isRefused = timeRefusal(rules, time, now) !== null
+  const isRefused = timeRefusal(limits, time, now) !== null
   if (!isRefused && time >= 0) return record
   const header = { key: OWN_TIME, value: Buffer.from(String(time)) }
   return { ...record, timestamp: isRefused ? now : 0, headers: [header, ...headers] }

@@ -24,7 +24,7 @@ export interface KnownNames {
  * Why a request is rejected as a possible attack from a web page through a browser in the network; null if it is not. With DNS rebinding, `Host` has a name
  * that the attacker points at the server. In a cross-origin request, `Origin` has the attacker's site.
  */
-export function strangerIn(
+export function originProblem(
   headers: IncomingHttpHeaders,
   { own, domains, further, origin: allowed, advice }: KnownNames,
 ): string | null {
@@ -32,7 +32,7 @@ export function strangerIn(
   if (host !== undefined && !further.includes('*')) {
     const name = nameIn(host)
     const isLocal = isIP(name) !== 0 || LOCAL.test(name) || domains.some((domain) => name.endsWith(`.${domain}`))
-    const isPrivate = !isPublic(name) && !isOfBrowser(headers)
+    const isPrivate = !isPublic(name) && !isFromBrowser(headers)
     if (!isLocal && !isPrivate && ![...own, ...further].some((one) => one.toLowerCase() === name))
       return `This server does not accept the host name ${name}. ${advice.name}`
   }
@@ -51,7 +51,7 @@ export function strangerIn(
  * may not, because an attacker may get such a name when new domains become public. Browsers send `Accept-Language`, which no page can prevent. So does Node's
  * `fetch`, but it sends only `Sec-Fetch-Mode`, which browsers always accompany with `Sec-Fetch-Site`.
  */
-export function isOfBrowser(headers: IncomingHttpHeaders): boolean {
+export function isFromBrowser(headers: IncomingHttpHeaders): boolean {
   const isOfNode = headers['sec-fetch-mode'] !== undefined && headers['sec-fetch-site'] === undefined
   return headers['accept-language'] !== undefined && !isOfNode
 }

@@ -22,7 +22,7 @@ interface Laid {
 }
 
 /** The topology as SVG: each sub-topology from left to right, topics with round ends, stateful steps in a darker colour. */
-export function picture({ application, parts }: Description): string {
+export function diagram({ application, parts }: Description): string {
   let top = MARGIN + TITLE
   let width = 0
   const groups = parts.map((part) => {

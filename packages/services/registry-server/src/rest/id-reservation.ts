@@ -4,7 +4,7 @@ import type { RegistryState } from '../subjects/state.ts'
 import type { RegistryLog } from '../topic/registry-log.ts'
 
 /** Wraps the log, to record the highest ids of another registry as soon as its topic has been read. No request waits for that. */
-export function keepingIds(records: RegistryLog, state: RegistryState, log: Logger): RegistryLog {
+export function reservingIds(records: RegistryLog, state: RegistryState, log: Logger): RegistryLog {
   /** `state.restarts` when the ids were last checked. */
   let checked: number | null = null
   const keep = (): void => {

@@ -7,9 +7,9 @@ const VALID_MS = 60_000
 const CHECK_MS = 15_000
 /** Each check costs the cluster a SASL authentication. */
 const MAX_CHECKS = 16
-const MAX_KNOWN = 1_000
+const MAX_CACHED = 1_000
 
-export interface ClusterLoginParts {
+export interface ClusterAuthenticatorParts {
   /** How the server connects to the cluster. */
   readonly connection: ClientOptions & { readonly sasl: SaslOptions }
   /** The token claim that holds the user name, as on the nodes. */
@@ -17,55 +17,55 @@ export interface ClusterLoginParts {
 }
 
 /** The user name, or why there is none: the credentials are missing or invalid, or too many authentications are in progress. */
-export type CheckedLogin = { readonly user: string } | { readonly problem: 'needs login' | 'busy' }
+export type AuthenticationResult = { readonly user: string } | { readonly problem: 'needs login' | 'busy' }
 
 /** Authenticates users against the cluster: the nodes check their passwords and tokens, as for any client. */
-export class ClusterLogins {
-  private readonly parts: ClusterLoginParts
+export class ClusterAuthenticator {
+  private readonly parts: ClusterAuthenticatorParts
   /** The checks that are in progress or have succeeded, by a hash of the credentials. */
-  private readonly known = new Map<string, { readonly right: Promise<boolean>; untilMs: number }>()
+  private readonly known = new Map<string, { readonly valid: Promise<boolean>; untilMs: number }>()
   private checks = 0
 
-  constructor(parts: ClusterLoginParts) {
+  constructor(parts: ClusterAuthenticatorParts) {
     this.parts = parts
   }
 
   /** Checks the `Authorization` header of a request. Rejects if the cluster is unavailable. */
-  async check(authorization: string | undefined): Promise<CheckedLogin> {
+  async check(authorization: string | undefined): Promise<AuthenticationResult> {
     const login = readHttpLogin(authorization, (text) => Buffer.from(text, 'base64').toString())
     return login === null ? { problem: 'needs login' } : this.checkLogin(login)
   }
 
   /** Checks credentials from another source, such as a form. Rejects if the cluster is unavailable. */
-  async checkLogin(login: HttpLogin): Promise<CheckedLogin> {
+  async checkLogin(login: HttpLogin): Promise<AuthenticationResult> {
     const sasl = this.saslOf(login)
     if (sasl === null) return { problem: 'needs login' }
-    const right = this.isRight(JSON.stringify(login), sasl)
-    if (right === null) return { problem: 'busy' }
-    return (await right) ? { user: userOf(login, this.parts.claim) } : { problem: 'needs login' }
+    const valid = this.isValid(JSON.stringify(login), sasl)
+    if (valid === null) return { problem: 'busy' }
+    return (await valid) ? { user: userOf(login, this.parts.claim) } : { problem: 'needs login' }
   }
 
   /** Null if too many checks are in progress. */
-  private isRight(credentials: string, sasl: SaslOptions): Promise<boolean> | null {
+  private isValid(credentials: string, sasl: SaslOptions): Promise<boolean> | null {
     const key = createHash('sha256').update(credentials).digest('base64')
     const known = this.known.get(key)
-    if (known !== undefined && known.untilMs > performance.now()) return known.right
+    if (known !== undefined && known.untilMs > performance.now()) return known.valid
     if (this.checks >= MAX_CHECKS) return null
-    const right = this.logIn(sasl)
-    const entry = { right, untilMs: Infinity }
-    if (this.known.size >= MAX_KNOWN) this.known.clear()
+    const valid = this.authenticate(sasl)
+    const entry = { valid, untilMs: Infinity }
+    if (this.known.size >= MAX_CACHED) this.known.clear()
     this.known.set(key, entry)
-    right.then(
-      (isRight) => {
+    valid.then(
+      (isValid) => {
         entry.untilMs = performance.now() + VALID_MS
-        if (!isRight) this.known.delete(key)
+        if (!isValid) this.known.delete(key)
       },
       () => this.known.delete(key),
     )
-    return right
+    return valid
   }
 
-  private async logIn(sasl: SaslOptions): Promise<boolean> {
+  private async authenticate(sasl: SaslOptions): Promise<boolean> {
     this.checks++
     try {
       await using client = createClient({ ...this.parts.connection, sasl })
@@ -75,7 +75,7 @@ export class ClusterLogins {
       if (!(error instanceof KafkaError)) throw error
       // The credentials are valid, but the user is not authorized to describe the cluster.
       if (error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return true
-      if (REFUSED.includes(error.code)) return false
+      if (REJECTED.includes(error.code)) return false
       throw error
     } finally {
       this.checks--
@@ -92,7 +92,7 @@ export class ClusterLogins {
   }
 }
 
-const REFUSED: readonly ErrorCode[] = [ErrorCode.SASL_AUTHENTICATION_FAILED, ErrorCode.UNSUPPORTED_SASL_MECHANISM]
+const REJECTED: readonly ErrorCode[] = [ErrorCode.SASL_AUTHENTICATION_FAILED, ErrorCode.UNSUPPORTED_SASL_MECHANISM]
 
 /** The name in a token is trusted only because the cluster has accepted the token. */
 function userOf(login: HttpLogin, claim: string): string {
