@@ -1,5 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { countOf, durationText, MillraceError } from '@millrace/base'
+import type {
+  GroupLag,
+  GroupRebalances,
+  GroupSummary,
+  LagStatus,
+  RebalanceCause,
+  RebalanceMove,
+} from '@millrace/diagnostics'
 import { connectionSettings } from '../client-settings.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { httpAccess } from '../http-access.ts'
@@ -12,73 +20,12 @@ export interface LagOptions extends ClusterOptions {
   readonly http?: string
 }
 
-interface Lag {
-  readonly status: string
-  readonly secondsToRetention: number | null
-  readonly losesRecords: boolean | null
-}
-
-interface Summary extends Lag {
-  readonly group: string
-  readonly state: string
-  readonly members: number
-  readonly sumLag: number | null
-  readonly maxLag: number | null
-  readonly maxLagSeconds: number | null
-  readonly rebalances: number
-}
-
-interface Detail extends Summary {
-  readonly partitions: readonly (Lag & {
-    readonly topic: string
-    readonly partition: number
-    readonly offset: number
-    readonly logEnd: number | null
-    readonly lag: number | null
-    readonly lagSeconds: number | null
-    readonly clientId: string | null
-    readonly host: string | null
-  })[]
-}
-
-interface Rebalances {
-  readonly group: string
-  readonly state: string
-  readonly watchedSince: string
-  readonly count: number
-  readonly totalMs: number
-  readonly reasons: Readonly<Record<string, number>>
-  readonly rebalances: readonly {
-    readonly generation: number
-    readonly startedAt: string
-    readonly durationMs: number
-    readonly members: number
-    readonly moved: number | null
-    readonly moves: readonly Move[]
-    readonly causes: readonly Cause[]
-  }[]
-}
-
-interface Move {
-  readonly topic: string | null
-  readonly partitions: readonly number[]
-  readonly from: string | null
-  readonly to: string
-}
-
-interface Cause {
-  readonly reason: string
-  readonly memberId: string
-  readonly clientId: string
-  readonly detail: string
-}
-
 /** Shows the lag of all groups, one per line, or the partitions of the given groups, with the time until retention deletes unread records. */
 export async function groupLag(names: readonly string[], options: LagOptions): Promise<void> {
   const endpoints = await endpointsOf(options)
   if (names.length === 0) return showAll(endpoints, options)
   for (const name of new Set(names)) {
-    const group = await ofGroup<Detail>(endpoints, name, '')
+    const group = await ofGroup<GroupLag>(endpoints, name, '')
     if (options.json === true) printJson(group)
     else showGroup(group)
   }
@@ -86,7 +33,7 @@ export async function groupLag(names: readonly string[], options: LagOptions): P
 
 /** Shows the last rebalances of a group: cause, duration, and the partitions that moved. */
 export async function groupRebalances(name: string, options: LagOptions & { readonly moves?: boolean }): Promise<void> {
-  const answer = await ofGroup<Rebalances>(await endpointsOf(options), name, '/rebalances')
+  const answer = await ofGroup<GroupRebalances>(await endpointsOf(options), name, '/rebalances')
   if (options.json === true) return printJson(answer)
   const { group, state, watchedSince, count, totalMs, reasons, rebalances } = answer
   const kinds = Object.entries(reasons).map(([reason, times]) => `${reason} ${times}`)
@@ -108,7 +55,7 @@ export async function groupRebalances(name: string, options: LagOptions & { read
   if (options.moves === true) for (const { generation, moves } of rebalances) printMoves(generation, moves)
 }
 
-function printMoves(generation: number, moves: readonly Move[]): void {
+function printMoves(generation: number, moves: readonly RebalanceMove[]): void {
   if (moves.length === 0) return
   print(`\nGeneration ${generation} moved\n`)
   for (const { topic, partitions, from, to } of moves)
@@ -117,7 +64,7 @@ function printMoves(generation: number, moves: readonly Move[]): void {
 
 const MAX_CAUSES_SHOWN = 4
 
-function causesText(causes: readonly Cause[]): string {
+function causesText(causes: readonly RebalanceCause[]): string {
   const shown = causes.slice(0, MAX_CAUSES_SHOWN).map(({ reason, clientId, memberId, detail }) => {
     const who = clientId === '' ? memberId : clientId
     return `${who === '' ? '' : `${who} `}${reason}${detail === '' ? '' : ` (${detail})`}`
@@ -136,7 +83,7 @@ async function endpointsOf(options: LagOptions): Promise<readonly HttpEndpoint[]
 /** Each node reports the groups that it coordinates. If a node does not answer, the groups of the others are shown before the error. */
 async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions): Promise<void> {
   const answers = await Promise.allSettled(
-    endpoints.map((endpoint) => getJson<{ readonly groups: readonly Summary[] }>(endpoint, '/groups')),
+    endpoints.map((endpoint) => getJson<{ readonly groups: readonly GroupSummary[] }>(endpoint, '/groups')),
   )
   const groups = answers
     .flatMap((answer) => (answer.status === 'fulfilled' ? answer.value.groups : []))
@@ -155,7 +102,7 @@ async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions):
 
 const SUMMARY = ['GROUP', 'STATE', 'MEMBERS', 'STATUS', 'LAG', 'MAX-LAG', 'BEHIND', 'RETENTION-IN', 'REBALANCES']
 
-function summaryCells(group: Summary): readonly (string | number)[] {
+function summaryCells(group: GroupSummary): readonly (string | number)[] {
   const { state, members, status, sumLag, maxLag, maxLagSeconds, rebalances } = group
   return [
     group.group,
@@ -170,7 +117,7 @@ function summaryCells(group: Summary): readonly (string | number)[] {
   ]
 }
 
-function showGroup(group: Detail): void {
+function showGroup(group: GroupLag): void {
   printTable(SUMMARY, [summaryCells(group)])
   print('\n')
   const titles = [
@@ -202,7 +149,7 @@ function showGroup(group: Detail): void {
 }
 
 /** The time until retention deletes unread records. */
-function retentionText({ secondsToRetention, losesRecords }: Lag): string {
+function retentionText({ secondsToRetention, losesRecords }: LagStatus): string {
   if (losesRecords === false) return 'never'
   return secondsToRetention === 0 ? 'passed' : secondsCell(secondsToRetention)
 }

@@ -10,6 +10,7 @@ export type { Finding, FindingKind, Subject } from './finding.ts'
 export { findingsAbout } from './judge/ranking.ts'
 export { expiring, taskFailed } from './judge/reported.ts'
 export type { Expiry, FailedTask } from './judge/reported.ts'
+export type * from './node-groups.ts'
 export { overviewOf } from './overview.ts'
 export type { Overview } from './overview.ts'
 export type {

@@ -28,8 +28,8 @@ export class MoveProgress {
 
   /** At the rate so far; null until something has been copied. */
   get secondsLeft(): number | null {
-    const { bytesPerSecond } = this
-    return bytesPerSecond === 0 ? null : Math.ceil((this.totalBytes - this.bytes) / bytesPerSecond)
+    const { bytes, totalBytes } = this
+    return bytes === 0 ? null : Math.ceil(((performance.now() - this.createdMs) * (totalBytes - bytes)) / bytes / 1_000)
   }
 
   /** Whether it is time to call `show`. */

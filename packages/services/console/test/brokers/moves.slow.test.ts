@@ -168,12 +168,15 @@ it('shows how far its moves are, and estimates the rest once something is copied
   // The job runs for as long as the cluster does not answer.
   const client = { admin: { describeCluster: () => new Promise(() => undefined) } } as unknown as Client
   const made = { purpose: { kind: 'drain', broker: 3 }, afterwards: '' } as MadePlan
+  const now = vi.spyOn(performance, 'now').mockReturnValue(0)
+  onTestFinished(() => now.mockRestore())
   const job = new MoveJob(client, { made, bytesPerSecond: null, by: 'ada' })
   const request = { nowMs: job.startedMs + 60_000, query: {}, visitor: { mayChange: true } as Visitor }
   const words = (): string => wordsIn(progressPart(job, [], request).text)
   job.expect(4, 400)
   expect(words()).toMatch(/Broker 3 is being drained since .*, by ada 0 of 4 partitions/)
   expect(words()).not.toContain('left')
+  now.mockReturnValue(60_000)
   job.moved(1, 100)
   expect(words()).toContain('1 of 4 partitions, 100 B of 400 B, about 3 min left')
 })

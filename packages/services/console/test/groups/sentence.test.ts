@@ -57,7 +57,7 @@ test('a finding is the sentence, and what explains it follows', () => {
   const timeout = {
     startedMs: NOW_MS - 60_000,
     durationMs: 3_000,
-    causes: [{ reason: 'session-timeout', memberId: 'a', clientId: 'a' }],
+    causes: [{ reason: 'session-timeout', memberId: 'a', clientId: 'a', detail: '' }],
   }
   const stuck = details({
     partitions: [place(0, 90, 2_000_000), place(1, 2, 1_000), place(2, 3, 2_000)],

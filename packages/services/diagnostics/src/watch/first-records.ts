@@ -1,4 +1,5 @@
 import type { FirstRecord } from '@millrace/client'
+import type { GroupLag } from '../node-groups.ts'
 import type { GroupTrack, Place } from './group-track.ts'
 import type { Reading } from './reading.ts'
 import type { NodeEndpoints } from './traffic-reader.ts'
@@ -10,15 +11,6 @@ const MAX_GROUPS = 20
 interface Doubt {
   readonly track: GroupTrack
   readonly place: Place
-}
-
-/** A partition in a node's answer to `/groups/NAME`. */
-interface ToldLag {
-  readonly topic: string
-  readonly partition: number
-  readonly offset: number
-  readonly logEnd: number | null
-  readonly lag: number | null
 }
 
 /**
@@ -52,17 +44,17 @@ export async function findFirstRecords(
 }
 
 /** Empty if the coordinator does not tell it. */
-async function toldOf({ listing, roster }: GroupTrack, nodes: NodeEndpoints | null): Promise<readonly ToldLag[]> {
+async function toldOf({ listing, roster }: GroupTrack, nodes: NodeEndpoints | null): Promise<GroupLag['partitions']> {
   if (nodes === null || roster === null) return []
   try {
     const body = await nodes.get(roster.coordinator, `/groups/${encodeURIComponent(listing.groupId)}`)
-    return (JSON.parse(body) as { readonly partitions?: readonly ToldLag[] }).partitions ?? []
+    return (JSON.parse(body) as { readonly partitions?: GroupLag['partitions'] }).partitions ?? []
   } catch {
     return []
   }
 }
 
-function firstIn(told: readonly ToldLag[], { topic, partition, committed }: Place): number {
+function firstIn(told: GroupLag['partitions'], { topic, partition, committed }: Place): number {
   const same = told.find((one) => one.topic === topic && one.partition === partition && one.offset === committed)
   return same === undefined || same.logEnd === null || same.lag === null ? committed : same.logEnd - same.lag
 }

@@ -1,6 +1,6 @@
 import { type Client, type Coordinator, type GroupMember, KafkaError, type PartitionLag } from '@millrace/client'
 import { ErrorCode } from '@millrace/base'
-import type { NodeEndpoints } from '@millrace/diagnostics'
+import type { GroupLag, GroupRebalances, NodeEndpoints, RebalanceCause } from '@millrace/diagnostics'
 
 /** What is known about a group now. */
 export interface GroupDetails {
@@ -25,13 +25,6 @@ export interface Rebalance {
   readonly causes: readonly RebalanceCause[]
 }
 
-export interface RebalanceCause {
-  /** Such as `joined` or `session-timeout`. */
-  readonly reason: string
-  readonly memberId: string
-  readonly clientId: string
-}
-
 /** Reads a group with the rights of `client`. Null if it does not exist. */
 export async function readGroup(
   client: Client,
@@ -46,8 +39,8 @@ export async function readGroup(
     askNode(nodes, coordinator.id, `/groups/${encodeURIComponent(name)}${path}`)
   const [lag, lags, history] = await Promise.all([
     groups.lag(name).catch(deletedMeanwhile),
-    ask('') as Promise<NodeGroup | null>,
-    ask('/rebalances') as Promise<NodeRebalances | null>,
+    ask('') as Promise<GroupLag | null>,
+    ask('/rebalances') as Promise<GroupRebalances | null>,
   ])
   if (lag === null) return null
   const told = new Map(lags?.partitions.map((one) => [placeText(one), one]))
@@ -71,25 +64,6 @@ export function firstUnreadOf({ offset, end, lag }: PartitionLag): number | null
   return end === null || lag === null ? offset : end - lag
 }
 
-interface NodeGroup {
-  readonly partitions: readonly {
-    readonly topic: string
-    readonly partition: number
-    readonly offset: number
-    readonly logEnd: number | null
-    readonly lag: number | null
-    readonly lagSeconds: number | null
-  }[]
-}
-
-interface NodeRebalances {
-  readonly rebalances: readonly {
-    readonly startedAt: string
-    readonly durationMs: number
-    readonly causes: readonly RebalanceCause[]
-  }[]
-}
-
 /** Nodes tell more than Kafka's protocol can. Without an answer the page has the rest. */
 async function askNode(nodes: NodeEndpoints | null, node: number, path: string): Promise<unknown> {
   if (nodes === null) return null
@@ -100,14 +74,14 @@ async function askNode(nodes: NodeEndpoints | null, node: number, path: string):
 }
 
 /** The coordinator knows the age of the first unread record, and also tells where it is to people who may not read the topic. */
-function withTold(one: PartitionLag, told: NodeGroup['partitions'][number] | undefined): GroupPartition {
+function withTold(one: PartitionLag, told: GroupLag['partitions'][number] | undefined): GroupPartition {
   const isSame = told?.offset === one.offset && told.logEnd === one.end
   const lag = isSame && one.lag !== null ? Math.min(one.lag, told.lag ?? one.lag) : one.lag
   const seconds = lag === 0 ? 0 : told?.lagSeconds
   return { ...one, lag, behindMs: typeof seconds === 'number' ? seconds * 1_000 : null }
 }
 
-function rebalanceOf({ startedAt, durationMs, causes }: NodeRebalances['rebalances'][number]): Rebalance {
+function rebalanceOf({ startedAt, durationMs, causes }: GroupRebalances['rebalances'][number]): Rebalance {
   return { startedMs: Date.parse(startedAt), durationMs, causes }
 }
 

@@ -1,6 +1,7 @@
 import { countText, durationText, html, type Markup, momentText, timeText } from '@millrace/base'
 import { addressOf, type PageRequest } from '../page.ts'
-import type { GroupDetails, RebalanceCause } from './group-reading.ts'
+import type { RebalanceCause } from '@millrace/diagnostics'
+import type { GroupDetails } from './group-reading.ts'
 import { hostOf, nameOf } from './members.ts'
 
 const FEW = 4

@@ -1,0 +1,62 @@
+// What the HTTP endpoint of a node answers at `/groups`, `/groups/NAME` and `/groups/NAME/rebalances`.
+
+export interface LagStatus {
+  readonly status: string
+  readonly secondsToRetention: number | null
+  readonly losesRecords: boolean | null
+}
+
+export interface GroupSummary extends LagStatus {
+  readonly group: string
+  readonly state: string
+  readonly members: number
+  readonly sumLag: number | null
+  readonly maxLag: number | null
+  readonly maxLagSeconds: number | null
+  readonly rebalances: number
+}
+
+export interface GroupLag extends GroupSummary {
+  readonly partitions: readonly (LagStatus & {
+    readonly topic: string
+    readonly partition: number
+    readonly offset: number
+    readonly logEnd: number | null
+    readonly lag: number | null
+    readonly lagSeconds: number | null
+    readonly clientId: string | null
+    readonly host: string | null
+  })[]
+}
+
+export interface GroupRebalances {
+  readonly group: string
+  readonly state: string
+  readonly watchedSince: string
+  readonly count: number
+  readonly totalMs: number
+  readonly reasons: Readonly<Record<string, number>>
+  readonly rebalances: readonly {
+    readonly generation: number
+    readonly startedAt: string
+    readonly durationMs: number
+    readonly members: number
+    readonly moved: number | null
+    readonly moves: readonly RebalanceMove[]
+    readonly causes: readonly RebalanceCause[]
+  }[]
+}
+
+export interface RebalanceMove {
+  readonly topic: string | null
+  readonly partitions: readonly number[]
+  readonly from: string | null
+  readonly to: string
+}
+
+export interface RebalanceCause {
+  readonly reason: string
+  readonly memberId: string
+  readonly clientId: string
+  readonly detail: string
+}
