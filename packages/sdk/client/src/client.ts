@@ -15,7 +15,7 @@ import type { ProducerOptions } from './producer/options.ts'
 import { Producer } from './producer/producer.ts'
 import type { Data } from './records/record.ts'
 import { NONE, refusedSecurity, SASL_OPTION, TLS_OPTION } from './security/options.ts'
-import { loginOf, type SaslOptions } from './security/sasl.ts'
+import { authenticatorOf, type SaslOptions } from './security/sasl.ts'
 import { tlsConnector, type TlsOptions } from './security/tls.ts'
 import type { ClientMetrics } from './telemetry/metrics.ts'
 import { Telemetry } from './telemetry/telemetry.ts'
@@ -200,7 +200,7 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
     telemetry: new Telemetry(),
     // Some applications pass null, an empty string or PLAINTEXT for "none".
     tls: tls && !NONE.has(tls) ? tlsConnector(tls === true ? {} : tls) : null,
-    login: sasl && !NONE.has(sasl) ? loginOf(sasl) : null,
+    authenticator: sasl && !NONE.has(sasl) ? authenticatorOf(sasl) : null,
     tracing: options.openTelemetry === undefined ? null : new Tracing(options.openTelemetry, given.clientId),
   }
   return new Client(cluster, options.signal)

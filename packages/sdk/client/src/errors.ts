@@ -123,7 +123,7 @@ export function isFinal(error: unknown): boolean {
 }
 
 /** Whether background work, such as fetching, continues after an error. */
-export function mayGoOn(error: unknown): boolean {
+export function mayContinue(error: unknown): boolean {
   if (isRetriable(error)) return true
   return error instanceof KafkaError && CONTINUING.has(reactionTo(error.code))
 }

@@ -2,13 +2,13 @@ import { growingPause, isRetriable } from '@millrace/base'
 import { ClosedError, KafkaError, TimeoutError } from './errors.ts'
 import { type ClientWorld, sleep } from './world.ts'
 
-export interface BackoffRules {
+export interface BackoffPolicy {
   readonly world: Pick<ClientWorld, 'random'>
   readonly backoffMs: number
   readonly backoffMaxMs: number
 }
 
-export interface RetryRules extends BackoffRules {
+export interface RetryPolicy extends BackoffPolicy {
   readonly world: ClientWorld
   /** No attempt begins later than this after the first one. */
   readonly timeoutMs: number
@@ -19,7 +19,7 @@ export interface RetryRules extends BackoffRules {
 }
 
 /** The backoff after `tries` failed retries, with up to 20 % jitter so that clients do not retry at the same time. */
-export function backoff(rules: BackoffRules, tries: number): number {
+export function backoff(rules: BackoffPolicy, tries: number): number {
   const { backoffMs: first, backoffMaxMs: longest, world } = rules
   return growingPause({ first, longest }, tries, () => world.random())
 }
@@ -28,7 +28,11 @@ export function backoff(rules: BackoffRules, tries: number): number {
  * Retries `attempt` with exponential backoff while it fails with retriable errors. After the timeout it rejects with the last
  * `KafkaError`, or with `TimeoutError` if no broker responded. Rejects immediately on a non-retriable error.
  */
-export async function retrying<T>(what: string, rules: RetryRules, attempt: (tries: number) => Promise<T>): Promise<T> {
+export async function retrying<T>(
+  what: string,
+  rules: RetryPolicy,
+  attempt: (tries: number) => Promise<T>,
+): Promise<T> {
   const { world } = rules
   const deadline = world.now() + rules.timeoutMs
   for (let tries = 0; ; tries++) {
@@ -76,7 +80,7 @@ function orAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   })
 }
 
-function timeoutError(what: string, { timeoutMs, setting = 'retryTimeoutMs' }: RetryRules, last: Error): Error {
+function timeoutError(what: string, { timeoutMs, setting = 'retryTimeoutMs' }: RetryPolicy, last: Error): Error {
   if (last instanceof KafkaError) return last
   const error = new TimeoutError(
     `${what}: did not succeed within ${timeoutMs} ms (${setting}); last error: ${last.message}`,

@@ -67,7 +67,7 @@ export function sleep(world: ClientWorld, ms: number, signal?: AbortSignal): Pro
 /**
  * Calls `judge` after this time, once pending input has been read: after a process pause, timers fire before I/O is processed.
  */
-export function judgeAfter(
+export function afterPendingIo(
   world: Pick<ClientWorld, 'after' | 'afterReading'>,
   ms: number,
   judge: () => void,

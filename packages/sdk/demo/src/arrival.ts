@@ -1,7 +1,7 @@
 import { createClient, json, text } from '@millrace/client'
 import { type Position, SPEED } from './city.ts'
 import { distance } from './streets.ts'
-import { ARRIVALS, POSITIONS, type ProgramOptions } from './topics.ts'
+import { ARRIVALS, POSITIONS, type ServiceOptions } from './topics.ts'
 
 /** When the driver is at the rider, or both are at their destination. */
 export interface Arrival {
@@ -15,7 +15,7 @@ export interface Arrival {
 const TOLERANCE_MS = 5_000
 
 /** Notifies riders of the estimated pickup time, and then of the arrival time. */
-export async function arrival({ bootstrap, signal, onRead }: ProgramOptions): Promise<void> {
+export async function arrival({ bootstrap, signal, onRead }: ServiceOptions): Promise<void> {
   await using client = createClient({ bootstrap, clientId: 'arrival', signal })
   const arrivals = client.producer({ key: text, value: json<Arrival>() })
   const told = new Map<string, Arrival>()

@@ -7,7 +7,7 @@ import { drivers } from './drivers.ts'
 import { createTopics, deleteTopics } from './resources.ts'
 import { type Price, surge } from './surge.ts'
 import { Deliveries, Tally } from './tally.ts'
-import { POSITIONS, type ProgramOptions, SURGE } from './topics.ts'
+import { POSITIONS, type ServiceOptions, SURGE } from './topics.ts'
 
 /** The groups that read the positions, each with its own offsets. */
 export const READERS = ['dispatch', 'arrival', 'surge'] as const
@@ -208,7 +208,7 @@ export class RideCompany {
     for (const reader of READERS) if (!this.programs.has(reader)) this.startReader(reader)
   }
 
-  private run(name: string, program: (options: ProgramOptions) => Promise<void>): void {
+  private run(name: string, program: (options: ServiceOptions) => Promise<void>): void {
     const ending = new AbortController()
     const ended = program({ bootstrap: this.options.bootstrap, signal: ending.signal }).catch(this.fail)
     this.programs.set(name, { ending, ended })

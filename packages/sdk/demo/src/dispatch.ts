@@ -1,10 +1,10 @@
 import { createClient, json, text } from '@millrace/client'
 import type { Answer, Position, RideRequest } from './city.ts'
 import { distance, type Place } from './streets.ts'
-import { POSITIONS, type ProgramOptions, REQUESTS, RIDES } from './topics.ts'
+import { POSITIONS, type ServiceOptions, REQUESTS, RIDES } from './topics.ts'
 
 /** Gives each rider the nearest free driver. */
-export async function dispatch({ bootstrap, signal, onRead }: ProgramOptions): Promise<void> {
+export async function dispatch({ bootstrap, signal, onRead }: ServiceOptions): Promise<void> {
   await using client = createClient({ bootstrap, clientId: 'dispatch', signal })
   const drivers = new FreeDrivers()
 

@@ -1,9 +1,9 @@
 import { setInterval } from 'node:timers/promises'
 import { createClient, type DeliveryReport, json, text } from '@millrace/client'
 import { type Answer, type City, type Position, type RideRequest, TICKS } from './city.ts'
-import { POSITIONS, type ProgramOptions, REQUESTS, RIDES } from './topics.ts'
+import { POSITIONS, type ServiceOptions, REQUESTS, RIDES } from './topics.ts'
 
-export interface DriversOptions extends Omit<ProgramOptions, 'onRead'> {
+export interface DriversOptions extends Omit<ServiceOptions, 'onRead'> {
   readonly city: City
   /** Called when the cluster has acknowledged a position, or has rejected it. */
   readonly onDelivery: (report: DeliveryReport<string, Position>) => void

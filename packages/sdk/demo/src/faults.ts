@@ -4,14 +4,14 @@ import type { RideCompany } from './company.ts'
 import { POSITIONS } from './topics.ts'
 
 /** The nodes of a cluster, each of which can be killed. */
-export interface MortalNodes {
+export interface KillableNodes {
   killNode(id: number): Promise<void>
   startNode(id: number): void
 }
 
 export interface FaultOptions {
   readonly company: RideCompany
-  readonly nodes: MortalNodes
+  readonly nodes: KillableNodes
   /** The time before each step. */
   readonly pauseMs: number
   /** Reports what happens, and which page of the console shows it. */

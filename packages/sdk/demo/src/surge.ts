@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { json } from '@millrace/client'
 import { type App, streams, sum } from '@millrace/streams'
 import type { Position, RideRequest } from './city.ts'
-import { POSITIONS, type ProgramOptions, REQUESTS, SURGE } from './topics.ts'
+import { POSITIONS, type ServiceOptions, REQUESTS, SURGE } from './topics.ts'
 
 /** The price factor of a district in a ten-second window. */
 export interface Price {
@@ -48,7 +48,7 @@ function priceOf(demand: Omit<Price, 'factor'>): Price {
   return { ...demand, factor: Math.min(HIGHEST_FACTOR, Math.max(1, Math.round(10 * factor) / 10)) }
 }
 
-export interface SurgeOptions extends ProgramOptions {
+export interface SurgeOptions extends ServiceOptions {
   /** The state directory for open windows. */
   readonly stateDir: string
 }

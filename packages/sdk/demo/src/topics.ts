@@ -12,7 +12,7 @@ export const ARRIVALS = 'city.arrivals'
 export const SURGE = 'city.surge'
 
 /** The options of each service. */
-export interface ProgramOptions {
+export interface ServiceOptions {
   readonly bootstrap: readonly string[]
   /** Stops the service when it is aborted. */
   readonly signal: AbortSignal

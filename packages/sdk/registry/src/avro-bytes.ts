@@ -3,7 +3,7 @@ import type { Decoder, Encoder } from './schema-format.ts'
 import { PREFIX_BYTES } from './wire-format.ts'
 
 /** From this size on, the length takes at least two bytes, the first above 0x7f. Text never starts that way, and other values only with a chance of 1 in 65,000. */
-const SURELY_LENGTH = 64
+const MIN_UNAMBIGUOUS_LENGTH = 64
 
 /** Whether the schema itself is `bytes`, also as a decimal. */
 export function isBytes(type: Type): boolean {
@@ -29,7 +29,8 @@ export function withOptionalLength<T>(decode: Decoder<T>, type: Type): Decoder<T
   return (bytes) => {
     const { length, end } = lengthAt(bytes, PREFIX_BYTES)
     const isWhole = length === bytes.length - end
-    if (isWhole && (length >= SURELY_LENGTH || digitsOf(bytes.subarray(PREFIX_BYTES)) > precision)) return decode(bytes)
+    if (isWhole && (length >= MIN_UNAMBIGUOUS_LENGTH || digitsOf(bytes.subarray(PREFIX_BYTES)) > precision))
+      return decode(bytes)
     const value = bytes.subarray(PREFIX_BYTES)
     return decode(Buffer.concat([bytes.subarray(0, PREFIX_BYTES), writeLong(value.length), value]))
   }

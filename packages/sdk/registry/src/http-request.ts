@@ -8,13 +8,17 @@ export interface HttpRequest {
   readonly body?: string
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number
   readonly text: string
 }
 
 /** Sends a request. `fetch` does not accept custom CAs, so requests with `tls` use `node:https`. */
-export async function httpRequest(url: string, options: HttpRequest, tls: TlsOptions | undefined): Promise<HttpAnswer> {
+export async function httpRequest(
+  url: string,
+  options: HttpRequest,
+  tls: TlsOptions | undefined,
+): Promise<HttpResponse> {
   if (tls !== undefined && url.startsWith('https:')) return secureRequest(url, options, tls)
   const response = await fetch(url, options)
   return { status: response.status, text: await response.text() }
@@ -24,7 +28,7 @@ function secureRequest(
   url: string,
   { body, signal, ...options }: HttpRequest,
   { checkName = true, ...tls }: TlsOptions,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const names = checkName ? {} : { checkServerIdentity: () => undefined }
   return new Promise((resolve, reject) => {
     // The error of an aborted request does not indicate a timeout.

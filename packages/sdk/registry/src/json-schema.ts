@@ -120,7 +120,7 @@ function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
     const text = plain.includes('{}') ? stringifyWithMaps(value) : plain
     // A value such as a Date or a Map is valid only in its serialized form.
     if ((text !== plain || !validate(value)) && !validate(JSON.parse(text)))
-      throw misfit('the value does not match its', validate)
+      throw mismatch('the value does not match its', validate)
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
     writePrefix(bytes, id)
     bytes.write(text, PREFIX_BYTES)
@@ -132,12 +132,12 @@ function decoder<T>(validate: ValidateFunction | null): Decoder<T> {
   return (bytes) => {
     const text = bytes.toString('utf8', PREFIX_BYTES)
     const value: unknown = JSON.parse(text)
-    if (validate !== null && !validate(value)) throw misfit('the record does not match the', validate)
+    if (validate !== null && !validate(value)) throw mismatch('the record does not match the', validate)
     return parseExactly(text, value) as T
   }
 }
 
-function misfit(what: string, { errors }: ValidateFunction): SchemaError {
+function mismatch(what: string, { errors }: ValidateFunction): SchemaError {
   const problems = (errors ?? []).slice(0, MAX_PROBLEMS).map(({ instancePath, message, params }) => {
     const field = instancePath.slice(1).replaceAll('/', '.') || 'the value'
     const extra = (params as { additionalProperty?: string }).additionalProperty

@@ -1,10 +1,10 @@
 import type { Enum } from 'protobufjs'
 import { withoutMap } from './maps.ts'
-import { misfit, writeAt } from './misfit.ts'
+import { mismatch, writeAt } from './mismatch.ts'
 import type { Library } from './protobuf-files.ts'
 import { hasFields } from './values/record-value.ts'
 
-/** Turns what protobufjs reads into the value of the application, and back. `write` throws a `Misfit`. */
+/** Turns what protobufjs reads into the value of the application, and back. `write` throws a `SchemaMismatch`. */
 export interface Mapping {
   read(value: unknown): unknown
   write(value: unknown): unknown
@@ -28,7 +28,7 @@ export function scalar(type: string): Mapping {
   return {
     read: same,
     write: (value) => {
-      if (typeof value !== expected) throw misfit(shown, value)
+      if (typeof value !== expected) throw mismatch(shown, value)
       return value
     },
   }
@@ -38,12 +38,12 @@ function isUnsigned(type: string): boolean {
   return /^u|^fixed/.test(type)
 }
 
-function whole(least: number, most: number): Mapping {
+function whole(min: number, max: number): Mapping {
   return {
     read: same,
     write: (value) => {
-      if (Number.isInteger(value) && (value as number) >= least && (value as number) <= most) return value
-      throw misfit(`an integer from ${least} to ${most}`, value)
+      if (Number.isInteger(value) && (value as number) >= min && (value as number) <= max) return value
+      throw mismatch(`an integer from ${min} to ${max}`, value)
     },
   }
 }
@@ -63,7 +63,10 @@ function long(unsigned: boolean): Mapping {
     write: (value) => {
       if (Number.isSafeInteger(value) && (!unsigned || (value as number) >= 0)) return value
       if (typeof value !== 'bigint' || !fits(value))
-        throw misfit(`an integer${unsigned ? ' of at least 0' : ''}, as a bigint outside the safe integer range`, value)
+        throw mismatch(
+          `an integer${unsigned ? ' of at least 0' : ''}, as a bigint outside the safe integer range`,
+          value,
+        )
       return { low: Number(BigInt.asIntN(32, value)), high: Number(BigInt.asIntN(32, value >> 32n)) }
     },
   }
@@ -73,7 +76,7 @@ const bytes: Mapping = {
   read: (value) => (value instanceof Uint8Array ? value : Buffer.from(value as readonly number[])),
   write: (value) => {
     if (value instanceof Uint8Array) return value
-    throw misfit('bytes', value)
+    throw mismatch('bytes', value)
   },
 }
 
@@ -84,7 +87,7 @@ export function enumOf({ name, values, valuesById }: Enum): Mapping {
     write: (value) => {
       const number = typeof value === 'string' && Object.hasOwn(values, value) ? values[value] : value
       if (typeof number === 'number' && (number | 0) === number) return number
-      throw misfit(`a value of ${name} (${Object.keys(values).join(', ')})`, value)
+      throw mismatch(`a value of ${name} (${Object.keys(values).join(', ')})`, value)
     },
   }
 }
@@ -93,7 +96,7 @@ export function listOf({ read, write }: Mapping): Mapping {
   return {
     read: (value) => (value as readonly unknown[]).map((one) => read(one)),
     write: (value) => {
-      if (!Array.isArray(value)) throw misfit('a list', value)
+      if (!Array.isArray(value)) throw mismatch('a list', value)
       return value.map((one, at) => writeAt(write, one, at))
     },
   }
@@ -113,7 +116,7 @@ export function keysOf({ util }: Library, type: string): Keys {
   return {
     read: (key) => (key === '0' ? key : String(read(util.longFromHash(key, unsigned)))),
     write: (key) => {
-      if (!/^-?\d+$/.test(key)) throw misfit('an integer', key)
+      if (!/^-?\d+$/.test(key)) throw mismatch('an integer', key)
       write(BigInt(key))
       return String(BigInt(key))
     },
@@ -125,7 +128,7 @@ function checkedKey(type: string): Keys['write'] {
   const { write } = scalar(type)
   return (key) => {
     if (type !== 'bool') write(/^-?\d+$/.test(key) ? Number(key) : key)
-    else if (!/^(?:true|false|0|1)$/.test(key)) throw misfit('true or false', key)
+    else if (!/^(?:true|false|0|1)$/.test(key)) throw mismatch('true or false', key)
     return key
   }
 }
@@ -135,7 +138,7 @@ export function mapOf({ read, write }: Mapping, keys: Keys): Mapping {
     read: (map) =>
       Object.fromEntries(Object.entries(map as object).map(([key, value]) => [keys.read(key), read(value)])),
     write: (map) => {
-      if (!hasFields(map)) throw misfit('an object', map)
+      if (!hasFields(map)) throw mismatch('an object', map)
       const entries = Object.entries(withoutMap(map))
       return Object.fromEntries(
         entries.map(([key, value]) => [writeAt(keys.write as never, key, key), writeAt(write, value, key)]),
@@ -155,7 +158,7 @@ export function entriesOf({ read, write }: Mapping): Mapping {
         }),
       ),
     write: (map) => {
-      if (!hasFields(map)) throw misfit('an object', map)
+      if (!hasFields(map)) throw mismatch('an object', map)
       return Object.entries(withoutMap(map)).map(([key, value]) => writeAt(write, { key, value }, key))
     },
   }

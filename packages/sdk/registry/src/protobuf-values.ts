@@ -1,7 +1,7 @@
 import { nearestName } from '@millrace/base'
 import type { Field, Type } from 'protobufjs'
 import { withoutMap } from './maps.ts'
-import { Misfit, misfit } from './misfit.ts'
+import { SchemaMismatch, mismatch } from './mismatch.ts'
 import type { Library } from './protobuf-files.ts'
 import { entriesOf, enumOf, keysOf, listOf, type Mapping, mapOf, scalar } from './protobuf-parts.ts'
 import { JSON_MESSAGES, timestamp } from './protobuf-well-known.ts'
@@ -19,7 +19,7 @@ export interface ProtobufForm {
 }
 
 /** The form of `registry.protobuf()`. Without `dates` a timestamp is a message with `seconds` and `nanos`. */
-export function programForm({ dates }: { readonly dates: boolean }): ProtobufForm {
+export function defaultForm({ dates }: { readonly dates: boolean }): ProtobufForm {
   const special: typeof JSON_MESSAGES = dates
     ? { ...JSON_MESSAGES, '.google.protobuf.Timestamp': timestamp }
     : JSON_MESSAGES
@@ -142,7 +142,7 @@ class MessageMapping implements Mapping {
   }
 
   write(value: unknown): unknown {
-    if (!hasFields(value)) throw misfit(`a ${this.name}`, value)
+    if (!hasFields(value)) throw mismatch(`a ${this.name}`, value)
     const given = withoutMap(value) as Record<string, unknown>
     const message: Record<string, unknown> = {}
     let at = ''
@@ -151,13 +151,13 @@ class MessageMapping implements Mapping {
         const part = given[at]
         if (part === undefined || part === null) continue
         const field = this.byName.get(at) ?? this.unknown(at)
-        if (Object.hasOwn(message, field.name)) throw new Misfit('is given twice, under two names')
+        if (Object.hasOwn(message, field.name)) throw new SchemaMismatch('is given twice, under two names')
         message[field.name] = field.write(part)
       }
       for (const { name, required } of this.fields)
-        if (required && message[(at = name)] === undefined) throw misfit('given', undefined)
+        if (required && message[(at = name)] === undefined) throw mismatch('given', undefined)
     } catch (error) {
-      if (error instanceof Misfit) error.path.unshift(at)
+      if (error instanceof SchemaMismatch) error.path.unshift(at)
       throw error
     }
     return message
@@ -169,6 +169,6 @@ class MessageMapping implements Mapping {
       name,
       this.fields.map(({ names }) => names[0]),
     )
-    throw new Misfit(`is not a field of ${this.name}${near === null ? '' : `; did you mean ${near}?`}`)
+    throw new SchemaMismatch(`is not a field of ${this.name}${near === null ? '' : `; did you mean ${near}?`}`)
   }
 }

@@ -1,5 +1,5 @@
 import { withoutMap } from './maps.ts'
-import { misfit } from './misfit.ts'
+import { mismatch } from './mismatch.ts'
 import type { Mapping } from './protobuf-parts.ts'
 
 interface Long {
@@ -14,7 +14,7 @@ export const timestamp: Mapping = {
   },
   write: (value) => {
     const ms = value instanceof Date ? value.getTime() : Number.NaN
-    if (Number.isNaN(ms)) throw misfit('a valid Date', value)
+    if (Number.isNaN(ms)) throw mismatch('a valid Date', value)
     const seconds = Math.floor(ms / 1000)
     return { seconds, nanos: (ms - seconds * 1000) * 1e6 }
   },
@@ -48,14 +48,14 @@ function writeJson(value: unknown): unknown {
 }
 
 function writeStruct(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null) throw misfit('an object', value)
+  if (typeof value !== 'object' || value === null) throw mismatch('an object', value)
   return {
     fields: Object.fromEntries(Object.entries(withoutMap(value)).map(([name, part]) => [name, writeJson(part)])),
   }
 }
 
 function writeList(value: unknown): unknown {
-  if (!Array.isArray(value)) throw misfit('a list', value)
+  if (!Array.isArray(value)) throw mismatch('a list', value)
   return { values: value.map(writeJson) }
 }
 

@@ -1,9 +1,9 @@
 import type { Type } from 'protobufjs'
 import { reason, SchemaError } from './errors.ts'
-import { Misfit } from './misfit.ts'
+import { SchemaMismatch } from './mismatch.ts'
 import { indexesOf, type Library, messageAt, messageFinder, parseFile, type ProtobufFile } from './protobuf-files.ts'
 import type { Mapping } from './protobuf-parts.ts'
-import { MessageMappings, programForm, type ProtobufForm } from './protobuf-values.ts'
+import { MessageMappings, defaultForm, type ProtobufForm } from './protobuf-values.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import { PREFIX_BYTES, readMessageIndexes, writeMessageIndexes, writePrefix } from './wire-format.ts'
 
@@ -16,7 +16,7 @@ export interface ProtobufOptions {
 
 export async function loadProtobuf<T>(
   { message, dates = true }: ProtobufOptions,
-  form: ProtobufForm = programForm({ dates }),
+  form: ProtobufForm = defaultForm({ dates }),
 ): Promise<SchemaLanguage<T>> {
   const { default: protobuf } = await import('protobufjs')
   return {
@@ -63,7 +63,7 @@ function encoder<T>(protobuf: Library, file: ProtobufFile, path: string, id: num
     try {
       return type.encode(mapping.write(value) as object, protobuf.Writer.create().raw(prefix)).finish()
     } catch (error) {
-      const part = error instanceof Misfit ? `${error.place} ` : ''
+      const part = error instanceof SchemaMismatch ? `${error.place} ` : ''
       throw new SchemaError(
         `the value does not match the message ${file.prefix}${path}: ${part}${reason(error)}`,
         'Correct the value, or change the schema.',

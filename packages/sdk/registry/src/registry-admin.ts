@@ -154,7 +154,7 @@ export class RegistryAdmin {
     readonly warnings?: readonly SchemaWarning[]
   }> {
     const body = await this.schemas.request(subject, typed(schema), false)
-    const answer = await this.http
+    const response = await this.http
       .request<{ is_compatible: boolean; messages?: string[]; warnings?: SchemaWarning[] }>(
         `cannot check the schema of ${subject}`,
         'POST',
@@ -168,8 +168,8 @@ export class RegistryAdmin {
           return { is_compatible: true, messages: [] }
         throw error
       })
-    const warnings = 'warnings' in answer ? { warnings: answer.warnings } : {}
-    return { compatible: answer.is_compatible, problems: answer.messages ?? [], ...warnings }
+    const warnings = 'warnings' in response ? { warnings: response.warnings } : {}
+    return { compatible: response.is_compatible, problems: response.messages ?? [], ...warnings }
   }
 
   /** The compatibility level of a subject, or the global default. */

@@ -2,7 +2,7 @@ import { loginInUrl, MillraceError, timerMs, growingPause } from '@millrace/base
 import type { TlsOptions } from '@millrace/client'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isForbidden, isTemporary, reason, RegistryError } from './errors.ts'
-import { type HttpAnswer, httpRequest } from './http-request.ts'
+import { type HttpResponse, httpRequest } from './http-request.ts'
 
 /** A user name and password, or a token, which a function can supply for each request. */
 export type RegistryAuth =
@@ -55,9 +55,9 @@ export class RegistryHttp {
       if (round > 0) await sleep(growingPause(PAUSE_MS, round - 1, Math.random))
       for (const [at, server] of this.inTurn()) {
         try {
-          const answer = parsed(what, server, await this.attempt(server, what, method, path, body), member) as T
+          const response = parsed(what, server, await this.attempt(server, what, method, path, body), member) as T
           this.preferred = at
-          return answer
+          return response
         } catch (error) {
           if (error instanceof RegistryError && !isTemporary(error.status)) throw error
           failure = error
@@ -78,7 +78,7 @@ export class RegistryHttp {
     method: string,
     path: string,
     body: unknown,
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     const timeoutMs = this.options.requestTimeoutMs ?? 10_000
     const headers = {
       ...this.options.headers,
@@ -127,15 +127,15 @@ function parseServer(text: string): Server {
     throw new MillraceError('CONFIG_INVALID', `schemaRegistry: url ${JSON.stringify(text)} is not an HTTP URL`, {
       fix: 'Write it as http://127.0.0.1:8081.',
     })
-  const login = loginInUrl(url)
+  const credentials = loginInUrl(url)
   return {
     base: `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, '')}`,
-    auth: login === null ? null : basic(login),
+    auth: credentials === null ? null : basic(credentials),
   }
 }
 
-function basic(login: string): string {
-  return `Basic ${Buffer.from(login).toString('base64')}`
+function basic(credentials: string): string {
+  return `Basic ${Buffer.from(credentials).toString('base64')}`
 }
 
 function unreachable(server: Server, what: string, timeoutMs: number, error: unknown): MillraceError {
@@ -155,7 +155,7 @@ function unreachable(server: Server, what: string, timeoutMs: number, error: unk
   })
 }
 
-function parsed(what: string, server: Server, { status, text }: HttpAnswer, member: string | undefined): unknown {
+function parsed(what: string, server: Server, { status, text }: HttpResponse, member: string | undefined): unknown {
   const isOk = status >= 200 && status < 300
   let body: unknown
   try {

@@ -32,11 +32,11 @@ export function withoutComments(text: string): string {
 
 function nestingOf(json: string): number {
   let depth = 0
-  let most = 0
+  let max = 0
   for (const [token] of json.matchAll(TOKEN))
-    if (token === '{' || token === '[') most = Math.max(most, ++depth)
+    if (token === '{' || token === '[') max = Math.max(max, ++depth)
     else if (token === '}' || token === ']') depth--
-  return most
+  return max
 }
 
 /** Strips the white space from valid JSON. Members keep their order, and numbers their digits, which objects of JavaScript would change. */

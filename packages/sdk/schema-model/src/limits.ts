@@ -32,8 +32,8 @@ export function checkLength(schema: string): void {
     throw new InvalidSchema(`the schema has ${schema.length} characters, but at most ${MAX_CHARACTERS} are allowed`)
 }
 
-export function checkNesting(depth: number, most = MAX_NESTING): void {
-  if (depth > most) throw new InvalidSchema(`the schema is nested deeper than ${most} levels`)
+export function checkNesting(depth: number, max = MAX_NESTING): void {
+  if (depth > max) throw new InvalidSchema(`the schema is nested deeper than ${max} levels`)
 }
 
 /** All references, each name once. Those that others need come before them. */

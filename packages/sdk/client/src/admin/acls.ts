@@ -1,6 +1,6 @@
 import { argument } from '@millrace/base'
 import { CreateAclsApi, DeleteAclsApi, DescribeAclsApi } from '@millrace/protocol'
-import { checkAnswer } from '../cluster/check-answer.ts'
+import { checkResponse } from '../cluster/check-response.ts'
 import { check } from '../options.ts'
 import { argumentsOf, notIgnored, options as limits } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
@@ -88,9 +88,9 @@ export class AclAdmin {
     check('admin.acls.list', ACLS.list, { filter, options })
     return this.calls.run(options, (call) =>
       call.retrying('list of ACLs', async () => {
-        const answer = await call.toAny(DescribeAclsApi, filterCodes(filter))
-        checkAnswer(answer, 'list of ACLs')
-        return answer.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => named({ ...resource, ...acl })))
+        const response = await call.toAny(DescribeAclsApi, filterCodes(filter))
+        checkResponse(response, 'list of ACLs')
+        return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => named({ ...resource, ...acl })))
       }),
     )
   }
@@ -116,9 +116,9 @@ export class AclAdmin {
         return open.map((_, at) =>
           outcomeOf(() => {
             const result = filterResults[at]
-            checkAnswer(result, 'deletion of ACLs')
+            checkResponse(result, 'deletion of ACLs')
             const matching = result?.matchingAcls ?? []
-            for (const acl of matching) checkAnswer(acl, `ACL for ${acl.principal}`)
+            for (const acl of matching) checkResponse(acl, `ACL for ${acl.principal}`)
             return matching.map(named)
           }),
         )

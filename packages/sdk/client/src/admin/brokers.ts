@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { DescribeClusterApi, UnregisterBrokerApi } from '@millrace/protocol'
-import { checkAnswer } from '../cluster/check-answer.ts'
+import { checkResponse } from '../cluster/check-response.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { changed, type Outcome } from './outcomes.ts'
 
@@ -29,20 +29,20 @@ export interface DescribeClusterOptions extends CallOptions {
 }
 
 export async function describeCluster(call: AdminCall, includeFenced = false): Promise<ClusterDescription> {
-  const answer = await call.toAny(DescribeClusterApi, (version) => ({
+  const response = await call.toAny(DescribeClusterApi, (version) => ({
     includeClusterAuthorizedOperations: false,
     endpointType: 1,
     includeFencedBrokers: includeFenced && version >= 2,
   }))
-  checkAnswer(answer, 'cluster')
-  const brokers = answer.brokers.map(({ brokerId, host, port, rack, isFenced }) => ({
+  checkResponse(response, 'cluster')
+  const brokers = response.brokers.map(({ brokerId, host, port, rack, isFenced }) => ({
     id: brokerId,
     host,
     port,
     rack,
     fenced: isFenced,
   }))
-  const { clusterId, controllerId } = answer
+  const { clusterId, controllerId } = response
   return { clusterId, controllerId, brokers: brokers.toSorted((a, b) => a.id - b.id) }
 }
 

@@ -4,9 +4,9 @@ import { closingSignal } from '../closing.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import type { Connection, Versioned } from '../cluster/connection.ts'
-import type { OffsetRules } from '../cluster/list-offsets.ts'
+import type { OffsetOptions } from '../cluster/list-offsets.ts'
 import { AbortError, ClosedError, ConnectionError, KafkaError, TimeoutError } from '../errors.ts'
-import { retrying, type RetryRules } from '../retry.ts'
+import { retrying, type RetryPolicy } from '../retry.ts'
 import type { Outcome } from './outcomes.ts'
 
 /** Per-call options, which every admin method takes as its last argument. */
@@ -30,7 +30,7 @@ export class AdminCalls {
   /** Rejects with `AbortError` when `signal` is aborted, or with `TimeoutError` after `timeoutMs`, if `work` is not done by then. */
   async run<T>(options: CallOptions, work: (call: AdminCall) => Promise<T>): Promise<T> {
     const { signal, timeoutMs } = options
-    if (signal === undefined && timeoutMs === undefined) return work(new AdminCall(this, this.cluster.retryRules()))
+    if (signal === undefined && timeoutMs === undefined) return work(new AdminCall(this, this.cluster.retryPolicy()))
     const ending = new AbortController()
     if (signal?.aborted === true) throw new AbortError('the call was not started', signal)
     const abort = (): void => ending.abort(new AbortError('the call was cancelled', signal as AbortSignal))
@@ -38,7 +38,7 @@ export class AdminCalls {
     const late = (): void =>
       ending.abort(new TimeoutError(`the call did not complete within ${timeoutMs} ms (timeoutMs)`))
     const timer = timeoutMs === undefined ? undefined : this.cluster.world.after(timeoutMs, late)
-    const rules = this.cluster.retryRules(closingSignal(ending, this.cluster.signal))
+    const rules = this.cluster.retryPolicy(closingSignal(ending, this.cluster.signal))
     try {
       const limited = timeoutMs === undefined ? rules : { ...rules, timeoutMs, setting: 'timeoutMs' }
       return await work(new AdminCall(this, limited))
@@ -52,17 +52,17 @@ export class AdminCalls {
 }
 
 /** How much later than the controller's own timeout the response may arrive. */
-const ANSWER_SLACK_MS = 5_000
+const RESPONSE_SLACK_MS = 5_000
 
 /** One call: sends its requests, and retries them until it succeeds, times out or is aborted. */
 export class AdminCall {
   readonly cluster: Cluster
   readonly pool: ConnectionPool
-  readonly rules: RetryRules
+  readonly rules: RetryPolicy
   /** The errors of requests that were never sent. */
   private readonly unsent = new WeakSet<Error>()
 
-  constructor({ cluster, pool }: AdminCalls, rules: RetryRules) {
+  constructor({ cluster, pool }: AdminCalls, rules: RetryPolicy) {
     this.cluster = cluster
     this.pool = pool
     this.rules = rules
@@ -163,7 +163,7 @@ export class AdminCall {
       await cluster.refreshBrokers().catch((error: Error) => this.notSent(error))
     const connection = await this.connection(cluster.controller)
     needs(connection, api)
-    return connection.send(api, request, this.requestTimeoutMs + ANSWER_SLACK_MS)
+    return connection.send(api, request, this.requestTimeoutMs + RESPONSE_SLACK_MS)
   }
 
   async toBroker<Q, R>(id: number, api: Api<Q, R>, request: Versioned<Q>, timeoutMs?: number): Promise<R> {
@@ -180,7 +180,7 @@ export class AdminCall {
 }
 
 /** For the functions that look up offsets. */
-export function offsetRules({ pool, rules }: AdminCall): OffsetRules {
+export function offsetOptions({ pool, rules }: AdminCall): OffsetOptions {
   return { pool, committedOnly: false, signal: rules.signal, timeoutMs: rules.timeoutMs }
 }
 

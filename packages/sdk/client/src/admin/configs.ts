@@ -1,6 +1,6 @@
 import { DescribeConfigsApi, IncrementalAlterConfigsApi, ListConfigResourcesApi } from '@millrace/protocol'
 import { argument } from '@millrace/base'
-import { checkAnswer, checkTopicAnswer } from '../cluster/check-answer.ts'
+import { checkResponse, checkTopicResponse } from '../cluster/check-response.ts'
 import { check } from '../options.ts'
 import { argumentsOf, changeOptions, either, limits as limitFields, OPTIONS, options as limits } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
@@ -103,9 +103,9 @@ export class ConfigAdmin {
     return this.calls.run(options, (call) =>
       call.retrying('resources with settings', async () => {
         const request = { resourceTypes: types.map((type) => TYPES[type]) }
-        const answer = await call.toAny(ListConfigResourcesApi, request)
-        checkAnswer(answer, 'resources with settings')
-        return answer.configResources.flatMap(({ resourceName, resourceType }) => {
+        const response = await call.toAny(ListConfigResourcesApi, request)
+        checkResponse(response, 'resources with settings')
+        return response.configResources.flatMap(({ resourceName, resourceType }) => {
           const type = TYPE_NAMES.get(resourceType)
           return type === undefined ? [] : [{ type, name: resourceName }]
         })
@@ -134,11 +134,11 @@ export function describeConfigs(
       const { results } = await (broker === null
         ? call.toAny(DescribeConfigsApi, request)
         : call.toBroker(broker, DescribeConfigsApi, request))
-      const answers = new Map(results.map((result) => [keyOf(result), result]))
+      const byKey = new Map(results.map((result) => [keyOf(result), result]))
       return asked.map((one) => {
-        const result = answers.get(keyOf(identity(one)))
+        const result = byKey.get(keyOf(identity(one)))
         return outcomeOf(() => {
-          checkTopicAnswer(result, textOf(one))
+          checkTopicResponse(result, textOf(one))
           return (result?.configs ?? []).map(({ name, value, configSource, readOnly, documentation, synonyms }) => ({
             name,
             value,
@@ -180,7 +180,7 @@ export function alterConfigs(
       const { responses } = await (broker === null
         ? call.toController(IncrementalAlterConfigsApi, request)
         : call.toBroker(broker, IncrementalAlterConfigsApi, request))
-      return asked.map((one) => changed(responses.find(isAbout(one)), textOf(one), checkTopicAnswer))
+      return asked.map((one) => changed(responses.find(isAbout(one)), textOf(one), checkTopicResponse))
     }),
   )
 }

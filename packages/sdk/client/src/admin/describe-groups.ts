@@ -1,8 +1,8 @@
 import { ErrorCode, isRetriable } from '@millrace/base'
 import { ConsumerGroupDescribeApi, DescribeGroupsApi } from '@millrace/protocol'
-import { type Answered, checkAnswer } from '../cluster/check-answer.ts'
+import { type ErrorFields, checkResponse } from '../cluster/check-response.ts'
 import type { Connection } from '../cluster/connection.ts'
-import type { Coordinator, Coordinators, Question } from '../cluster/coordinators.ts'
+import type { Coordinator, Coordinators, Query } from '../cluster/coordinators.ts'
 import { KafkaError } from '../errors.ts'
 import type { AdminCall } from './calls.ts'
 import { fromClassicGroup, fromConsumerGroup, type GroupDescription } from './group-descriptions.ts'
@@ -14,46 +14,46 @@ export function describeGroups(
   coordinators: Coordinators,
   groupIds: readonly string[],
 ): Promise<readonly Outcome<GroupDescription>[]> {
-  return askEach(call, coordinators, { what: 'description of groups', groupIds, question: describeAll })
+  return askEach(call, coordinators, { what: 'description of groups', groupIds, query: describeAll })
 }
 
 interface AskedGroups<T> {
   readonly what: string
   readonly groupIds: readonly string[]
-  readonly question: Question<Outcome<T>>
+  readonly query: Query<Outcome<T>>
 }
 
 /** An outcome for each group, in input order. A failed group does not affect the others. */
 export async function askEach<T>(
   { rules }: AdminCall,
   coordinators: Coordinators,
-  { what, groupIds, question }: AskedGroups<T>,
+  { what, groupIds, query }: AskedGroups<T>,
 ): Promise<readonly Outcome<T>[]> {
-  const answers = new Map<string, Outcome<T>>()
+  const responses = new Map<string, Outcome<T>>()
   // Partial results are kept when a coordinator must be queried again for the remaining groups, because its responses are size-limited.
-  const ask: Question<Outcome<T>> = async (connection, ids, coordinator) => {
-    const found = await question(connection, ids, coordinator)
+  const ask: Query<Outcome<T>> = async (connection, ids, coordinator) => {
+    const found = await query(connection, ids, coordinator)
     const temporary = [...found.values()].find(isRetriable)
     if (temporary === undefined) return found
-    for (const [groupId, outcome] of found) if (!isRetriable(outcome)) answers.set(groupId, outcome)
+    for (const [groupId, outcome] of found) if (!isRetriable(outcome)) responses.set(groupId, outcome)
     throw temporary
   }
   const failureOf = (ids: readonly string[], timeoutMs: number): Promise<Error | null> =>
-    coordinators.ask(what, ids, ask, { rules: { ...rules, timeoutMs }, answers }).then(
+    coordinators.ask(what, ids, ask, { rules: { ...rules, timeoutMs }, responses }).then(
       () => null,
       (error: Error) => (rules.signal.aborted ? Promise.reject(error) : error),
     )
   const failure = await failureOf(groupIds, rules.timeoutMs)
-  const open = new Set(groupIds.filter((groupId) => !answers.has(groupId)))
+  const open = new Set(groupIds.filter((groupId) => !responses.has(groupId)))
   // No coordinator is queried while the lookup for any group fails, so each group is requested separately.
   if (failure instanceof KafkaError && open.size > 1)
     await Promise.all(
       [...open].map(async (groupId) => {
         const own = await failureOf([groupId], failure.retriable ? 0 : rules.timeoutMs)
-        if (own !== null) answers.set(groupId, own)
+        if (own !== null) responses.set(groupId, own)
       }),
     )
-  return groupIds.map((groupId) => answers.get(groupId) ?? (failure as Error))
+  return groupIds.map((groupId) => responses.get(groupId) ?? (failure as Error))
 }
 
 /** Describes the groups of the new protocol (KIP-848) first. That API does not know classic groups, which need the older one. */
@@ -82,10 +82,10 @@ async function describeAll(
   const byId = new Map(groups.map((one) => [one.groupId, one]))
   for (const groupId of others) {
     const group = byId.get(groupId)
-    const answer = group?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND ? { ...group, errorCode: ErrorCode.NONE } : group
+    const response = group?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND ? { ...group, errorCode: ErrorCode.NONE } : group
     found.set(
       groupId,
-      described(answer, groupId, (one) => fromClassicGroup(one, coordinator)),
+      described(response, groupId, (one) => fromClassicGroup(one, coordinator)),
     )
   }
   return found
@@ -93,13 +93,13 @@ async function describeAll(
 
 const NOT_A_CONSUMER_GROUP: ReadonlySet<number> = new Set([ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION])
 
-function described<G extends Answered>(
+function described<G extends ErrorFields>(
   group: G | undefined,
   groupId: string,
   convert: (group: G) => GroupDescription,
 ): Outcome<GroupDescription> {
   return outcomeOf(() => {
-    checkAnswer(group, `group ${groupId}`)
+    checkResponse(group, `group ${groupId}`)
     return convert(group as G)
   })
 }

@@ -1,6 +1,6 @@
 import { argument } from '@millrace/base'
 import { ApiVersionsApi, UpdateFeaturesApi } from '@millrace/protocol'
-import { checkAnswer } from '../cluster/check-answer.ts'
+import { checkResponse } from '../cluster/check-response.ts'
 import { SOFTWARE } from '../cluster/connection.ts'
 import { check } from '../options.ts'
 import { argumentsOf, changeFields, OPTIONS, options as limits } from './arguments.ts'
@@ -40,11 +40,11 @@ export class FeatureAdmin {
     check('admin.features.describe', FEATURES.describe, { options })
     return this.calls.run(options, (call) =>
       call.retrying('features', async () => {
-        const answer = await call.toAny(ApiVersionsApi, SOFTWARE)
-        checkAnswer(answer, 'features')
-        const levels = new Map(answer.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
+        const response = await call.toAny(ApiVersionsApi, SOFTWARE)
+        checkResponse(response, 'features')
+        const levels = new Map(response.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
         const ranges = new Map(
-          answer.supportedFeatures.map(({ name, minVersion, maxVersion }) => [
+          response.supportedFeatures.map(({ name, minVersion, maxVersion }) => [
             name,
             { min: minVersion, max: maxVersion },
           ]),
@@ -61,7 +61,7 @@ export class FeatureAdmin {
     const { downgrade, validateOnly = false } = options
     await this.calls.run(options, (call) =>
       call.retrying('features', async () => {
-        const answer = await call.toController(UpdateFeaturesApi, (version) => ({
+        const response = await call.toController(UpdateFeaturesApi, (version) => ({
           timeoutMs: call.requestTimeoutMs,
           featureUpdates: Object.entries(levels).map(([feature, maxVersionLevel]) => ({
             feature,
@@ -71,8 +71,8 @@ export class FeatureAdmin {
           })),
           validateOnly,
         }))
-        checkAnswer(answer, 'features')
-        for (const result of answer.results) checkAnswer(result, `feature ${result.feature}`)
+        checkResponse(response, 'features')
+        for (const result of response.results) checkResponse(result, `feature ${result.feature}`)
       }),
     )
   }

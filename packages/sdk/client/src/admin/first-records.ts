@@ -5,7 +5,7 @@ import { fetchRecords } from '../consumer/fetch-requests.ts'
 import { ProtocolError } from '../errors.ts'
 import { BatchReader, extentOf } from '../records/batch-reader.ts'
 import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
-import { type AdminCall, offsetRules } from './calls.ts'
+import { type AdminCall, offsetOptions } from './calls.ts'
 
 /** The maximum number of requests to each leader in one call. */
 const MAX_ROUNDS = 8
@@ -39,7 +39,7 @@ export async function firstRecords(
 ): Promise<readonly FirstRecord[]> {
   const partitions = new Map(places.map(({ topic, partition }) => [nameOf({ topic, partition }), { topic, partition }]))
   const queries = Array.from(partitions.values(), (place) => ({ ...place, timestamp: EARLIEST }))
-  const found = await listOffsetsWhereLed(call.cluster, queries, offsetRules(call))
+  const found = await listOffsetsWhereLed(call.cluster, queries, offsetOptions(call))
   const starts = new Map(queries.map((query, at) => [nameOf(query), found[at]?.offset ?? null]))
   const searches = new Map<string, Search>()
   const asked = places.map(({ topic, partition, offset }) => {
@@ -70,20 +70,20 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
     const positions = open.map((search) => ({ ...search, topicId: ZERO_UUID }))
     const maxPartitionBytes = round === 0 ? FIRST_BYTES : Math.max(FIRST_BYTES, MAX_BYTES / open.length)
     const question = { leader, positions, maxBytes: MAX_BYTES }
-    const answer = await fetchRecords({ cluster, pool: call.pool }, question, {
+    const response = await fetchRecords({ cluster, pool: call.pool }, question, {
       maxWaitMs: 0,
       minBytes: 0,
       maxPartitionBytes,
       committedOnly: true,
     }).catch((error: Error) => call.outcomeOf(error))
     // The results so far are still valid.
-    if (answer instanceof Error) return
-    const answers = new Map(
-      answer.responses.flatMap(({ topic, partitions }) =>
+    if (response instanceof Error) return
+    const responses = new Map(
+      response.responses.flatMap(({ topic, partitions }) =>
         partitions.map((data) => [nameOf({ topic, partition: data.partitionIndex }), data] as const),
       ),
     )
-    for (const search of open) advance(search, answers.get(nameOf(search)))
+    for (const search of open) advance(search, responses.get(nameOf(search)))
   }
 }
 

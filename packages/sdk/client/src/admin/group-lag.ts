@@ -1,7 +1,7 @@
 import type { CommittedOffset, NewOffset } from '../cluster/committed-offsets.ts'
 import { LATEST, listOffsetsWhereLed, startOffsets } from '../cluster/list-offsets.ts'
 import { nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
-import { type AdminCall, offsetRules } from './calls.ts'
+import { type AdminCall, offsetOptions } from './calls.ts'
 import { firstRecords } from './first-records.ts'
 import type { GroupDescription, GroupMember } from './group-descriptions.ts'
 
@@ -45,7 +45,7 @@ export async function lagOf(
     [...committed, ...members.flatMap(({ assignment }) => assignment)].map((one) => [nameOf(one), one]),
   )
   const queries = sorted([...places.values()]).map(({ topic, partition }) => ({ topic, partition, timestamp: LATEST }))
-  const ends = await listOffsetsWhereLed(call.cluster, queries, offsetRules(call))
+  const ends = await listOffsetsWhereLed(call.cluster, queries, offsetOptions(call))
   const known = queries.map(({ topic, partition }, at) => {
     return {
       topic,
@@ -79,6 +79,6 @@ export async function resetTargets(
     places.push(...partitions.map(({ partition }) => ({ topic, partition })))
   }
   const starts = places.map((place) => ({ ...place, from: to }))
-  const offsets = await startOffsets(call.cluster, starts, offsetRules(call))
+  const offsets = await startOffsets(call.cluster, starts, offsetOptions(call))
   return places.map((place, at) => ({ ...place, offset: offsets[at] as number }))
 }

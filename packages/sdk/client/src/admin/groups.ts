@@ -7,7 +7,7 @@ import {
   ListGroupsApi,
   OffsetDeleteApi,
 } from '@millrace/protocol'
-import { checkAnswer, checkPartitionAnswer } from '../cluster/check-answer.ts'
+import { checkResponse, checkPartitionResponse } from '../cluster/check-response.ts'
 import {
   commitRequest,
   type CommittedOffset,
@@ -107,7 +107,7 @@ export class GroupAdmin {
       })
       const [group] = groups
       if (group?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return new Map()
-      checkAnswer(group, `group ${groupId}`)
+      checkResponse(group, `group ${groupId}`)
       const known = (group?.members ?? []).filter(({ memberMetadata }) => memberMetadata.length > 0)
       return new Map(known.map((member) => [member.memberId, member.memberMetadata.slice()]))
     }
@@ -126,7 +126,7 @@ export class GroupAdmin {
     options: CallOptions = {},
   ): Promise<readonly (readonly CommittedOffset[])[]> {
     check('admin.groups.offsetsOfAll', GROUPS.offsetsOfAll, { groupIds, options })
-    const asked = { what: 'offsets of groups', groupIds, question: offsetsOfGroups }
+    const asked = { what: 'offsets of groups', groupIds, query: offsetsOfGroups }
     const found = all('groups', await this.calls.run(options, (call) => askEach(call, this.coordinators, asked)))
     return found.map((offsets) => sorted(offsets.filter(({ offset }) => offset >= 0)))
   }
@@ -159,7 +159,7 @@ export class GroupAdmin {
     options: CallOptions = {},
   ): Promise<readonly (readonly MarkedOffset[])[]> {
     check('admin.groups.markedOffsets', GROUPS.offsetsOfAll, { groupIds, options })
-    const asked = { what: 'offsets of groups', groupIds, question: markedOffsetsOfGroups }
+    const asked = { what: 'offsets of groups', groupIds, query: markedOffsetsOfGroups }
     const found = all('groups', await this.calls.run(options, (call) => askEach(call, this.coordinators, asked)))
     return found.map((offsets) => sorted(offsets.filter(({ offset, isPending }) => offset >= 0 || isPending)))
   }
@@ -200,9 +200,9 @@ export class GroupAdmin {
       partitions: named.map(({ partition }) => ({ partitionIndex: partition })),
     }))
     const ask = async (connection: Connection): Promise<void> => {
-      const answer = await connection.send(OffsetDeleteApi, { groupId, topics })
-      checkAnswer(answer, `group ${groupId}`)
-      checkEach(answer.topics, partitions, `offset of group ${groupId}`)
+      const response = await connection.send(OffsetDeleteApi, { groupId, topics })
+      checkResponse(response, `group ${groupId}`)
+      checkEach(response.topics, partitions, `offset of group ${groupId}`)
     }
     await this.calls.run(options, ({ rules }) => this.coordinators.askOne(groupId, ask, rules))
   }
@@ -243,7 +243,7 @@ export class GroupAdmin {
     return this.change(call, groupId, async (connection, uncertain) => {
       const { results } = await connection.send(DeleteGroupsApi, { groupsNames: [groupId] })
       const result = results.find((one) => one.groupId === groupId)
-      if (!(uncertain && result?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND)) checkAnswer(result, `group ${groupId}`)
+      if (!(uncertain && result?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND)) checkResponse(result, `group ${groupId}`)
     })
   }
 
@@ -270,8 +270,8 @@ export class GroupAdmin {
     }))
     const request = { ...usual, topics }
     const ask = async (connection: Connection): Promise<void> => {
-      const answer = await connection.send(OffsetCommitByNameApi, request)
-      checkEach(answer.topics, offsets, `offset of group ${groupId}`)
+      const response = await connection.send(OffsetCommitByNameApi, request)
+      checkEach(response.topics, offsets, `offset of group ${groupId}`)
     }
     return this.coordinators.askOne(groupId, ask, rules)
   }
@@ -282,10 +282,10 @@ export class GroupAdmin {
     members: LeaveGroupRequest['members'],
   ): Promise<readonly Outcome<void>[]> {
     return this.change(call, groupId, async (connection, uncertain) => {
-      const answer = await connection.send(LeaveGroupApi, { groupId, memberId: '', members })
-      checkAnswer(answer, `group ${groupId}`)
+      const response = await connection.send(LeaveGroupApi, { groupId, memberId: '', members })
+      checkResponse(response, `group ${groupId}`)
       return members.map(({ memberId, groupInstanceId }, at) => {
-        const result = answer.members[at]
+        const result = response.members[at]
         if (uncertain && result?.errorCode === ErrorCode.UNKNOWN_MEMBER_ID) return
         return changed(result, `member ${groupInstanceId ?? memberId} of group ${groupId}`)
       })
@@ -312,9 +312,9 @@ export class GroupAdmin {
 
   private async listOf(call: AdminCall, broker: number): Promise<readonly GroupListing[]> {
     const connection = await call.cluster.broker(call.pool, broker)
-    const answer = await connection.send(ListGroupsApi, { statesFilter: [], typesFilter: [] })
-    checkAnswer(answer, `groups of broker ${broker}`)
-    return answer.groups.map(({ groupId, protocolType, groupState, groupType }) => {
+    const response = await connection.send(ListGroupsApi, { statesFilter: [], typesFilter: [] })
+    checkResponse(response, `groups of broker ${broker}`)
+    return response.groups.map(({ groupId, protocolType, groupState, groupType }) => {
       this.coordinators.learn(groupId, { id: broker, ...connection.address })
       return { groupId, protocolType, state: groupState, type: groupType.toLowerCase() }
     })
@@ -334,18 +334,18 @@ function isIn(wanted: readonly string[] | undefined, value: string): boolean {
   return wanted === undefined || wanted.some((one) => one.toLowerCase() === value.toLowerCase())
 }
 
-interface AnsweredTopic {
+interface TopicResult {
   readonly name: string
   readonly partitions: readonly { readonly partitionIndex: number; readonly errorCode: number }[]
 }
 
 /** Throws the error of the first partition that failed or is missing from the response. */
-function checkEach(topics: readonly AnsweredTopic[], asked: readonly TopicPartition[], what: string): void {
-  const answers = new Map(
+function checkEach(topics: readonly TopicResult[], asked: readonly TopicPartition[], what: string): void {
+  const responses = new Map(
     topics.flatMap(({ name, partitions }) =>
       partitions.map((one) => [nameOf({ topic: name, partition: one.partitionIndex }), one] as const),
     ),
   )
   for (const one of asked)
-    checkPartitionAnswer(answers.get(nameOf(one)), `${what} for topic ${one.topic} partition ${one.partition}`)
+    checkPartitionResponse(responses.get(nameOf(one)), `${what} for topic ${one.topic} partition ${one.partition}`)
 }

@@ -1,6 +1,6 @@
 import { argument, ErrorCode } from '@millrace/base'
 import { AlterReplicaLogDirsApi, DescribeLogDirsApi, type DescribeLogDirsResponse } from '@millrace/protocol'
-import { checkAnswer } from '../cluster/check-answer.ts'
+import { checkResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
 import { byTopic, nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
@@ -97,9 +97,9 @@ async function logDirsOf(
   const named = wanted === undefined ? null : byTopic(wanted)
   const topics = named?.map(([topic, ofTopic]) => ({ topic, partitions: ofTopic.map(({ partition }) => partition) }))
   try {
-    const answer = await call.toBroker(broker, DescribeLogDirsApi, { topics: topics ?? null })
-    checkAnswer(answer, `log directories of broker ${broker}`)
-    return answer.results.map((result) => toLogDir(broker, result))
+    const response = await call.toBroker(broker, DescribeLogDirsApi, { topics: topics ?? null })
+    checkResponse(response, `log directories of broker ${broker}`)
+    return response.results.map((result) => toLogDir(broker, result))
   } catch (error) {
     return error as Error
   }
@@ -138,13 +138,13 @@ async function moveAt(
   }))
   try {
     const { results } = await call.toBroker(broker, AlterReplicaLogDirsApi, { dirs })
-    const answers = new Map(
+    const responses = new Map(
       results.flatMap(({ topicName, partitions }) =>
         partitions.map((one) => [nameOf({ topic: topicName, partition: one.partitionIndex }), one] as const),
       ),
     )
     return moves.map((move) =>
-      changed(answers.get(nameOf(move)), `topic ${move.topic} partition ${move.partition} at broker ${broker}`),
+      changed(responses.get(nameOf(move)), `topic ${move.topic} partition ${move.partition} at broker ${broker}`),
     )
   } catch (error) {
     return moves.map(() => error as Error)

@@ -1,4 +1,4 @@
-import { type Answered, checkAnswer } from '../cluster/check-answer.ts'
+import { type ErrorFields, checkResponse } from '../cluster/check-response.ts'
 import { BatchError } from '../errors.ts'
 
 /** The result for one item of a multi-item call: a value or an error. */
@@ -14,8 +14,8 @@ export function outcomeOf<R>(read: () => R): Outcome<R> {
 }
 
 /** The outcome of a change whose response has only an error code. */
-export function changed(answer: Answered | undefined, what: string, check = checkAnswer): Outcome<void> {
-  return outcomeOf(() => check(answer, what))
+export function changed(response: ErrorFields | undefined, what: string, check = checkResponse): Outcome<void> {
+  return outcomeOf(() => check(response, what))
 }
 
 /** The value of a call with one item. Throws its error. */

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { AlterPartitionReassignmentsApi, ElectLeadersApi, ListPartitionReassignmentsApi } from '@millrace/protocol'
-import { type Answered, checkAnswer, checkPartitionAnswer } from '../cluster/check-answer.ts'
+import { type ErrorFields, checkResponse, checkPartitionResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
 import { byTopic, nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
 import type { AdminCall } from './calls.ts'
@@ -25,7 +25,7 @@ export function reassign(
   moves: readonly (PartitionMove & TopicPartition)[],
 ): Promise<readonly Outcome<void>[]> {
   const attempt = async (open: typeof moves): Promise<readonly Outcome<void>[]> => {
-    const answer = await call.toController(AlterPartitionReassignmentsApi, {
+    const response = await call.toController(AlterPartitionReassignmentsApi, {
       timeoutMs: call.requestTimeoutMs,
       allowReplicationFactorChange: true,
       topics: byTopic(open).map(([name, ofTopic]) => ({
@@ -33,9 +33,9 @@ export function reassign(
         partitions: ofTopic.map(({ partition, replicas }) => ({ partitionIndex: partition, replicas })),
       })),
     })
-    checkAnswer(answer, 'partition moves')
-    const results = resultsOf(answer.responses, ({ partitionIndex }) => partitionIndex)
-    return open.map((move) => changed(results.get(nameOf(move)), textOf(move), checkPartitionAnswer))
+    checkResponse(response, 'partition moves')
+    const results = resultsOf(response.responses, ({ partitionIndex }) => partitionIndex)
+    return open.map((move) => changed(results.get(nameOf(move)), textOf(move), checkPartitionResponse))
   }
   return call.change('partition moves', moves, attempt, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)
 }
@@ -44,9 +44,9 @@ export function reassign(
 export function reassignments(call: AdminCall, wanted?: string): Promise<readonly Reassignment[]> {
   return call.retrying('reassignments', async () => {
     const request = { timeoutMs: call.requestTimeoutMs, topics: null }
-    const answer = await call.toController(ListPartitionReassignmentsApi, request)
-    checkAnswer(answer, 'reassignments')
-    const moves = answer.topics.flatMap(({ name, partitions }) =>
+    const response = await call.toController(ListPartitionReassignmentsApi, request)
+    checkResponse(response, 'reassignments')
+    const moves = response.topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, replicas, addingReplicas, removingReplicas }) => ({
         topic: name,
         partition: partitionIndex,
@@ -74,7 +74,7 @@ export function electLeaders(
   partitions: readonly TopicPartition[],
 ): Promise<readonly Outcome<boolean>[]> {
   return call.each('elections', partitions, async (open) => {
-    const answer = await call.toController(ElectLeadersApi, {
+    const response = await call.toController(ElectLeadersApi, {
       electionType: ELECTIONS[election],
       topicPartitions: byTopic(open).map(([topic, ofTopic]) => ({
         topic,
@@ -82,16 +82,16 @@ export function electLeaders(
       })),
       timeoutMs: call.requestTimeoutMs,
     })
-    checkAnswer(answer, 'elections')
-    const named = answer.replicaElectionResults.map((one) => ({ name: one.topic, partitions: one.partitionResult }))
+    checkResponse(response, 'elections')
+    const named = response.replicaElectionResults.map((one) => ({ name: one.topic, partitions: one.partitionResult }))
     const results = resultsOf(named, ({ partitionId }) => partitionId)
     return open.map((one) => electionOutcome(results.get(nameOf(one)), textOf(one)))
   })
 }
 
-function electionOutcome(result: Answered | undefined, what: string): Outcome<boolean> {
+function electionOutcome(result: ErrorFields | undefined, what: string): Outcome<boolean> {
   if (result?.errorCode === ErrorCode.ELECTION_NOT_NEEDED) return false
-  const outcome = changed(result, what, checkPartitionAnswer)
+  const outcome = changed(result, what, checkPartitionResponse)
   if (!(outcome instanceof KafkaError)) return true
   return NO_REPLICA.has(outcome.code) ? Object.assign(outcome, { retriable: false }) : outcome
 }

@@ -1,6 +1,6 @@
 import { argument, ErrorCode } from '@millrace/base'
 import { AddRaftVoterApi, DescribeQuorumApi, type DescribeQuorumResponse, RemoveRaftVoterApi } from '@millrace/protocol'
-import { checkAnswer } from '../cluster/check-answer.ts'
+import { checkResponse } from '../cluster/check-response.ts'
 import { check } from '../options.ts'
 import { argumentsOf, options as limits } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
@@ -46,7 +46,7 @@ export interface Voter {
 }
 
 const METADATA = '__cluster_metadata'
-const ANSWER_MS = 5_000
+const RESPONSE_TIMEOUT_MS = 5_000
 
 /** Describes the controller quorum, and changes its voters. */
 export class QuorumAdmin {
@@ -62,12 +62,16 @@ export class QuorumAdmin {
     return this.calls.run(options, (call) =>
       call.retrying('metadata quorum', async () => {
         // Every broker forwards the request to the active controller. The controller that this client knows may be the one that failed.
-        const answer = await call.toAny(DescribeQuorumApi, request, Math.min(call.requestTimeoutMs, ANSWER_MS))
-        checkAnswer(answer, 'metadata quorum')
-        const [partition] = answer.topics[0]?.partitions ?? []
-        checkAnswer(partition, 'metadata quorum')
+        const response = await call.toAny(
+          DescribeQuorumApi,
+          request,
+          Math.min(call.requestTimeoutMs, RESPONSE_TIMEOUT_MS),
+        )
+        checkResponse(response, 'metadata quorum')
+        const [partition] = response.topics[0]?.partitions ?? []
+        checkResponse(partition, 'metadata quorum')
         const { currentVoters, observers, leaderId, leaderEpoch, highWatermark } = partition as Partition
-        const nodes = answer.nodes.map(({ nodeId, listeners }) => ({ id: nodeId, listeners }))
+        const nodes = response.nodes.map(({ nodeId, listeners }) => ({ id: nodeId, listeners }))
         const [voters, others] = [currentVoters.map(replica), observers.map(replica)]
         return { leaderId, leaderEpoch, highWatermark, voters, observers: others, nodes }
       }),

@@ -1,6 +1,6 @@
 import { argument } from '@millrace/base'
 import { AlterClientQuotasApi, DescribeClientQuotasApi } from '@millrace/protocol'
-import { checkAnswer } from '../cluster/check-answer.ts'
+import { checkResponse } from '../cluster/check-response.ts'
 import { check } from '../options.ts'
 import { argumentsOf, changeOptions, either, options as limits } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
@@ -63,9 +63,9 @@ export class QuotaAdmin {
     })
     return this.calls.run(options, (call) =>
       call.retrying('client quotas', async () => {
-        const answer = await call.toAny(DescribeClientQuotasApi, { components, strict: filter.strict ?? false })
-        checkAnswer(answer, 'client quotas')
-        return (answer.entries ?? []).map(({ entity, values }) => ({
+        const response = await call.toAny(DescribeClientQuotasApi, { components, strict: filter.strict ?? false })
+        checkResponse(response, 'client quotas')
+        return (response.entries ?? []).map(({ entity, values }) => ({
           entity: Object.fromEntries(entity.map((part) => [keyOf(part.entityType), part.entityName])),
           quotas: Object.fromEntries(values.map(({ key, value }) => [key, value])),
         }))
@@ -85,8 +85,8 @@ export class QuotaAdmin {
           })),
           validateOnly: options.validateOnly ?? false,
         })
-        const answers = new Map(entries.map((entry) => [nameOf(entry.entity), entry]))
-        return open.map(({ entity }) => changed(answers.get(nameOf(parts(entity))), `quotas of ${textOf(entity)}`))
+        const responses = new Map(entries.map((entry) => [nameOf(entry.entity), entry]))
+        return open.map(({ entity }) => changed(responses.get(nameOf(parts(entity))), `quotas of ${textOf(entity)}`))
       }),
     )
     all('quotas', outcomes)

@@ -1,11 +1,11 @@
 import { ErrorCode, isRetriable, ZERO_UUID } from '@millrace/base'
 import { DeleteRecordsApi, DescribeProducersApi, ProduceApi, WriteTxnMarkersApi } from '@millrace/protocol'
-import { type Answered, checkAnswer } from '../cluster/check-answer.ts'
+import { type ErrorFields, checkResponse } from '../cluster/check-response.ts'
 import { type Connection, upTo } from '../cluster/connection.ts'
 import { EARLIEST, type FoundOffset, LATEST, listOffsets, listOffsetsWhereLed } from '../cluster/list-offsets.ts'
 import { KafkaError } from '../errors.ts'
 import { byTopic, nameOf, type TopicPartition } from '../records/topic-partition.ts'
-import { type AdminCall, offsetRules } from './calls.ts'
+import { type AdminCall, offsetOptions } from './calls.ts'
 import { changed, type Outcome, outcomeOf } from './outcomes.ts'
 import { resultsOf, textOf } from './partitions.ts'
 
@@ -57,7 +57,7 @@ export async function partitionOffsets(
 ): Promise<readonly (number | null)[]> {
   const timestamp = typeof at === 'string' ? PLACES[at] : at.timestamp
   const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
-  const rules = { ...offsetRules(call), committedOnly: at === 'last-stable', isLogEnd: at === 'log-end' }
+  const rules = { ...offsetOptions(call), committedOnly: at === 'last-stable', isLogEnd: at === 'log-end' }
   const found = await listOffsetsWhereLed(call.cluster, queries, rules)
   return found.map((one) => (one === null || one.offset < 0 ? null : one.offset))
 }
@@ -68,7 +68,7 @@ export async function offsets(
   place: TopicPartition,
 ): Promise<{ readonly earliest: number; readonly latest: number }> {
   const queries = [EARLIEST, LATEST].map((timestamp) => ({ ...place, timestamp }))
-  const [earliest, latest] = await listOffsets(call.cluster, queries, offsetRules(call))
+  const [earliest, latest] = await listOffsets(call.cluster, queries, offsetOptions(call))
   return { earliest: earliest?.offset ?? -1, latest: latest?.offset ?? -1 }
 }
 
@@ -80,7 +80,7 @@ export async function offsetsAt(
 ): Promise<readonly (FoundOffset | null)[]> {
   const { partitions } = await call.cluster.topicWith(Number.POSITIVE_INFINITY, topic, call.rules.signal)
   const queries = partitions.map(({ partition }) => ({ topic, partition, timestamp }))
-  const found = await listOffsets(call.cluster, queries, offsetRules(call))
+  const found = await listOffsets(call.cluster, queries, offsetOptions(call))
   return found.map((one) => (one.offset < 0 ? null : one))
 }
 
@@ -122,7 +122,7 @@ export function writeBatch(
     const result = responses[0]?.partitionResponses[0]
     return [
       outcomeOf(() => {
-        checkAnswer(result, textOf(place))
+        checkResponse(result, textOf(place))
         return result?.baseOffset ?? -1
       }),
     ]
@@ -178,7 +178,7 @@ export function abortTransactions(
 }
 
 /** For each partition what `read` takes from its result, or its error. */
-function outcomesOf<P extends Answered & { readonly partitionIndex: number }, R>(
+function outcomesOf<P extends ErrorFields & { readonly partitionIndex: number }, R>(
   asked: readonly TopicPartition[],
   topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
   read: (result: P) => R,
@@ -187,7 +187,7 @@ function outcomesOf<P extends Answered & { readonly partitionIndex: number }, R>
   return asked.map((one) =>
     outcomeOf(() => {
       const result = results.get(nameOf(one))
-      checkAnswer(result, textOf(one))
+      checkResponse(result, textOf(one))
       return read(result as P)
     }),
   )

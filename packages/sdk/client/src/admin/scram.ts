@@ -6,7 +6,7 @@ import {
 } from '@millrace/protocol'
 import { pbkdf2, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
-import { checkAnswer } from '../cluster/check-answer.ts'
+import { checkResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
 import { describeConfigs } from './configs.ts'
@@ -68,9 +68,9 @@ export class ScramAdmin {
     check('admin.scram.list', SCRAM.list, { options })
     return this.calls.run(options, (call) =>
       call.retrying('SCRAM users', async () => {
-        const answer = await call.toAny(DescribeUserScramCredentialsApi, { users: null })
-        checkAnswer(answer, 'SCRAM users')
-        return answer.results.map(({ user, credentialInfos }) => toUser(user, credentialInfos))
+        const response = await call.toAny(DescribeUserScramCredentialsApi, { users: null })
+        checkResponse(response, 'SCRAM users')
+        return response.results.map(({ user, credentialInfos }) => toUser(user, credentialInfos))
       }),
     )
   }
@@ -80,13 +80,13 @@ export class ScramAdmin {
     check('admin.scram.describe', SCRAM.describe, { users, options })
     const outcomes = await this.calls.run(options, (call) =>
       call.each('SCRAM users', users, async (open): Promise<readonly Outcome<ScramUser>[]> => {
-        const answer = await call.toAny(DescribeUserScramCredentialsApi, { users: open.map((name) => ({ name })) })
-        checkAnswer(answer, 'SCRAM users')
-        const results = new Map(answer.results.map((result) => [result.user, result]))
+        const response = await call.toAny(DescribeUserScramCredentialsApi, { users: open.map((name) => ({ name })) })
+        checkResponse(response, 'SCRAM users')
+        const results = new Map(response.results.map((result) => [result.user, result]))
         return open.map((user) =>
           outcomeOf(() => {
             const result = results.get(user)
-            checkAnswer(result, `user ${user}`)
+            checkResponse(result, `user ${user}`)
             return toUser(user, result?.credentialInfos ?? [])
           }),
         )
@@ -182,8 +182,8 @@ async function alter(
   changes: readonly { readonly name: string }[],
 ): Promise<readonly Outcome<void>[]> {
   const { results } = await call.toController(AlterUserScramCredentialsApi, request)
-  const answers = new Map(results.map((result) => [result.user, result]))
-  return changes.map(({ name }) => changed(answers.get(name), `user ${name}`))
+  const responses = new Map(results.map((result) => [result.user, result]))
+  return changes.map(({ name }) => changed(responses.get(name), `user ${name}`))
 }
 
 function toUser(

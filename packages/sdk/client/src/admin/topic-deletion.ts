@@ -1,8 +1,8 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { DeleteTopicsApi, type DeleteTopicsResponse, type MetadataResponse } from '@millrace/protocol'
-import { checkTopicAnswer } from '../cluster/check-answer.ts'
+import { checkTopicResponse } from '../cluster/check-response.ts'
 import { ConnectionError, type KafkaError } from '../errors.ts'
-import { judgeAfter } from '../world.ts'
+import { afterPendingIo } from '../world.ts'
 import type { AdminCall } from './calls.ts'
 import { changed, type Outcome } from './outcomes.ts'
 import { idsUnsupported, isAbout, isName, reference, textOf, type TopicRef, topicsAt } from './topics.ts'
@@ -10,10 +10,13 @@ import { idsUnsupported, isAbout, isName, reference, textOf, type TopicRef, topi
 /** Versions from 6 on delete by name or by id, earlier ones only by name. */
 const DELETES_BY_ID = 6
 /** How long to wait for the other brokers after the first response. A healthy broker responds from memory, and a deletion must not wait for a stalled one. */
-const LATER_ANSWERS_MS = 100
+const LATER_RESPONSES_MS = 100
 
 const GONE = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
-const IS_GONE: ReadonlySet<ErrorCode> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
+const UNKNOWN_TOPIC_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+])
 
 /** By topic name; `ZERO_UUID` for a topic without an id. */
 type TopicIds = ReadonlyMap<string, readonly string[]>
@@ -23,7 +26,7 @@ export async function deleteTopics(call: AdminCall, topics: readonly TopicRef[])
   const deletion = new TopicDeletion(call, names)
   const attempt = (open: readonly TopicRef[]): Promise<readonly Outcome<void>[]> => deletion.attempt(open)
   const isDone = async ({ code }: KafkaError, ref: TopicRef): Promise<boolean> =>
-    IS_GONE.has(code) && deletion.repeated.has(ref)
+    UNKNOWN_TOPIC_ERRORS.has(code) && deletion.repeated.has(ref)
   const outcomes = await call.change('deletion of topics', topics, attempt, isDone)
   if (names.length > 0) await settledSoon(call, call.cluster.refresh(names))
   return outcomes
@@ -50,17 +53,17 @@ class TopicDeletion {
   async attempt(open: readonly TopicRef[]): Promise<readonly Outcome<void>[]> {
     this.idsBefore ??= await idsOf(this.call, this.names)
     for (const ref of open) if (this.requested.has(ref)) this.repeated.add(ref)
-    const ids = await this.idsToRepeat(this.idsBefore)
+    const ids = await this.idsToRetry(this.idsBefore)
     const named = new Map(open.map((ref) => [ref, this.repeated.has(ref) ? withIds(ref, ids) : [ref]]))
     const left = open.filter((ref) => named.get(ref)?.length !== 0)
     const { responses } = left.length === 0 ? { responses: [] } : await this.send(left, [...named.values()].flat())
     return open.map((ref) => {
-      const answers = (named.get(ref) ?? []).map(
+      const results = (named.get(ref) ?? []).map(
         (sent) => responses.find(isAbout(sent)) ?? responses.find(isAbout(ref)),
       )
       // At most one of several ids belongs to a topic that still exists.
-      const existing = answers.findIndex((answer) => answer?.errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
-      return changed(answers.length === 0 ? GONE : answers[Math.max(0, existing)], textOf(ref), checkTopicAnswer)
+      const existing = results.findIndex((result) => result?.errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
+      return changed(results.length === 0 ? GONE : results[Math.max(0, existing)], textOf(ref), checkTopicResponse)
     })
   }
 
@@ -75,7 +78,7 @@ class TopicDeletion {
   }
 
   /** Where there were several ids, those that brokers still know. A new id belongs to a recreated topic. */
-  private async idsToRepeat(before: TopicIds): Promise<TopicIds> {
+  private async idsToRetry(before: TopicIds): Promise<TopicIds> {
     const unclear = this.names.filter((name) => this.repeated.has(name) && (before.get(name)?.length ?? 0) > 1)
     if (unclear.length === 0) return before
     const now = await idsOf(this.call, unclear)
@@ -96,28 +99,28 @@ async function idsOf(call: AdminCall, names: readonly string[]): Promise<TopicId
   const { cluster } = call
   if (names.length === 0) return new Map()
   if (cluster.brokerIds.length === 0) await cluster.refreshBrokers()
-  const answers: MetadataResponse['topics'][] = []
+  const results: MetadataResponse['topics'][] = []
   const asking = cluster.brokerIds.map(async (id) => {
     const topics = await topicsAt(call, id, names)
     if (!names.every((name) => topics.some(isAbout(name))))
       throw new ConnectionError(`broker ${id} omitted topics from its response`)
-    answers.push(topics)
+    results.push(topics)
   })
   await Promise.any(asking).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
   await settledSoon(call, Promise.allSettled(asking))
-  const known = answers.flat().filter(({ errorCode }) => errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+  const known = results.flat().filter(({ errorCode }) => errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   const idsIn = (name: string): readonly string[] => known.filter(isAbout(name)).map(({ topicId }) => topicId)
   return new Map(names.map((name) => [name, [...new Set(idsIn(name))]]))
 }
 
 /** Waits for responses, but not for a stalled broker. */
-function settledSoon({ cluster: { world } }: AdminCall, answers: Promise<unknown>): Promise<void> {
+function settledSoon({ cluster: { world } }: AdminCall, results: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
-    const timer = judgeAfter(world, LATER_ANSWERS_MS, resolve)
+    const timer = afterPendingIo(world, LATER_RESPONSES_MS, resolve)
     const settled = (): void => {
       timer.cancel()
       resolve()
     }
-    answers.then(settled, settled)
+    results.then(settled, settled)
   })
 }

@@ -30,8 +30,8 @@ export async function topicPage(call: AdminCall, { place, begun }: TopicCursor):
       const request = { topics: [], responsePartitionLimit: PAGE_PARTITIONS, cursor: place }
       const { topics, nextCursor } = await call.toAny(DescribeTopicPartitionsApi, request)
       const found = topics.filter(({ errorCode }) => errorCode === ErrorCode.NONE).flatMap(joinedTo(begun))
-      const goesOn = nextCursor !== null && nextCursor.partitionIndex > 0
-      const open = goesOn && found.at(-1)?.name === nextCursor.topicName ? (found.pop() ?? null) : null
+      const continues = nextCursor !== null && nextCursor.partitionIndex > 0
+      const open = continues && found.at(-1)?.name === nextCursor.topicName ? (found.pop() ?? null) : null
       const now = call.cluster.world.now()
       return {
         topics: found.map((topic) => toMetadata(topic, now)),

@@ -6,7 +6,7 @@ import {
   type MetadataRequest,
   type MetadataResponse,
 } from '@millrace/protocol'
-import { checkTopicAnswer } from '../cluster/check-answer.ts'
+import { checkTopicResponse } from '../cluster/check-response.ts'
 import { PROMPT_MS } from '../cluster/connection.ts'
 import { toMetadata, type TopicMetadata } from '../cluster/known-topics.ts'
 import { ConnectionError, KafkaError } from '../errors.ts'
@@ -50,9 +50,9 @@ export async function createTopics(
 ): Promise<readonly Outcome<void>[]> {
   const attempt = async (open: readonly NewTopic[]): Promise<readonly Outcome<void>[]> => {
     const request = { topics: open.map(creation), timeoutMs: call.requestTimeoutMs, validateOnly }
-    const answer = await call.toController(CreateTopicsApi, request)
-    const answers = new Map(answer.topics.map((topic) => [topic.name, topic]))
-    return open.map(({ name }) => changed(answers.get(name), `topic ${name}`))
+    const response = await call.toController(CreateTopicsApi, request)
+    const responses = new Map(response.topics.map((topic) => [topic.name, topic]))
+    return open.map(({ name }) => changed(responses.get(name), `topic ${name}`))
   }
   const isDone = async ({ code }: KafkaError, topic: NewTopic): Promise<boolean> =>
     !validateOnly && code === ErrorCode.TOPIC_ALREADY_EXISTS && !(await hasOtherPartitions(call, topic))
@@ -98,11 +98,11 @@ export function describeTopics(
       if (version < DESCRIBES_BY_ID && !open.every(isName)) throw idsUnsupported('Metadata')
       return metadataRequest(open)
     }
-    const answer = await call.toAny(MetadataApi, request, Math.min(PROMPT_MS, call.requestTimeoutMs))
+    const response = await call.toAny(MetadataApi, request, Math.min(PROMPT_MS, call.requestTimeoutMs))
     return open.map((ref) => {
-      const topic = answer.topics.find(isAbout(ref))
+      const topic = response.topics.find(isAbout(ref))
       return outcomeOf(() => {
-        checkTopicAnswer(topic, textOf(ref))
+        checkTopicResponse(topic, textOf(ref))
         return toMetadata(topic as NonNullable<typeof topic>, call.cluster.world.now())
       })
     })
@@ -122,7 +122,7 @@ export async function createPartitions(
   }
   const attempt = async (): Promise<readonly Outcome<void>[]> => {
     const { results } = await call.toController(CreatePartitionsApi, request)
-    return [changed(results[0], `topic ${name}`, checkTopicAnswer)]
+    return [changed(results[0], `topic ${name}`, checkTopicResponse)]
   }
   const outcomes = await call.change(`partitions of topic ${name}`, [name], attempt, async ({ code }) => {
     if (validateOnly || code !== ErrorCode.INVALID_PARTITIONS) return false
@@ -185,10 +185,10 @@ async function waitForPropagation(call: AdminCall, wanted: ReadonlyMap<string, n
     await cluster.refreshBrokers()
     // A metadata request may be queued behind a slow request.
     const limit = { ...call.rules, deadline: cluster.world.now() + PROPAGATION_TIMEOUT_MS, problem: 'no response' }
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       cluster.brokerIds.map((id) => before(topicsAt(call, id, names), limit).catch(() => [])),
     )
-    if (!answers.flat().every(isKnown)) throw new ConnectionError('not every broker knows the new topics yet')
+    if (!responses.flat().every(isKnown)) throw new ConnectionError('not every broker knows the new topics yet')
     await cluster.refresh(names)
   }).catch(() => undefined)
 }

@@ -1,6 +1,6 @@
 import { argument, ErrorCode, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import { DescribeTransactionsApi, InitProducerIdApi, ListTransactionsApi } from '@millrace/protocol'
-import { checkAnswer } from '../cluster/check-answer.ts'
+import { checkResponse } from '../cluster/check-response.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { KafkaError } from '../errors.ts'
@@ -69,10 +69,10 @@ export class TransactionAdmin {
       call.retrying('transactions', async () => {
         await call.cluster.refreshBrokers()
         const request = { ...filter, transactionalIdPattern: null }
-        const answers = call.cluster.brokerIds.map((id) => call.toBroker(id, ListTransactionsApi, request))
-        return (await Promise.all(answers)).flatMap((answer) => {
-          checkAnswer(answer, 'transactions')
-          return answer.transactionStates
+        const responses = call.cluster.brokerIds.map((id) => call.toBroker(id, ListTransactionsApi, request))
+        return (await Promise.all(responses)).flatMap((response) => {
+          checkResponse(response, 'transactions')
+          return response.transactionStates
         })
       }),
     )
@@ -129,13 +129,13 @@ export class TransactionAdmin {
   async fenceProducers(transactionalIds: readonly string[], options: CallOptions = {}): Promise<void> {
     check('admin.transactions.fenceProducers', TRANSACTIONS.fenceProducers, { transactionalIds, options })
     await this.each(transactionalIds, options, async (connection, transactionalId) => {
-      const answer = await connection.send(InitProducerIdApi, {
+      const response = await connection.send(InitProducerIdApi, {
         transactionalId,
         transactionTimeoutMs: FENCED_TIMEOUT_MS,
         producerId: -1,
         producerEpoch: -1,
       })
-      checkAnswer(answer, `transactional id ${transactionalId}`)
+      checkResponse(response, `transactional id ${transactionalId}`)
     })
   }
 
@@ -169,9 +169,9 @@ export class TransactionAdmin {
     options: CallOptions,
   ): Promise<readonly Omit<PartitionTransaction, 'transactionalId'>[]> {
     const places = sorted([...new Map(partitions.map((one) => [nameOf(one), one])).values()])
-    const answers = all('partitions', await this.calls.run(options, (call) => producers(call, places)))
+    const responses = all('partitions', await this.calls.run(options, (call) => producers(call, places)))
     return places.flatMap(({ topic, partition }, at) =>
-      (answers[at] ?? [])
+      (responses[at] ?? [])
         .flatMap(({ producerId, producerEpoch, coordinatorEpoch, lastTimestamp, transactionStart: firstOffset }) =>
           firstOffset === null
             ? []
@@ -209,7 +209,7 @@ const FENCED_TIMEOUT_MS = 60_000
 async function describeTransaction(connection: Connection, transactionalId: string): Promise<TransactionDescription> {
   const { transactionStates } = await connection.send(DescribeTransactionsApi, { transactionalIds: [transactionalId] })
   const found = transactionStates.find((one) => one.transactionalId === transactionalId)
-  checkAnswer(found, `transactional id ${transactionalId}`)
+  checkResponse(found, `transactional id ${transactionalId}`)
   const state = found as NonNullable<typeof found>
   return {
     transactionalId,

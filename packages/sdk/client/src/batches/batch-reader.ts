@@ -3,7 +3,7 @@ import type { FetchResponse } from '@millrace/protocol'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
-import { type FetchPlace, fetchRecords } from '../consumer/fetch-requests.ts'
+import { type FetchPosition, fetchRecords } from '../consumer/fetch-requests.ts'
 import { ClosedError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ClientTimer } from '../world.ts'
@@ -34,20 +34,20 @@ const IDLE_WAIT_MS = 500
 /** Partitions that have just run out of batches must not hold up those that have more. */
 const BUSY_WAIT_MS = 20
 /** One record completes the long poll of all idle partitions. With thousands of them, a request per record would saturate both sides. */
-const REST_FOR_A_PARTITION_MS = 0.25
+const BACKOFF_PER_PARTITION_MS = 0.25
 const PARTITION_BYTES = 1024 * 1024
 const MAX_BYTES = 8 * 1024 * 1024
 /** Apache Kafka withholds a response that exceeds what remains of ten seconds of the quota. So the longer it does, the less is requested. */
 const HALVED_AFTER_MS = 5_000
 const MIN_BYTES = 16 * 1024
 /** A broker may return a throttle time of days, and its quota may be raised meanwhile. */
-const LONGEST_THROTTLE_MS = 30_000
+const MAX_THROTTLE_MS = 30_000
 /** Apache Kafka never sends a batch that is larger than ten seconds of the quota. */
-const LONGEST_WITHHELD_MS = 120_000
+const MAX_WITHHELD_MS = 120_000
 const WITHHELD =
   'the broker has throttled all fetches for two minutes: raise the consumer_byte_rate quota of this client'
 
-interface Wish extends FetchPlace {
+interface PendingRead extends FetchPosition {
   /** When a broker first withheld the response because of a quota. */
   withheldAtMs?: number
   /** The epoch of the leader that was queried last. */
@@ -78,7 +78,7 @@ export class BatchReader {
   private readonly refresher: MetadataRefresher
   private readonly closed: () => void
   private readonly rests = new Set<ClientTimer>()
-  private wishes: Wish[] = []
+  private reads: PendingRead[] = []
   private isSending = false
   private isClosed = false
 
@@ -99,7 +99,7 @@ export class BatchReader {
   read({ topic, topicId, partition, offset: next }: BatchPlace): Promise<StoredBatches> {
     return new Promise((resolve, reject) => {
       if (this.isClosed) return reject(new ClosedError('the reader was closed'))
-      this.wishes.push({ topic, topicId, partition, next, resolve, reject })
+      this.reads.push({ topic, topicId, partition, next, resolve, reject })
       this.sendSoon()
     })
   }
@@ -108,8 +108,8 @@ export class BatchReader {
     this.isClosed = true
     for (const { pool } of [this.busy, this.idle]) pool.close()
     for (const rest of this.rests) rest.cancel()
-    for (const { reject } of this.wishes) reject(new ClosedError('the reader was closed'))
-    this.wishes = []
+    for (const { reject } of this.reads) reject(new ClosedError('the reader was closed'))
+    this.reads = []
     this.closed()
   }
 
@@ -128,30 +128,30 @@ export class BatchReader {
 
   private async learnTopics(): Promise<void> {
     const { cluster } = this
-    const unknown = new Set(this.wishes.map(({ topic }) => topic).filter((topic) => cluster.stale(topic)))
+    const unknown = new Set(this.reads.map(({ topic }) => topic).filter((topic) => cluster.stale(topic)))
     // Reads of topics that have an error are rejected below.
     if (unknown.size > 0) await cluster.update([...unknown]).catch(() => undefined)
   }
 
   private send(): void {
-    const requests = new Map([this.busy, this.idle].map((lane) => [lane, new Map<number, Map<string, Wish>>()]))
-    const left: Wish[] = []
-    for (const wish of this.wishes) {
-      const leader = this.cluster.isReplaced(wish) ? -1 : this.cluster.leader(wish.topic, wish.partition)
-      const lane = this.quiet.get(nameOf(wish)) === wish.next ? this.idle : this.busy
-      const together = requests.get(lane)?.get(leader) ?? new Map<string, Wish>()
+    const requests = new Map([this.busy, this.idle].map((lane) => [lane, new Map<number, Map<string, PendingRead>>()]))
+    const left: PendingRead[] = []
+    for (const pending of this.reads) {
+      const leader = this.cluster.isReplaced(pending) ? -1 : this.cluster.leader(pending.topic, pending.partition)
+      const lane = this.quiet.get(nameOf(pending)) === pending.next ? this.idle : this.busy
+      const together = requests.get(lane)?.get(leader) ?? new Map<string, PendingRead>()
       // A response does not include the requested offset, so a request lists each partition once.
-      const place = `${wish.topic}/${wish.partition}`
-      if (leader < 0) this.refuse(wish, this.withoutLeader(wish))
-      else if (lane.asked.has(leader) || together.has(place)) left.push(wish)
-      else requests.get(lane)?.set(leader, together.set(place, wish))
+      const place = `${pending.topic}/${pending.partition}`
+      if (leader < 0) this.refuse(pending, this.withoutLeader(pending))
+      else if (lane.asked.has(leader) || together.has(place)) left.push(pending)
+      else requests.get(lane)?.set(leader, together.set(place, pending))
     }
-    this.wishes = left
+    this.reads = left
     for (const [lane, byLeader] of requests)
-      for (const [leader, wishes] of byLeader) void this.ask(lane, leader, [...wishes.values()])
+      for (const [leader, reads] of byLeader) void this.ask(lane, leader, [...reads.values()])
   }
 
-  private withoutLeader({ topic, topicId, partition }: Wish): KafkaError {
+  private withoutLeader({ topic, topicId, partition }: PendingRead): KafkaError {
     const known = this.cluster.known(topic)
     if (this.cluster.isReplaced({ topic, topicId }))
       return new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`, 'it was deleted and recreated')
@@ -160,36 +160,36 @@ export class BatchReader {
     return new KafkaError(code, `topic ${topic} partition ${partition}`)
   }
 
-  private refuse(wish: Wish, error: Error): void {
-    this.refresher.ask(wish.topic)
-    wish.reject(error)
+  private refuse(pending: PendingRead, error: Error): void {
+    this.refresher.ask(pending.topic)
+    pending.reject(error)
   }
 
   /** Never rejects. */
-  private async ask(lane: Lane, leader: number, wishes: readonly Wish[]): Promise<void> {
+  private async ask(lane: Lane, leader: number, reads: readonly PendingRead[]): Promise<void> {
     const { pool, asked, maxWaitMs } = lane
     asked.add(leader)
     const { cluster } = this
     const beganMs = cluster.world.now()
     // The broker fills its response in this order, so the partitions are rotated.
-    const first = Math.floor(cluster.world.random() * wishes.length)
-    const positions = [...wishes.slice(first), ...wishes.slice(0, first)]
-    const question = { leader, positions, maxBytes: maxBytesFor(wishes, beganMs) }
-    for (const wish of wishes)
-      wish.leaderEpoch = cluster.known(wish.topic)?.partitions[wish.partition]?.leaderEpoch ?? -1
-    const answer = await fetchRecords({ cluster, pool }, question, { ...this.rules, maxWaitMs }).catch(
+    const first = Math.floor(cluster.world.random() * reads.length)
+    const positions = [...reads.slice(first), ...reads.slice(0, first)]
+    const query = { leader, positions, maxBytes: maxBytesFor(reads, beganMs) }
+    for (const pending of reads)
+      pending.leaderEpoch = cluster.known(pending.topic)?.partitions[pending.partition]?.leaderEpoch ?? -1
+    const response = await fetchRecords({ cluster, pool }, query, { ...this.rules, maxWaitMs }).catch(
       (error: Error) => error,
     )
-    if (answer instanceof Error) for (const wish of wishes) this.refuse(wish, answer)
-    else this.give(answer, positions)
-    const quiet = lane === this.idle ? wishes.length : 0
+    if (response instanceof Error) for (const pending of reads) this.refuse(pending, response)
+    else this.give(response, positions)
+    const quiet = lane === this.idle ? reads.length : 0
     const restMs = Math.max(
-      Math.min(quiet * REST_FOR_A_PARTITION_MS, IDLE_WAIT_MS) - (cluster.world.now() - beganMs),
-      answer instanceof Error ? 0 : Math.min(answer.throttleTimeMs, LONGEST_THROTTLE_MS),
+      Math.min(quiet * BACKOFF_PER_PARTITION_MS, IDLE_WAIT_MS) - (cluster.world.now() - beganMs),
+      response instanceof Error ? 0 : Math.min(response.throttleTimeMs, MAX_THROTTLE_MS),
     )
     if (restMs >= 1 && !this.isClosed) await this.rest(restMs)
     asked.delete(leader)
-    if (this.wishes.length > 0) this.sendSoon()
+    if (this.reads.length > 0) this.sendSoon()
   }
 
   private rest(ms: number): Promise<void> {
@@ -203,51 +203,51 @@ export class BatchReader {
   }
 
   /** A broker responds to a client that exceeds its quota with no partitions and a throttle time (KIP-219). */
-  private askAgain(wish: Wish, what: string): void {
+  private askAgain(pending: PendingRead, what: string): void {
     const nowMs = this.cluster.world.now()
-    wish.withheldAtMs ??= nowMs
-    if (this.isClosed) wish.reject(new ClosedError('the reader was closed'))
-    else if (nowMs - wish.withheldAtMs < LONGEST_WITHHELD_MS) this.wishes.push(wish)
-    else wish.reject(new KafkaError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, what, WITHHELD))
+    pending.withheldAtMs ??= nowMs
+    if (this.isClosed) pending.reject(new ClosedError('the reader was closed'))
+    else if (nowMs - pending.withheldAtMs < MAX_WITHHELD_MS) this.reads.push(pending)
+    else pending.reject(new KafkaError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, what, WITHHELD))
   }
 
-  private give({ responses, throttleTimeMs }: FetchResponse, wishes: readonly Wish[]): void {
-    const answers = new Map(
+  private give({ responses, throttleTimeMs }: FetchResponse, reads: readonly PendingRead[]): void {
+    const byKey = new Map(
       responses.flatMap(({ topic, topicId, partitions }) =>
         partitions.map((data) => [`${topic === '' ? topicId : topic}/${data.partitionIndex}`, data] as const),
       ),
     )
-    const isEmpty = [...answers.values()].every(({ records }) => (records?.length ?? 0) === 0)
-    for (const [at, wish] of wishes.entries()) {
-      const { topic, topicId, partition, leaderEpoch = -1 } = wish
+    const isEmpty = [...byKey.values()].every(({ records }) => (records?.length ?? 0) === 0)
+    for (const [at, pending] of reads.entries()) {
+      const { topic, topicId, partition, leaderEpoch = -1 } = pending
       const what = `topic ${topic} partition ${partition}`
-      const data = answers.get(`${topic}/${partition}`) ?? answers.get(`${topicId}/${partition}`)
+      const data = byKey.get(`${topic}/${partition}`) ?? byKey.get(`${topicId}/${partition}`)
       if (data === undefined && throttleTimeMs > 0) {
-        this.askAgain(wish, what)
+        this.askAgain(pending, what)
         continue
       }
       const code = (data?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode
       if (data === undefined || code !== ErrorCode.NONE) {
         this.refuse(
-          wish,
+          pending,
           new KafkaError(code, what, data === undefined ? 'the broker omitted it from its response' : null),
         )
         continue
       }
       const { records, highWatermark, lastStableOffset, logStartOffset: logStart } = data
       const bytes = records ?? new Uint8Array()
-      if (bytes.length === 0) this.quiet.set(nameOf(wish), wish.next)
-      else if (this.quiet.get(nameOf(wish)) === wish.next) this.quiet.delete(nameOf(wish))
-      wish.resolve({ bytes, wasFirst: at === 0 || isEmpty, highWatermark, lastStableOffset, logStart, leaderEpoch })
+      if (bytes.length === 0) this.quiet.set(nameOf(pending), pending.next)
+      else if (this.quiet.get(nameOf(pending)) === pending.next) this.quiet.delete(nameOf(pending))
+      pending.resolve({ bytes, wasFirst: at === 0 || isEmpty, highWatermark, lastStableOffset, logStart, leaderEpoch })
     }
   }
 }
 
-function maxBytesFor(wishes: readonly Wish[], nowMs: number): number {
-  const sinceMs = wishes.reduce((first, { withheldAtMs }) => Math.min(first, withheldAtMs ?? nowMs), nowMs)
+function maxBytesFor(reads: readonly PendingRead[], nowMs: number): number {
+  const sinceMs = reads.reduce((first, { withheldAtMs }) => Math.min(first, withheldAtMs ?? nowMs), nowMs)
   return Math.max(MIN_BYTES, MAX_BYTES / 2 ** Math.floor((nowMs - sinceMs) / HALVED_AFTER_MS))
 }
 
-function nameOf({ topic, topicId, partition }: Wish): string {
+function nameOf({ topic, topicId, partition }: PendingRead): string {
   return `${topicId}/${topic}/${partition}`
 }

@@ -3,7 +3,7 @@ import { isRetriableCode } from '../error-reactions.ts'
 import { ClosedError, KafkaError } from '../errors.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection, ConnectionOptions } from './connection.ts'
-import { firstAnswer } from './first-answer.ts'
+import { firstResponse } from './first-response.ts'
 import { IdleNames } from './idle-names.ts'
 
 /** A request that any broker can handle, and that may be sent to several. */
@@ -14,14 +14,14 @@ export interface AnyRequest<R> {
 
 /** A response with the address that returned it. */
 export interface Reply<R> {
-  readonly answer: R
+  readonly response: R
   readonly from: Address
 }
 
 /** A broker that has not responded within this time may be unreachable, so the next one is tried in parallel. */
 const HEAD_START_MS = 1_000
 /** A failed broker is skipped for this time, which is too short for a topic to be considered missing. */
-const SHUNNED_MS = 2_000
+const FAILURE_BACKOFF_MS = 2_000
 /** Longer than the usual time between two lookups of a subject. */
 const IDLE_MS = 3_600_000
 
@@ -102,12 +102,12 @@ export class Brokers {
       const connection = await pool.to(from)
       if (isOver()) throw new ClosedError('another broker has responded')
       unanswered++
-      const answer = await send(connection).finally(() => unanswered--)
-      if (isRetriableCode((answer as { readonly errorCode?: number }).errorCode ?? 0)) failed(from)
+      const response = await send(connection).finally(() => unanswered--)
+      if (isRetriableCode((response as { readonly errorCode?: number }).errorCode ?? 0)) failed(from)
       else this.failedAt.delete(addressText(from))
-      return { answer, from }
+      return { response, from }
     }
-    return firstAnswer(addresses, {
+    return firstResponse(addresses, {
       world,
       ask: (address, isOver) =>
         ask(address, isOver).catch((error: Error) => {
@@ -135,10 +135,10 @@ export class Brokers {
   /** All addresses, beginning with the broker after `last`. */
   private after(last: string, { orBootstrap }: { readonly orBootstrap: boolean }): readonly Address[] {
     const { world, requestTimeoutMs } = this.options
-    const shunnedSince = world.now() - Math.min(SHUNNED_MS, requestTimeoutMs)
+    const failedSince = world.now() - Math.min(FAILURE_BACKOFF_MS, requestTimeoutMs)
     const isLast = (address: Address): boolean => addressText(address) === last
-    const isShunned = (address: Address): boolean =>
-      (this.failedAt.get(addressText(address)) ?? shunnedSince) > shunnedSince
+    const isBackingOff = (address: Address): boolean =>
+      (this.failedAt.get(addressText(address)) ?? failedSince) > failedSince
     const inTurn = (ring: readonly Address[]): readonly Address[] => {
       // Without a position in the ring, avoid always starting with the same broker.
       const next = ring.some(isLast) ? ring.findIndex(isLast) + 1 : Math.floor(world.random() * ring.length)
@@ -148,7 +148,7 @@ export class Brokers {
     const all = orBootstrap
       ? [...known, ...spare].toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)))
       : [...known, ...spare]
-    return [...all.filter((address) => !isShunned(address)), ...this.byFailure(all.filter(isShunned))]
+    return [...all.filter((address) => !isBackingOff(address)), ...this.byFailure(all.filter(isBackingOff))]
   }
 
   /** Those that have failed come last, the latest failure at the end. */

@@ -2,7 +2,7 @@ import { type Address, ErrorCode, MillraceError, ZERO_UUID } from '@millrace/bas
 import type { Api } from '@millrace/protocol'
 import { closingSignal } from '../closing.ts'
 import { ConnectionError, KafkaError } from '../errors.ts'
-import { retrying, type RetryRules } from '../retry.ts'
+import { retrying, type RetryPolicy } from '../retry.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import type { ClientWorld } from '../world.ts'
 import { Brokers } from './brokers.ts'
@@ -35,7 +35,7 @@ export class Cluster {
   private readonly topics: KnownTopics
   private readonly brokers: Brokers
   private readonly metadata: MetadataRequests
-  private refreshing: { readonly names: ReadonlySet<string>; readonly answer: Promise<TopicErrors> } | null = null
+  private refreshing: { readonly names: ReadonlySet<string>; readonly response: Promise<TopicErrors> } | null = null
 
   constructor(options: ClusterOptions) {
     this.options = options
@@ -67,7 +67,7 @@ export class Cluster {
     const known = this.topics.get(name)
     if (known !== undefined && !this.stale(name)) return known
     let deadline: number | undefined
-    return retrying(`topic ${name}`, this.retryRules(signal), async () => {
+    return retrying(`topic ${name}`, this.retryPolicy(signal), async () => {
       await this.refresh([name])
       const found = this.topics.get(name)
       if (found !== undefined) return found
@@ -79,7 +79,7 @@ export class Cluster {
 
   /** The same. If the topic does not exist, a cluster with `auto.create.topics.enable` creates it. */
   async topicOrNew(name: string, signal: AbortSignal): Promise<TopicMetadata> {
-    await retrying(`topic ${name}`, this.retryRules(signal), () => this.metadata.update([name], { creates: true }))
+    await retrying(`topic ${name}`, this.retryPolicy(signal), () => this.metadata.update([name], { creates: true }))
     return this.topic(name, signal)
   }
 
@@ -92,7 +92,7 @@ export class Cluster {
     const known = await this.topic(name, signal)
     if (partition < known.partitions.length || (isNew && partition === Number.POSITIVE_INFINITY)) return known
     let deadline: number | undefined
-    await retrying(`topic ${name}`, this.retryRules(signal), async () => {
+    await retrying(`topic ${name}`, this.retryPolicy(signal), async () => {
       await this.refresh([name])
       deadline ??= this.world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
       const isMissing =
@@ -153,18 +153,18 @@ export class Cluster {
    */
   async update(names: readonly string[]): Promise<TopicErrors> {
     const running = this.refreshing
-    if (running !== null && names.every((name) => running.names.has(name))) return running.answer
-    const answer = this.metadata.update(names)
-    this.refreshing = { names: new Set(names), answer }
+    if (running !== null && names.every((name) => running.names.has(name))) return running.response
+    const response = this.metadata.update(names)
+    this.refreshing = { names: new Set(names), response }
     try {
-      return await answer
+      return await response
     } finally {
-      if (this.refreshing?.answer === answer) this.refreshing = null
+      if (this.refreshing?.response === response) this.refreshing = null
     }
   }
 
   /** The metadata of all topics. */
-  async allTopics(rules = this.retryRules()): Promise<readonly TopicMetadata[]> {
+  async allTopics(rules = this.retryPolicy()): Promise<readonly TopicMetadata[]> {
     return retrying('list of topics', rules, async () =>
       (await this.metadata.allTopics())
         .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
@@ -196,17 +196,17 @@ export class Cluster {
     { pool = this.pool, timeoutMs }: { pool?: ConnectionPool; timeoutMs?: number } = {},
   ): Promise<R> {
     const send = (connection: Connection): Promise<R> => connection.sendPromptly(api, request, timeoutMs)
-    return (await this.brokers.askAny({ pool, send })).answer
+    return (await this.brokers.askAny({ pool, send })).response
   }
 
   /** Looks something up, such as a group coordinator. Consecutive lookups of a subject go to different brokers. */
   async lookUp<Q, R>(subject: string, api: Api<Q, R>, request: Versioned<Q>, pool = this.pool): Promise<R> {
     const send = (connection: Connection): Promise<R> => connection.sendPromptly(api, request, connection.promptMs)
-    return (await this.brokers.lookUp([subject], { pool, send })).answer
+    return (await this.brokers.lookUp([subject], { pool, send })).response
   }
 
   /** The retry policy for the client's retry timeout. */
-  retryRules(signal: AbortSignal = this.signal): RetryRules {
+  retryPolicy(signal: AbortSignal = this.signal): RetryPolicy {
     const { retryBackoffMs: backoffMs, retryBackoffMaxMs: backoffMaxMs, retryTimeoutMs: timeoutMs } = this.options
     return { world: this.world, backoffMs, backoffMaxMs, timeoutMs, signal }
   }

@@ -1,7 +1,7 @@
 import { argument, COPIED_OFFSET_EPOCH, ErrorCode, ZERO_UUID } from '@millrace/base'
 import { OffsetCommitApi, type OffsetCommitRequest, OffsetFetchApi, type OffsetFetchResponse } from '@millrace/protocol'
 import { byTopic, type TopicPartition } from '../records/topic-partition.ts'
-import { checkAnswer } from './check-answer.ts'
+import { checkResponse } from './check-response.ts'
 import { type Connection, upTo } from './connection.ts'
 
 const { listOf, objectOf, optional, text, whole, wholeFrom } = argument
@@ -72,7 +72,7 @@ const STABLE_OFFSETS = 7
 /** From this version on one request can have several groups, in another field. */
 const MANY_GROUPS = 8
 
-type AnsweredOffset = CommittedOffset & { readonly errorCode: number }
+type FetchedOffset = CommittedOffset & { readonly errorCode: number }
 
 export interface WantedOffsets {
   /** Null for all partitions for which the group has committed an offset. */
@@ -95,7 +95,7 @@ export async function askCommittedOffsets(
   connection: Connection,
   groupId: string,
   { partitions, requireStable }: WantedOffsets,
-): Promise<readonly AnsweredOffset[]> {
+): Promise<readonly FetchedOffset[]> {
   const topics =
     partitions === null
       ? null
@@ -105,14 +105,14 @@ export async function askCommittedOffsets(
           partitionIndexes: ofTopic.map(({ partition }) => partition),
         }))
   const hasIds = topics !== null && topics.every(({ topicId }) => topicId !== ZERO_UUID)
-  const answer = await connection.send(hasIds ? OffsetFetchApi : OffsetFetchByNameApi, (version) =>
+  const response = await connection.send(hasIds ? OffsetFetchApi : OffsetFetchByNameApi, (version) =>
     version < MANY_GROUPS
       ? { groupId, topics, groups: [], requireStable }
       : { groupId: '', topics: [], groups: [{ groupId, memberId: null, memberEpoch: -1, topics }], requireStable },
   )
   const names = new Map(topics?.map(({ name, topicId }) => [topicId, name]))
-  const group = answer.groups.length > 0 ? answer.groups.find((one) => one.groupId === groupId) : answer
-  checkAnswer(group, `offsets of group ${groupId}`)
+  const group = response.groups.length > 0 ? response.groups.find((one) => one.groupId === groupId) : response
+  checkResponse(group, `offsets of group ${groupId}`)
   return (group?.topics ?? []).flatMap((topic) =>
     topic.partitions.map(({ partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode }) => ({
       topic: topic.name === '' && 'topicId' in topic ? (names.get(topic.topicId as string) ?? '') : topic.name,
@@ -146,30 +146,30 @@ export function epochOfCopy({ copies = 1 }: OffsetCopy): number {
   return COPIED_OFFSET_EPOCH + 1 - copies
 }
 
-function marked(answer: AnsweredOffset): MarkedOffset {
-  const isPending = answer.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT
-  const offset = checked(isPending ? { ...answer, errorCode: ErrorCode.NONE } : answer)
+function marked(response: FetchedOffset): MarkedOffset {
+  const isPending = response.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT
+  const offset = checked(isPending ? { ...response, errorCode: ErrorCode.NONE } : response)
   const copies = Math.max(0, COPIED_OFFSET_EPOCH + 1 - offset.leaderEpoch)
   return { ...offset, leaderEpoch: Math.max(-1, offset.leaderEpoch), copies, isPending }
 }
 
-function checked({ errorCode, ...offset }: AnsweredOffset): CommittedOffset {
-  checkAnswer({ errorCode }, `offset of topic ${offset.topic} partition ${offset.partition}`)
+function checked({ errorCode, ...offset }: FetchedOffset): CommittedOffset {
+  checkResponse({ errorCode }, `offset of topic ${offset.topic} partition ${offset.partition}`)
   return offset
 }
 
-interface GroupsQuestion<T> {
+interface GroupsQuery<T> {
   readonly requireStable: boolean
   readonly memberEpoch: number
   /** An exception becomes the error of that group. */
-  readonly convert: (answer: AnsweredOffset) => T
+  readonly convert: (response: FetchedOffset) => T
 }
 
 /** Uses one request for all groups if the broker supports that. */
 async function askGroups<T>(
   connection: Connection,
   groupIds: readonly string[],
-  { requireStable, memberEpoch, convert }: GroupsQuestion<T>,
+  { requireStable, memberEpoch, convert }: GroupsQuery<T>,
 ): Promise<ReadonlyMap<string, readonly T[] | Error>> {
   const version = connection.version(OffsetFetchByNameApi)
   if (version < MANY_GROUPS) {
@@ -178,28 +178,28 @@ async function askGroups<T>(
         partitions: null,
         requireStable: requireStable && version >= STABLE_OFFSETS,
       })
-        .then((answers) => answers.map(convert))
+        .then((responses) => responses.map(convert))
         .catch((error: Error) => error),
     )
     const found = await Promise.all(each)
     return new Map(groupIds.map((id, at) => [id, found[at] as readonly T[] | Error]))
   }
   const groups = groupIds.map((groupId) => ({ groupId, memberId: null, memberEpoch, topics: null }))
-  const answer = await connection.send(OffsetFetchByNameApi, { groupId: '', topics: [], groups, requireStable })
-  const answers = new Map(answer.groups.map((group) => [group.groupId, group]))
-  return new Map(groupIds.map((id) => [id, offsetsIn(id, answers.get(id), convert)]))
+  const response = await connection.send(OffsetFetchByNameApi, { groupId: '', topics: [], groups, requireStable })
+  const responses = new Map(response.groups.map((group) => [group.groupId, group]))
+  return new Map(groupIds.map((id) => [id, offsetsIn(id, responses.get(id), convert)]))
 }
 
-type GroupAnswer = OffsetFetchResponse['groups'][number]
+type GroupResponse = OffsetFetchResponse['groups'][number]
 
 function offsetsIn<T>(
   groupId: string,
-  group: GroupAnswer | undefined,
-  convert: GroupsQuestion<T>['convert'],
+  group: GroupResponse | undefined,
+  convert: GroupsQuery<T>['convert'],
 ): readonly T[] | Error {
   try {
-    checkAnswer(group, `offsets of group ${groupId}`)
-    return (group as GroupAnswer).topics.flatMap(({ name, partitions }) =>
+    checkResponse(group, `offsets of group ${groupId}`)
+    return (group as GroupResponse).topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode }) => {
         const place = { topic: name, partition: partitionIndex, offset: committedOffset }
         return convert({ ...place, leaderEpoch: committedLeaderEpoch, metadata: metadata ?? '', errorCode })

@@ -4,7 +4,7 @@ import { backoff } from '../retry.ts'
 import { Connection, type ConnectionOptions } from './connection.ts'
 
 /** The backoff after a broker has rejected the client, so that a wrong password does not flood it with attempts. */
-const REFUSED_MS = 1_000
+const REJECTED_BACKOFF_MS = 1_000
 /** The backoff after two consecutive failed connection attempts. Calls for many partitions would otherwise reconnect in a tight loop. */
 const RECONNECT = { backoffMs: 50, backoffMaxMs: 500 }
 
@@ -35,7 +35,7 @@ export class ConnectionPool {
     const key = addressText(address)
     const known = this.connections.get(key)
     if (known !== undefined) {
-      const notBefore = Math.max(known.refusedAt + REFUSED_MS, this.failures.get(key)?.notBefore ?? 0)
+      const notBefore = Math.max(known.rejectedAt + REJECTED_BACKOFF_MS, this.failures.get(key)?.notBefore ?? 0)
       if (known.open || this.options.world.now() < notBefore) return known.ready
     }
     const opened = new Connection(address, this.options, known)

@@ -2,10 +2,10 @@ import { type Address, addressText, ErrorCode, isRetriable, VERSION } from '@mil
 import { type Api, ApiVersionsApi, decodeResponse, encodeRequest, responseCorrelationId } from '@millrace/protocol'
 import { ClosedError, ConnectionError, KafkaError, ProtocolError, TimeoutError } from '../errors.ts'
 import { authenticate } from '../security/authentication.ts'
-import type { Login } from '../security/sasl.ts'
+import type { Authenticator } from '../security/sasl.ts'
 import type { TlsConnector } from '../security/tls.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
-import { type ClientSocket, type ClientTimer, type ClientWorld, judgeAfter } from '../world.ts'
+import { type ClientSocket, type ClientTimer, type ClientWorld, afterPendingIo } from '../world.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import { closedEarly, socketError } from './socket-errors.ts'
 
@@ -20,7 +20,7 @@ export interface ConnectionOptions {
   /** Null for plaintext connections. */
   readonly tls: TlsConnector | null
   /** Null for listeners without SASL. */
-  readonly login: Login | null
+  readonly authenticator: Authenticator | null
 }
 
 interface Waiting {
@@ -81,7 +81,7 @@ export class Connection {
   /** Requests that wait for re-authentication to complete; null if none is in progress. */
   private held: Outgoing[] | null = null
   /** When the connection must re-authenticate before its next request. */
-  private loginDueAt = Number.POSITIVE_INFINITY
+  private reauthenticateAt = Number.POSITIVE_INFINITY
   private readonly frames: FrameAssembler
   private versions: ReadonlyMap<number, VersionRange> = new Map()
   private features: ReadonlyMap<string, number> = new Map()
@@ -90,9 +90,9 @@ export class Connection {
   /** Settles when the socket is connected, or closed. */
   private readonly connecting = Promise.withResolvers<void>()
   /** When the broker rejected the client, in milliseconds of the client's clock: another attempt would have the same result. */
-  refusedAt = Number.NEGATIVE_INFINITY
+  rejectedAt = Number.NEGATIVE_INFINITY
   /** The number of responses received. */
-  private answers = 0
+  private responses = 0
   private failure: Error | null = null
   /** Rejects when the connection fails. */
   private readonly broken = Promise.withResolvers<never>()
@@ -100,8 +100,8 @@ export class Connection {
   /** The correlation ids continue those of `previous`, as in Java and librdkafka. An isolated broker recognises a client that reconnects by them. */
   constructor(address: Address, options: ConnectionOptions, previous?: Connection) {
     this.correlationId = previous?.correlationId ?? 0
-    const leastMs = previous?.failure instanceof TimeoutError ? 2 * previous.promptMs : PROMPT_MS
-    this.promptMs = Math.min(Math.max(leastMs, options.connectTimeoutMs), options.requestTimeoutMs)
+    const minMs = previous?.failure instanceof TimeoutError ? 2 * previous.promptMs : PROMPT_MS
+    this.promptMs = Math.min(Math.max(minMs, options.connectTimeoutMs), options.requestTimeoutMs)
     this.address = address
     this.options = options
     this.frames = new FrameAssembler(options.maxFrameBytes, (frame) => this.receive(frame))
@@ -192,10 +192,10 @@ export class Connection {
     try {
       await this.connect()
       await this.requestVersions()
-      await this.logIn()
+      await this.startAuthentication()
       return this
     } catch (error) {
-      if (!isRetriable(error)) this.refusedAt = this.options.world.now()
+      if (!isRetriable(error)) this.rejectedAt = this.options.world.now()
       this.fail(error as Error)
       throw error
     }
@@ -211,7 +211,7 @@ export class Connection {
   private async within<T>(timeoutMs: number, problem: string, promise: Promise<T>): Promise<T> {
     const late = Promise.withResolvers<never>()
     let isOver = false
-    const timer = judgeAfter(this.options.world, timeoutMs, () => {
+    const timer = afterPendingIo(this.options.world, timeoutMs, () => {
       if (isOver) return
       this.fail(new TimeoutError(problem))
       late.reject(this.failure)
@@ -227,36 +227,36 @@ export class Connection {
   private async requestVersions(): Promise<void> {
     const api = ApiVersionsApi as Api
     const limit = { timeoutMs: this.promptMs }
-    let answer = (await this.sendAs(api, api.versions[1], SOFTWARE, limit)) as VersionsAnswer
-    if (answer.errorCode === ErrorCode.UNSUPPORTED_VERSION)
-      answer = (await this.sendAs(api, 0, SOFTWARE, limit)) as VersionsAnswer
-    if (answer.errorCode !== ErrorCode.NONE)
-      throw new KafkaError(answer.errorCode as ErrorCode, `versions of ${this.name}`)
+    let response = (await this.sendAs(api, api.versions[1], SOFTWARE, limit)) as VersionsResponse
+    if (response.errorCode === ErrorCode.UNSUPPORTED_VERSION)
+      response = (await this.sendAs(api, 0, SOFTWARE, limit)) as VersionsResponse
+    if (response.errorCode !== ErrorCode.NONE)
+      throw new KafkaError(response.errorCode as ErrorCode, `versions of ${this.name}`)
     this.versions = new Map(
-      answer.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, [minVersion, maxVersion]]),
+      response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, [minVersion, maxVersion]]),
     )
-    this.features = new Map(answer.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
+    this.features = new Map(response.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
   }
 
-  private async logIn(): Promise<void> {
-    const { login } = this.options
-    if (login === null) return
+  private async startAuthentication(): Promise<void> {
+    const { authenticator } = this.options
+    if (authenticator === null) return
     const send = async <Q, R>(api: Api<Q, R>, request: Q): Promise<R> =>
-      (await this.sendAs(api, this.version(api), request, { isLogin: true })) as R
+      (await this.sendAs(api, this.version(api), request, { isSasl: true })) as R
     const { requestTimeoutMs } = this.options
-    const loggedIn = authenticate(login, this.name, send, () => this.options.world.random())
+    const authenticated = authenticate(authenticator, this.name, send, () => this.options.world.random())
     const problem = `authentication to ${this.name} took longer than requestTimeoutMs (${requestTimeoutMs} ms)`
     // The application's password or token callback may never return.
-    const lifetimeMs = await this.within(requestTimeoutMs, problem, Promise.race([loggedIn, this.broken.promise]))
-    this.loginDueAt = this.options.world.now() + lifetimeMs
+    const lifetimeMs = await this.within(requestTimeoutMs, problem, Promise.race([authenticated, this.broken.promise]))
+    this.reauthenticateAt = this.options.world.now() + lifetimeMs
   }
 
   /** Later requests wait, because the broker accepts none during a SASL exchange. */
-  private async logInAgain(): Promise<void> {
+  private async reauthenticate(): Promise<void> {
     this.held = []
-    this.loginDueAt = Number.POSITIVE_INFINITY
+    this.reauthenticateAt = Number.POSITIVE_INFINITY
     try {
-      await this.logIn()
+      await this.startAuthentication()
     } catch (error) {
       return this.fail(error as Error)
     }
@@ -266,9 +266,9 @@ export class Connection {
   }
 
   /** SASL requests are not queued behind the authentication that they belong to. */
-  private transmit(outgoing: Outgoing, { isLogin = false } = {}): void {
-    if (!isLogin && this.held === null && this.options.world.now() >= this.loginDueAt) void this.logInAgain()
-    if (!isLogin && this.held !== null) return void this.held.push(outgoing)
+  private transmit(outgoing: Outgoing, { isSasl = false } = {}): void {
+    if (!isSasl && this.held === null && this.options.world.now() >= this.reauthenticateAt) void this.reauthenticate()
+    if (!isSasl && this.held !== null) return void this.held.push(outgoing)
     if (outgoing.waiting !== null) this.waiting.push(outgoing.waiting)
     this.write(outgoing.parts, outgoing.written)
   }
@@ -277,7 +277,7 @@ export class Connection {
     api: Api,
     version: number,
     request: unknown,
-    { timeoutMs = this.options.requestTimeoutMs, isLogin = false } = {},
+    { timeoutMs = this.options.requestTimeoutMs, isSasl = false } = {},
   ): Promise<unknown> {
     this.check()
     const id = this.nextId()
@@ -288,9 +288,9 @@ export class Connection {
         if (isOpen)
           this.fail(new TimeoutError(`${this.name} did not respond to the ${api.name} request within ${timeoutMs} ms`))
       }
-      const timer = judgeAfter(this.options.world, timeoutMs, late)
+      const timer = afterPendingIo(this.options.world, timeoutMs, late)
       const waiting: Waiting = { id, api, version, resolve, reject, timer, sentAt: this.options.world.now() }
-      this.transmit({ parts, waiting }, { isLogin })
+      this.transmit({ parts, waiting }, { isSasl })
     })
   }
 
@@ -321,7 +321,7 @@ export class Connection {
   }
 
   private closed(): void {
-    const isEarly = this.connected && this.answers <= 1 && this.options.login === null
+    const isEarly = this.connected && this.responses <= 1 && this.options.authenticator === null
     this.fail(
       isEarly ? closedEarly(this.name) : new ConnectionError(`the connection to ${this.name} was closed by the broker`),
     )
@@ -350,7 +350,7 @@ export class Connection {
       throw new ProtocolError(`response to request ${id}, expected ${waiting?.id ?? 'none'}`)
     const { value } = this.decode(waiting, frame)
     this.waiting.shift()
-    this.answers++
+    this.responses++
     waiting.timer.cancel()
     this.report(waiting, null)
     waiting.resolve(value)
@@ -386,7 +386,7 @@ export class Connection {
   }
 }
 
-interface VersionsAnswer {
+interface VersionsResponse {
   readonly errorCode: number
   readonly apiKeys: readonly { readonly apiKey: number; readonly minVersion: number; readonly maxVersion: number }[]
   readonly finalizedFeatures: readonly { readonly name: string; readonly maxVersionLevel: number }[]

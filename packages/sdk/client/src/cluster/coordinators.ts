@@ -1,8 +1,8 @@
 import { addressText, ErrorCode, isRetriable } from '@millrace/base'
 import { type Api, FindCoordinatorApi } from '@millrace/protocol'
 import { ClosedError, KafkaError } from '../errors.ts'
-import { type RetryRules, retrying } from '../retry.ts'
-import { type Answered, checkAnswer } from './check-answer.ts'
+import { type RetryPolicy, retrying } from '../retry.ts'
+import { type ErrorFields, checkResponse } from './check-response.ts'
 import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection, Versioned } from './connection.ts'
@@ -22,17 +22,17 @@ interface Sending<R> {
   readonly timeoutMs: number
   readonly signal?: AbortSignal
   /** Receives the response to each attempt, also one that comes after the signal was aborted. */
-  readonly sent?: (answer: Promise<R>) => void
+  readonly sent?: (response: Promise<R>) => void
 }
 
 interface Asking<T> {
-  readonly rules?: RetryRules
+  readonly rules?: RetryPolicy
   /** Receives the responses as they arrive, so that they are kept when others fail. */
-  readonly answers?: Map<string, T>
+  readonly responses?: Map<string, T>
 }
 
 /** Sends a request about several groups to their coordinator; returns a value for each group. */
-export type Question<T> = (
+export type Query<T> = (
   connection: Connection,
   groupIds: readonly string[],
   coordinator: Coordinator,
@@ -79,13 +79,13 @@ export class Coordinators {
   async ask<T>(
     what: string,
     groupIds: readonly string[],
-    question: Question<T>,
-    { rules = this.cluster.retryRules(), answers = new Map<string, T>() }: Asking<T> = {},
+    query: Query<T>,
+    { rules = this.cluster.retryPolicy(), responses = new Map<string, T>() }: Asking<T> = {},
   ): Promise<ReadonlyMap<string, T>> {
     await retrying(what, rules, async (tries) => {
       // Lookups need other brokers to fall back on, even in a client that uses no topic.
       if (tries > 0 || this.cluster.brokerIds.length === 0) void this.cluster.update([]).catch(() => undefined)
-      const open = groupIds.filter((groupId) => !answers.has(groupId))
+      const open = groupIds.filter((groupId) => !responses.has(groupId))
       const places = await Promise.all(open.map((groupId) => this.find(groupId)))
       const asked = Map.groupBy(open.keys(), (at) => places[at]?.id)
       const failures = await Promise.all(
@@ -98,9 +98,9 @@ export class Coordinators {
             const found = await unlessMoved(this.cluster, watch, (connection) => {
               // The caller has seen the request fail, so it must not change anything.
               if (rules.signal.aborted) throw new ClosedError(`${what}: the request was aborted`)
-              return question(connection, ids, coordinator)
+              return query(connection, ids, coordinator)
             })
-            for (const [groupId, answer] of found) answers.set(groupId, answer)
+            for (const [groupId, response] of found) responses.set(groupId, response)
             return null
           } catch (error) {
             if (!isBusy(error)) for (const groupId of ids) this.known.delete(groupId)
@@ -112,22 +112,22 @@ export class Coordinators {
       const worst = failed.find((failure) => !isRetriable(failure)) ?? failed[0]
       if (worst !== undefined) throw worst
     })
-    return answers
+    return responses
   }
 
   /** `ask` for a single group. */
-  async askOne<T>(groupId: string, question: (connection: Connection) => Promise<T>, rules?: RetryRules): Promise<T> {
+  async askOne<T>(groupId: string, query: (connection: Connection) => Promise<T>, rules?: RetryPolicy): Promise<T> {
     const ask = async (connection: Connection): Promise<ReadonlyMap<string, T>> =>
-      new Map([[groupId, await question(connection)]])
-    const answers = await this.ask(`${this.kind} ${groupId}`, [groupId], ask, rules === undefined ? {} : { rules })
-    return answers.get(groupId) as T
+      new Map([[groupId, await query(connection)]])
+    const responses = await this.ask(`${this.kind} ${groupId}`, [groupId], ask, rules === undefined ? {} : { rules })
+    return responses.get(groupId) as T
   }
 
   /**
    * Sends a request for one group, retrying while the coordinator moves or loads. Other errors are left to the caller. Rejects with `ClosedError` when the
    * signal is aborted; an in-flight request may still be executed.
    */
-  send<Q, R extends Answered>(
+  send<Q, R extends ErrorFields>(
     groupId: string,
     api: Api<Q, R>,
     request: Versioned<Q>,
@@ -136,11 +136,11 @@ export class Coordinators {
     const ask = async (connection: Connection): Promise<R> => {
       const answering = connection.send(api, request, timeoutMs)
       sent?.(answering)
-      const answer = await answering
-      if (COORDINATOR_ERRORS.has(answer.errorCode)) checkAnswer(answer, `group ${groupId}`)
-      return answer
+      const response = await answering
+      if (COORDINATOR_ERRORS.has(response.errorCode)) checkResponse(response, `group ${groupId}`)
+      return response
     }
-    return this.askOne(groupId, ask, this.cluster.retryRules(signal))
+    return this.askOne(groupId, ask, this.cluster.retryPolicy(signal))
   }
 
   private async find(groupId: string): Promise<Coordinator> {
@@ -167,7 +167,7 @@ export class Coordinators {
 
   private async lookUp(groupId: string, pool?: ConnectionPool): Promise<Coordinator> {
     const keyType = KINDS[this.kind]
-    const answer = await this.cluster.lookUp(
+    const response = await this.cluster.lookUp(
       `${this.kind} ${groupId}`,
       FindCoordinatorApi,
       (version) =>
@@ -176,10 +176,10 @@ export class Coordinators {
           : { key: '', keyType, coordinatorKeys: [groupId] },
       pool,
     )
-    const single = answer.coordinators.length === 0
-    const found = single ? answer : answer.coordinators.find(({ key }) => key === groupId)
-    checkAnswer(found, `coordinator of ${this.kind} ${groupId}`)
-    const { nodeId, host, port } = found as typeof answer
+    const single = response.coordinators.length === 0
+    const found = single ? response : response.coordinators.find(({ key }) => key === groupId)
+    checkResponse(found, `coordinator of ${this.kind} ${groupId}`)
+    const { nodeId, host, port } = found as typeof response
     return { id: nodeId, host, port }
   }
 }

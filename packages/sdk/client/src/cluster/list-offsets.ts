@@ -1,7 +1,7 @@
 import { argument, ErrorCode, isRetriable } from '@millrace/base'
 import { ListOffsetsApi, type ListOffsetsResponse } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
-import { type RetryRules, retrying } from '../retry.ts'
+import { type RetryPolicy, retrying } from '../retry.ts'
 import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection } from './connection.ts'
@@ -62,7 +62,7 @@ export interface ReadingRange {
   readonly end: number
 }
 
-export interface OffsetRules {
+export interface OffsetOptions {
   readonly pool: ConnectionPool
   /** Whether the end is the last stable offset. */
   readonly committedOnly: boolean
@@ -80,13 +80,13 @@ export interface OffsetRules {
 export async function listOffsets(
   cluster: Cluster,
   queries: readonly OffsetQuery[],
-  rules: OffsetRules,
+  rules: OffsetOptions,
 ): Promise<readonly FoundOffset[]> {
   const found = new Map<OffsetQuery, FoundOffset>()
   const last = new Map<string, number>()
   for (const { topic, partition } of queries) last.set(topic, Math.max(partition, last.get(topic) ?? 0))
   const topics = [...last.keys()]
-  await retrying(`offsets of topic ${topics.join(', ')}`, retryRules(cluster, rules), async () => {
+  await retrying(`offsets of topic ${topics.join(', ')}`, retryPolicy(cluster, rules), async () => {
     for (const [topic, partition] of last) await cluster.topicWith(partition, topic, rules.signal)
     const open = queries.filter((query) => !found.has(query))
     const failures = await Promise.all(
@@ -107,7 +107,7 @@ export async function listOffsets(
 export async function startOffsets(
   cluster: Cluster,
   starts: readonly { readonly topic: string; readonly partition: number; readonly from: StartPosition }[],
-  rules: OffsetRules,
+  rules: OffsetOptions,
 ): Promise<readonly number[]> {
   const queries = starts.map(({ topic, partition, from }) => ({ topic, partition, timestamp: timestampOf(from) }))
   const asked = queries.filter((query): query is OffsetQuery => query.timestamp !== null)
@@ -135,7 +135,7 @@ export async function startOffsets(
 export async function readingRanges(
   cluster: Cluster,
   starts: readonly { readonly topic: string; readonly partition: number; readonly from: StartPosition }[],
-  { untilEnd, ...rules }: OffsetRules & { readonly untilEnd: boolean },
+  { untilEnd, ...rules }: OffsetOptions & { readonly untilEnd: boolean },
 ): Promise<readonly ReadingRange[]> {
   const queries = starts.map(({ topic, partition }) => ({ topic, partition, timestamp: LATEST }))
   const ends = untilEnd ? await listOffsets(cluster, queries, rules) : []
@@ -154,19 +154,19 @@ function timestampOf(from: StartPosition): number | null {
 export async function listOffsetsWhereLed(
   cluster: Cluster,
   queries: readonly OffsetQuery[],
-  rules: OffsetRules,
+  rules: OffsetOptions,
 ): Promise<readonly (FoundOffset | null)[]> {
   const topics = [...new Set(queries.map(({ topic }) => topic))]
   if (topics.length === 0) return []
-  await retrying(`topics ${topics.join(', ')}`, retryRules(cluster, rules), () => cluster.refresh(topics))
+  await retrying(`topics ${topics.join(', ')}`, retryPolicy(cluster, rules), () => cluster.refresh(topics))
   const led = queries.filter(({ topic, partition }) => cluster.leader(topic, partition) >= 0)
   const found = await listOffsets(cluster, led, rules)
-  const answers = new Map(led.map((query, at) => [query, found[at] ?? null]))
-  return queries.map((query) => answers.get(query) ?? null)
+  const responses = new Map(led.map((query, at) => [query, found[at] ?? null]))
+  return queries.map((query) => responses.get(query) ?? null)
 }
 
-function retryRules(cluster: Cluster, { signal, timeoutMs }: OffsetRules): RetryRules {
-  const rules = cluster.retryRules(signal)
+function retryPolicy(cluster: Cluster, { signal, timeoutMs }: OffsetOptions): RetryPolicy {
+  const rules = cluster.retryPolicy(signal)
   return timeoutMs === undefined ? rules : { ...rules, timeoutMs }
 }
 
@@ -203,7 +203,7 @@ function leaderOf(cluster: Cluster, { topic, partition }: OffsetQuery): number {
 
 interface Asking {
   readonly asked: readonly OffsetQuery[]
-  readonly rules: OffsetRules
+  readonly rules: OffsetOptions
   readonly found: Map<OffsetQuery, FoundOffset>
 }
 
@@ -231,14 +231,14 @@ async function ask(cluster: Cluster, leader: number, { asked, rules, found }: As
       timeoutMs: cluster.options.requestTimeoutMs,
     })
   }
-  const answer = await askLeader(cluster, { pool: rules.pool, leader, partitions: asked }, send)
-  const answers = new Map<string, (typeof answer.topics)[number]['partitions'][number]>()
-  for (const { name, partitions } of answer.topics)
-    for (const partition of partitions) answers.set(`${name}/${partition.partitionIndex}`, partition)
+  const response = await askLeader(cluster, { pool: rules.pool, leader, partitions: asked }, send)
+  const responses = new Map<string, (typeof response.topics)[number]['partitions'][number]>()
+  for (const { name, partitions } of response.topics)
+    for (const partition of partitions) responses.set(`${name}/${partition.partitionIndex}`, partition)
   let failure: KafkaError | null = null
   for (const query of asked) {
     const what = `topic ${query.topic} partition ${query.partition}`
-    const partition = answers.get(`${query.topic}/${query.partition}`)
+    const partition = responses.get(`${query.topic}/${query.partition}`)
     if (partition === undefined)
       failure ??= new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
     else if (partition.errorCode === ErrorCode.NONE)

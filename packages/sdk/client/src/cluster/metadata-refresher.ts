@@ -28,12 +28,12 @@ export class MetadataRefresher {
     while (this.wanted.size > 0 && !signal.aborted) {
       const names = [...this.wanted]
       this.wanted.clear()
-      const answered = await this.cluster.refresh(names).then(
+      const responded = await this.cluster.refresh(names).then(
         () => true,
         () => false,
       )
       // The caller may retry immediately. The delay prevents a tight loop while the cluster refuses connections.
-      if (!answered) await sleep(world, options.retryBackoffMs, signal)
+      if (!responded) await sleep(world, options.retryBackoffMs, signal)
       this.done()
     }
     this.running = false

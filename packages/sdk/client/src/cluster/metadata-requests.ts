@@ -45,16 +45,16 @@ export class MetadataRequests {
     let reply = await brokers.lookUp(names.length > 0 ? names : [BROKERS], request, { orBootstrap: true })
     // A bootstrap address may belong to another cluster by now. The client follows it only when its own is gone.
     const other = reply
-    if (other.answer.clusterId !== this.clusterId && brokers.known.length > 0)
+    if (other.response.clusterId !== this.clusterId && brokers.known.length > 0)
       reply = await brokers.ask(brokers.known, request).catch(() => other)
     this.learnBrokers(reply)
     this.lookAgain()
     const source = sourceOf(reply)
-    const disputed = new Set(reply.answer.topics.filter((topic) => topics.isDisputed(topic, source)))
-    const others = reply.answer.brokers.filter(({ nodeId }) => nodeId !== source)
-    if (disputed.size === 0 || others.length === 0) return this.learnTopics(reply.answer.topics, source)
+    const disputed = new Set(reply.response.topics.filter((topic) => topics.isDisputed(topic, source)))
+    const others = reply.response.brokers.filter(({ nodeId }) => nodeId !== source)
+    if (disputed.size === 0 || others.length === 0) return this.learnTopics(reply.response.topics, source)
     const errors = this.learnTopics(
-      reply.answer.topics.filter((topic) => !disputed.has(topic)),
+      reply.response.topics.filter((topic) => !disputed.has(topic)),
       source,
     )
     return new Map([...errors, ...(await this.settle([...disputed].map(nameOf), others))])
@@ -65,7 +65,7 @@ export class MetadataRequests {
     const reply = await this.parts.brokers.askAny(this.request(null))
     this.learnBrokers(reply)
     if (this.looking === null) this.lookAgain()
-    return reply.answer.topics
+    return reply.response.topics
   }
 
   close(): void {
@@ -89,20 +89,20 @@ export class MetadataRequests {
       return new Map()
     }
     this.learnBrokers(reply)
-    return this.learnTopics(reply.answer.topics, sourceOf(reply))
+    return this.learnTopics(reply.response.topics, sourceOf(reply))
   }
 
   /** Throws if the whole response is unusable. */
-  private learnBrokers({ answer }: Metadata): void {
+  private learnBrokers({ response }: Metadata): void {
     const { brokers, topics } = this.parts
     // The known brokers belong to another cluster now, so the client rebootstraps (KIP-1102).
-    if (answer.errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) brokers.replace([])
-    if (answer.errorCode !== ErrorCode.NONE) throw new KafkaError(answer.errorCode as ErrorCode, 'metadata')
-    if (answer.brokers.length === 0) throw new ConnectionError('the cluster has no running brokers yet')
-    if (brokers.known.length > 0 && answer.topics.some((topic) => topics.isOutdated(topic))) return
-    brokers.replace(answer.brokers)
-    this.controllerId = answer.controllerId
-    this.clusterId = answer.clusterId
+    if (response.errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) brokers.replace([])
+    if (response.errorCode !== ErrorCode.NONE) throw new KafkaError(response.errorCode as ErrorCode, 'metadata')
+    if (response.brokers.length === 0) throw new ConnectionError('the cluster has no running brokers yet')
+    if (brokers.known.length > 0 && response.topics.some((topic) => topics.isOutdated(topic))) return
+    brokers.replace(response.brokers)
+    this.controllerId = response.controllerId
+    this.clusterId = response.clusterId
   }
 
   private learnTopics(topics: readonly MetadataTopic[], source: number): TopicErrors {
@@ -140,7 +140,7 @@ function nameOf({ name }: MetadataTopic): string {
 }
 
 /** The broker that has responded; -1 if it was reached at an address other than its own, such as that of a load balancer. */
-function sourceOf({ answer, from }: Metadata): number {
+function sourceOf({ response, from }: Metadata): number {
   const isAsked = (broker: Address): boolean => addressText(broker) === addressText(from)
-  return answer.brokers.find(isAsked)?.nodeId ?? -1
+  return response.brokers.find(isAsked)?.nodeId ?? -1
 }

@@ -44,7 +44,7 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     this.options = consumerSettings(options, cluster.options.retryTimeoutMs)
     const pool = new ConnectionPool(cluster.options)
     const signal = closingSignal(this.closing, cluster.signal)
-    const decoder = new RecordDecoder(options, cluster.retryRules(signal))
+    const decoder = new RecordDecoder(options, cluster.retryPolicy(signal))
     const place = { cluster, pool, decoder, signal, group: null, fail: (error: unknown) => this.fail(error) }
     const reading = new Reading(place, this.options)
     const isAtEnd = (): boolean => this.isAtEnd()
@@ -132,7 +132,7 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     const rules = { pool, signal, committedOnly, untilEnd: until === 'end' }
     for (const { place, terms } of await startPositions(cluster, assign, rules)) reading.add(place, terms)
     this.hasStarted = true
-    reading.answered()
+    reading.responded()
   }
 
   private fail(error: unknown): void {

@@ -7,7 +7,7 @@ import { upTo } from '../cluster/connection.ts'
 import { askLeader } from '../cluster/moved-work.ts'
 import { KafkaError } from '../errors.ts'
 
-export interface FetchRules {
+export interface FetchSettings {
   readonly maxWaitMs: number
   readonly minBytes: number
   readonly maxPartitionBytes: number
@@ -23,46 +23,50 @@ export interface FetchRules {
 const FetchByNameApi = upTo(12, FetchApi)
 
 /** The offset from which a partition is read. */
-export interface FetchPlace extends IdentifiedPartition {
+export interface FetchPosition extends IdentifiedPartition {
   readonly next: number
   /** The leader epoch of the preceding batch. The broker returns `divergingEpoch` if that batch was truncated from its log. */
   readonly epoch?: number
 }
 
 /** The content of one Fetch request to a leader. */
-export interface FetchQuestion {
+export interface FetchQuery {
   readonly leader: number
   /** The broker fills its response in this order. */
-  readonly positions: readonly FetchPlace[]
+  readonly positions: readonly FetchPosition[]
   readonly maxBytes: number
 }
 
-type QuestionRules = Pick<FetchRules, 'maxWaitMs' | 'minBytes' | 'maxPartitionBytes' | 'committedOnly'>
+type QueryOptions = Pick<FetchSettings, 'maxWaitMs' | 'minBytes' | 'maxPartitionBytes' | 'committedOnly'>
 
 /** Fetches records from a leader. Rejects with `KafkaError` if the whole request has an error, and with `ConnectionError` when an unresponsive leader is replaced. */
 export async function fetchRecords(
   { cluster, pool }: { readonly cluster: Cluster; readonly pool: ConnectionPool },
-  { leader, positions, maxBytes }: FetchQuestion,
-  rules: QuestionRules,
+  { leader, positions, maxBytes }: FetchQuery,
+  rules: QueryOptions,
 ): Promise<FetchResponse> {
   const { maxWaitMs } = rules
-  const answer = await askLeader(cluster, { pool, leader, partitions: positions, holdsMs: maxWaitMs }, (connection) => {
-    const request = fetchRequest(cluster, { positions, maxBytes }, rules)
-    const api = positions.every(({ topicId }) => topicId !== ZERO_UUID) ? FetchApi : FetchByNameApi
-    return connection.send(api, request, maxWaitMs + cluster.options.requestTimeoutMs)
-  })
-  if (answer.errorCode !== ErrorCode.NONE)
-    throw new KafkaError(answer.errorCode as ErrorCode, `fetch from broker ${leader}`)
-  return answer
+  const response = await askLeader(
+    cluster,
+    { pool, leader, partitions: positions, holdsMs: maxWaitMs },
+    (connection) => {
+      const request = fetchRequest(cluster, { positions, maxBytes }, rules)
+      const api = positions.every(({ topicId }) => topicId !== ZERO_UUID) ? FetchApi : FetchByNameApi
+      return connection.send(api, request, maxWaitMs + cluster.options.requestTimeoutMs)
+    },
+  )
+  if (response.errorCode !== ErrorCode.NONE)
+    throw new KafkaError(response.errorCode as ErrorCode, `fetch from broker ${leader}`)
+  return response
 }
 
 function fetchRequest(
   cluster: Cluster,
-  { positions, maxBytes }: Omit<FetchQuestion, 'leader'>,
-  rules: QuestionRules,
+  { positions, maxBytes }: Omit<FetchQuery, 'leader'>,
+  rules: QueryOptions,
 ): FetchRequest {
   // A topic is listed again where that preserves the order, as in Kafka's Java client.
-  const runs: [FetchPlace, ...FetchPlace[]][] = []
+  const runs: [FetchPosition, ...FetchPosition[]][] = []
   for (const place of positions) {
     const last = runs.at(-1)
     if (last?.[0].topic === place.topic && last[0].topicId === place.topicId) last.push(place)

@@ -1,19 +1,19 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { FetchResponse } from '@millrace/protocol'
-import { EARLIEST, LATEST, listOffsets, type OffsetRules, readingRanges } from '../cluster/list-offsets.ts'
+import { EARLIEST, LATEST, listOffsets, type OffsetOptions, readingRanges } from '../cluster/list-offsets.ts'
 import type { FoundOffset, ReadingRange, StartPosition } from '../cluster/list-offsets.ts'
 import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
-import { KafkaError, mayGoOn, ProtocolError } from '../errors.ts'
+import { KafkaError, mayContinue, ProtocolError } from '../errors.ts'
 import { BatchReader, extentOf } from '../records/batch-reader.ts'
 import { nameOf } from '../records/topic-partition.ts'
 import { backoff } from '../retry.ts'
-import { type FetchPlace, fetchRecords, type FetchRules } from './fetch-requests.ts'
+import { type FetchPosition, fetchRecords, type FetchSettings } from './fetch-requests.ts'
 import { FOLLOWING, type Lease, UNCERTAIN } from './lease.ts'
-import type { Reading, ReadingPlace } from './reading.ts'
+import type { Reading, ReadingContext } from './reading.ts'
 import type { FetchPlan } from './scheduler.ts'
 
 type PartitionData = FetchResponse['responses'][number]['partitions'][number]
-type Asked = FetchPlace & { readonly lease: Lease }
+type Asked = FetchPosition & { readonly lease: Lease }
 
 /** The interval at which a fully assigned topic is checked for new partitions. */
 const NEW_PARTITIONS_MS = 3_000
@@ -28,12 +28,12 @@ export class Fetcher {
   /** The error that stopped fetching. */
   failure: Error | null = null
   private readonly reading: Reading
-  private readonly place: ReadingPlace
-  private readonly rules: FetchRules
+  private readonly place: ReadingContext
+  private readonly rules: FetchSettings
   private readonly fetching = new Set<number>()
   private readonly refresher: MetadataRefresher
 
-  constructor(reading: Reading, place: ReadingPlace, rules: FetchRules) {
+  constructor(reading: Reading, place: ReadingContext, rules: FetchSettings) {
     this.reading = reading
     this.place = place
     this.rules = rules
@@ -99,19 +99,21 @@ export class Fetcher {
     }
     this.fetching.add(leader)
     for (const lease of leases) lease.isAsking = true
-    const answer = await fetchRecords(this.place, { leader, positions, maxBytes }, rules).catch((error: Error) => error)
+    const response = await fetchRecords(this.place, { leader, positions, maxBytes }, rules).catch(
+      (error: Error) => error,
+    )
     for (const lease of leases) lease.isAsking = false
     this.fetching.delete(leader)
     if (this.reading.isStopped) return
-    if (answer instanceof Error) for (const lease of leases) this.retryLater(lease, answer)
-    else this.takeAll(answer, positions)
-    this.reading.answered()
+    if (response instanceof Error) for (const lease of leases) this.retryLater(lease, response)
+    else this.takeAll(response, positions)
+    this.reading.responded()
   }
 
-  private takeAll(answer: FetchResponse, positions: readonly Asked[]): void {
+  private takeAll(response: FetchResponse, positions: readonly Asked[]): void {
     const names = new Map(positions.map(({ topic, topicId }) => [topicId, topic]))
     const open = new Map(positions.map((asked) => [nameOf(asked), asked]))
-    for (const { topic, topicId, partitions } of answer.responses)
+    for (const { topic, topicId, partitions } of response.responses)
       for (const data of partitions) {
         const asked = open.get(`${topic || names.get(topicId)}/${data.partitionIndex}`)
         // The queue may have been trimmed meanwhile.
@@ -171,7 +173,7 @@ export class Fetcher {
   private isFinished(lease: Lease): boolean {
     const { cluster } = this.place
     if (lease.queue.isEmpty && lease.owner.running === 0) return true
-    lease.notBefore = cluster.world.now() + backoff(cluster.retryRules(), lease.failures++)
+    lease.notBefore = cluster.world.now() + backoff(cluster.retryPolicy(), lease.failures++)
     return false
   }
 
@@ -179,7 +181,7 @@ export class Fetcher {
   private leaveLog(lease: Lease, truncatedTo: number | null): void {
     const { offset } = lease.queue.fetched
     if (this.rules.onOutOfRange !== 'fail')
-      return void this.lookUp(lease, (rules) => this.findSequel(lease, truncatedTo, rules))
+      return void this.lookUp(lease, (rules) => this.findNextTerms(lease, truncatedTo, rules))
     const why = this.place.cluster.isReplaced(lease)
       ? 'the topic was deleted and recreated'
       : truncatedTo === null
@@ -188,7 +190,7 @@ export class Fetcher {
     this.fail(new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, whatOf(lease), why))
   }
 
-  private async findSequel(lease: Lease, truncatedTo: number | null, rules: OffsetRules): Promise<void> {
+  private async findNextTerms(lease: Lease, truncatedTo: number | null, rules: OffsetOptions): Promise<void> {
     const { cluster, group } = this.place
     const { topic, partition, owner, terms } = lease
     const isRecreated = cluster.isReplaced(lease)
@@ -212,7 +214,7 @@ export class Fetcher {
     if (this.rules.wholeTopics.has(topic)) this.addPartitions(topic)
   }
 
-  private async findStart(lease: Lease, rules: OffsetRules): Promise<void> {
+  private async findStart(lease: Lease, rules: OffsetOptions): Promise<void> {
     const { topic, partition, terms } = lease
     const starts = [{ topic, partition, from: terms.search as StartPosition }]
     const ranges = await readingRanges(this.place.cluster, starts, { ...rules, untilEnd: terms.untilEnd })
@@ -221,7 +223,7 @@ export class Fetcher {
   }
 
   /** Looks up offsets for a lease, which is not fetched meanwhile. Never rejects: after an error the lease is retried later. */
-  private async lookUp(lease: Lease, find: (rules: OffsetRules) => Promise<void>): Promise<void> {
+  private async lookUp(lease: Lease, find: (rules: OffsetOptions) => Promise<void>): Promise<void> {
     const { pool, signal } = this.place
     lease.isAsking = true
     await find({ pool, signal, committedOnly: this.rules.committedOnly }).catch((error: Error) => {
@@ -241,9 +243,9 @@ export class Fetcher {
     const isUnknown = error instanceof KafkaError && IS_UNKNOWN.has(error.code)
     const timeoutMs =
       isUnknown && group === null ? Math.min(cluster.options.retryTimeoutMs, giveUpAfterMs) : giveUpAfterMs
-    const goesOn = (isUnknown && group !== null) || mayGoOn(error)
-    if (!goesOn || now - lease.failingSince > timeoutMs) return this.fail(error)
-    lease.notBefore = now + backoff(cluster.retryRules(), lease.failures++)
+    const continues = (isUnknown && group !== null) || mayContinue(error)
+    if (!continues || now - lease.failingSince > timeoutMs) return this.fail(error)
+    lease.notBefore = now + backoff(cluster.retryPolicy(), lease.failures++)
     this.refresher.ask(lease.topic)
   }
 

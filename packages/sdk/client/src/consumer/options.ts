@@ -2,7 +2,7 @@ import { argument, MillraceError } from '@millrace/base'
 import { START_POSITION, type StartPosition } from '../cluster/list-offsets.ts'
 import { abortSignal, check, withDefaults } from '../options.ts'
 import { DECODING, type DecodingOptions } from '../records/decoder.ts'
-import type { FetchRules } from './fetch-requests.ts'
+import type { FetchSettings } from './fetch-requests.ts'
 
 const { flag, listOf, numberFrom, objectOf, oneOf, optional, text, wholeFrom } = argument
 
@@ -44,7 +44,7 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
 }
 
 /** The options with their defaults. */
-export type ConsumerSettings = FetchRules & Pick<ConsumerOptions, 'assign' | 'until'>
+export type ConsumerSettings = FetchSettings & Pick<ConsumerOptions, 'assign' | 'until'>
 
 export const FETCHING_DEFAULTS = {
   maxWaitMs: 500,

@@ -121,10 +121,10 @@ export class RecordQueue {
   }
 
   /** Makes an entry of the next records of the open batch. */
-  cut(most: number): Entry {
+  cut(maxRecords: number): Entry {
     const { batch } = this
     const { records: all, epoch } = batch
-    const records = most === 1 ? [all[this.at] as ConsumedRecord] : this.at === 0 ? all : all.slice(this.at)
+    const records = maxRecords === 1 ? [all[this.at] as ConsumedRecord] : this.at === 0 ? all : all.slice(this.at)
     const count = records.length
     const bytes = count === 1 ? sizeOf(records[0] as ConsumedRecord) : batch.bytes
     this.at += count

@@ -6,14 +6,14 @@ import { KafkaError } from '../errors.ts'
 import type { RecordDecoder } from '../records/decoder.ts'
 import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
 import type { ClientTimer } from '../world.ts'
-import type { FetchRules } from './fetch-requests.ts'
+import type { FetchSettings } from './fetch-requests.ts'
 import { Fetcher } from './fetcher.ts'
 import { type Lease, Ownership, type Terms } from './lease.ts'
 import { RecordPreparation } from './record-preparation.ts'
 import { Scheduler, type Task } from './scheduler.ts'
 
 /** What a reading shares with its consumer. */
-export interface ReadingPlace {
+export interface ReadingContext {
   readonly cluster: Cluster
   readonly pool: ConnectionPool
   readonly decoder: Pick<RecordDecoder<unknown, unknown>, 'prepare' | 'hasLoaded'>
@@ -41,8 +41,8 @@ export class Reading {
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   isStopped = false
   isClosed = false
-  private readonly place: ReadingPlace
-  private readonly rules: FetchRules
+  private readonly place: ReadingContext
+  private readonly rules: FetchSettings
   private readonly fetcher: Fetcher
   private readonly owners = new Map<string, Ownership>()
   private listeners: (() => void)[] = []
@@ -52,7 +52,7 @@ export class Reading {
   private doubt: Promise<void> | null = null
   private plannedMs = 0
 
-  constructor(place: ReadingPlace, rules: FetchRules) {
+  constructor(place: ReadingContext, rules: FetchSettings) {
     this.place = place
     this.rules = rules
     const changed = (): void => this.changed()
@@ -121,9 +121,9 @@ export class Reading {
   /** Starts the next task. After null, `change` signals when there may be one. */
   take(): Task | null {
     const { scheduler } = this
-    if (this.isClosed || !this.mayGoOn()) return null
+    if (this.isClosed || !this.mayContinue()) return null
     try {
-      const task = scheduler.take(scheduler.manner.order === 'loop' ? 0 : this.place.cluster.world.now())
+      const task = scheduler.take(scheduler.mode.order === 'loop' ? 0 : this.place.cluster.world.now())
       // Records that were fetched before an error are still valid.
       if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
       if (task === null || !this.isInDoubt()) return task
@@ -139,7 +139,7 @@ export class Reading {
 
   /** See `Scheduler.advance`. */
   advance(task: Task): boolean {
-    return this.mayGoOn() && this.scheduler.advance(task)
+    return this.mayContinue() && this.scheduler.advance(task)
   }
 
   /** Marks the records of a task as handled, so that they can be committed. */
@@ -177,7 +177,7 @@ export class Reading {
   }
 
   /** The same for a broker's response: the next request is sent before the records are handled. */
-  answered(): void {
+  responded(): void {
     this.plan()
     this.tell()
   }
@@ -202,7 +202,7 @@ export class Reading {
   }
 
   /** False when the session may have expired, or it is time to yield to the event loop. */
-  private mayGoOn(): boolean {
+  private mayContinue(): boolean {
     const { cluster, group } = this.place
     // Without heartbeats it is enough to read the clock for each batch.
     if (group === null && this.scheduler.isInBatch) return true

@@ -3,10 +3,10 @@ import { DecodingError } from '../records/formats.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import type { ClientCounts } from '../telemetry/metrics.ts'
 import type { Reading } from './reading.ts'
-import { mayHandOut, type Task } from './scheduler.ts'
+import { mayDispatch, type Task } from './scheduler.ts'
 
 /** What a loop shares with its consumer. */
-export interface LoopPlace<K, V> {
+export interface LoopContext<K, V> {
   readonly reading: Reading
   readonly decoder: RecordDecoder<K, V>
   readonly counts: Pick<ClientCounts, 'recordsHandled'>
@@ -26,14 +26,14 @@ const DONE = { value: undefined, done: true } as const
 export class RecordLoop<K, V> {
   /** What the application is handling. */
   current: Task | null = null
-  private readonly place: LoopPlace<K, V>
+  private readonly place: LoopContext<K, V>
   /** Earlier tasks that were merged with the current one. */
   private readonly joined: Task[] = []
   private pulls = 0
   private pulling: Promise<unknown> = Promise.resolve()
   private isOver = false
 
-  constructor(place: LoopPlace<K, V>) {
+  constructor(place: LoopContext<K, V>) {
     this.place = place
   }
 
@@ -42,7 +42,7 @@ export class RecordLoop<K, V> {
   }
 
   batches(): AsyncIterator<Batch<K, V>, undefined> {
-    this.place.reading.scheduler.manner = { records: Number.POSITIVE_INFINITY, order: 'loop' }
+    this.place.reading.scheduler.mode = { records: Number.POSITIVE_INFINITY, order: 'loop' }
     return this.iterate(() => this.batchOf(this.nextTask()))
   }
 
@@ -101,7 +101,7 @@ export class RecordLoop<K, V> {
     const { lease, entry } = task
     try {
       const records = await others
-      const isWanted = lease.isLive && lease.owner.state === 'reading' && mayHandOut(lease.owner)
+      const isWanted = lease.isLive && lease.owner.state === 'reading' && mayDispatch(lease.owner)
       if (isWanted && records.length > 0) return this.handed(task, records)
       if (isWanted || (entry.count === 1 && records.length === 0)) this.finish(task)
       else reading.end(task, 0)

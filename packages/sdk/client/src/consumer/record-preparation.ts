@@ -2,13 +2,15 @@ import { isRetriable } from '@millrace/base'
 import type { ConsumedRecord } from '../records/record.ts'
 import { backoff } from '../retry.ts'
 import type { Lease, Ownership } from './lease.ts'
-import type { ReadingPlace } from './reading.ts'
+import type { ReadingContext } from './reading.ts'
 
 /** How long a format may fail before its records are evicted from memory. */
 const KEEP_MS = 1_000
 const READ_AGAIN = { backoffMs: 100, backoffMaxMs: 5_000 }
 
-type PreparationPlace = Pick<ReadingPlace, 'cluster' | 'decoder' | 'signal' | 'fail'> & { readonly changed: () => void }
+type PreparationContext = Pick<ReadingContext, 'cluster' | 'decoder' | 'signal' | 'fail'> & {
+  readonly changed: () => void
+}
 
 interface Wait {
   /** The first record to read again. The application may have called `seek` meanwhile. */
@@ -22,13 +24,13 @@ interface Wait {
  * periodically, so that its records wait in the log, not in memory.
  */
 export class RecordPreparation {
-  private readonly place: PreparationPlace
+  private readonly place: PreparationContext
   private readonly giveUpAfterMs: number
   private readonly waits = new WeakMap<Ownership, Wait>()
   /** Whether a warning was emitted, and no partition has resumed since. */
   private hasWarned = false
 
-  constructor(place: PreparationPlace, giveUpAfterMs: number) {
+  constructor(place: PreparationContext, giveUpAfterMs: number) {
     this.place = place
     this.giveUpAfterMs = giveUpAfterMs
   }

@@ -9,7 +9,7 @@ export interface Task {
 }
 
 /** How an application consumes its records. */
-export interface Manner {
+export interface DispatchMode {
   /** 1, or `Infinity` for whole batches. */
   readonly records: number
   /** The ordering guarantee. `loop` is for applications that handle tasks sequentially in their own loop. */
@@ -28,7 +28,7 @@ export interface FetchPlan {
 }
 
 /** With key order, the maximum number of records that are read ahead of one that is not done. */
-const AHEAD = 10_000
+const MAX_READ_AHEAD = 10_000
 /** A partition releases its memory when others have been starved for this long. */
 const STALL_MS = 2_000
 
@@ -40,7 +40,7 @@ const STALL_MS = 2_000
  */
 export class Scheduler {
   readonly budget: Budget = { bytes: 0, openBytes: 0, entryBytes: 0 }
-  manner: Manner = { records: 1, order: 'loop' }
+  mode: DispatchMode = { records: 1, order: 'loop' }
   /** The application has requested a task, and there was none. */
   isStarving = false
   private readonly half: number
@@ -86,7 +86,7 @@ export class Scheduler {
 
   /** Passes the record of a loop's task, and gives the task the next one of its batch. False if that needs `take`. */
   advance({ lease: { owner, queue }, entry }: Task): boolean {
-    if (owner.state !== 'reading' || !mayHandOut(owner) || !queue.advance(entry)) return false
+    if (owner.state !== 'reading' || !mayDispatch(owner) || !queue.advance(entry)) return false
     owner.unsettled ??= queue.position
     return true
   }
@@ -103,7 +103,7 @@ export class Scheduler {
 
   /** Whether a partition that is being revoked has no more work. */
   isDrained(owner: Ownership): boolean {
-    return !owner.isHeld || (owner.running === 0 && (!mayHandOut(owner) || overtaken(owner.lease) === -1))
+    return !owner.isHeld || (owner.running === 0 && (!mayDispatch(owner) || overtaken(owner.lease) === -1))
   }
 
   /** Frees memory that others need. Returns the time at which something is due without another change. */
@@ -114,11 +114,11 @@ export class Scheduler {
     if (this.budget.bytes < this.limit) this.shortSince = null
     if (!this.isStarving) return Number.POSITIVE_INFINITY
     const isShort =
-      this.budget.bytes >= this.limit && leases.some((one) => this.isHungry(one, leases) || this.lacksRoom(one))
+      this.budget.bytes >= this.limit && leases.some((one) => this.isStarved(one, leases) || this.lacksRoom(one))
     let dueMs = Number.POSITIVE_INFINITY
     for (const lease of this.waiting) {
       const { owner, queue } = lease
-      if (owner.state === 'reading' && mayHandOut(owner)) dueMs = Math.min(dueMs, queue.retries[0]?.dueMs ?? dueMs)
+      if (owner.state === 'reading' && mayDispatch(owner)) dueMs = Math.min(dueMs, queue.retries[0]?.dueMs ?? dueMs)
       if (!isShort || !queue.hasMore || this.takesMore(lease)) continue
       queue.idleSince ??= nowMs
       if (this.isStalled(lease, nowMs)) queue.trim()
@@ -144,7 +144,7 @@ export class Scheduler {
     if (this.budget.bytes < this.half)
       return { leases: wanted.toSorted(byTurn), bytes: this.half, partitionBytes: this.half, isPartial: false }
     const hasRoom = this.isStarving && this.budget.bytes < this.limit
-    const leases = hasRoom ? wanted.filter((lease) => this.isHungry(lease, all)).sort(byTurn) : []
+    const leases = hasRoom ? wanted.filter((lease) => this.isStarved(lease, all)).sort(byTurn) : []
     const bytes = this.half / 2
     return { leases, bytes, partitionBytes: bytes / leases.length, isPartial: leases.length < wanted.length }
   }
@@ -166,7 +166,7 @@ export class Scheduler {
       if (task !== null || lease.queue.isEmpty) this.waiting.delete(lease)
       if (task === null) continue
       this.waiting.add(lease)
-      this.current = this.manner.order === 'loop' ? lease : null
+      this.current = this.mode.order === 'loop' ? lease : null
       return task
     }
     return null
@@ -174,13 +174,13 @@ export class Scheduler {
 
   private begin(lease: Lease, nowMs: number): Task | null {
     const { owner, queue } = lease
-    const entry = mayHandOut(owner) ? this.nextEntry(lease, nowMs) : undefined
+    const entry = mayDispatch(owner) ? this.nextEntry(lease, nowMs) : undefined
     if (entry === undefined) return null
     owner.running++
     if (entry.next > queue.begun) queue.begun = entry.next
     owner.unsettled ??= queue.position
     if (entry.key !== null) owner.runningKeys.add(entry.key)
-    if (this.manner.records === 1 && entry.bytes > this.largestRecord) this.largestRecord = entry.bytes
+    if (this.mode.records === 1 && entry.bytes > this.largestRecord) this.largestRecord = entry.bytes
     return { lease, entry }
   }
 
@@ -207,9 +207,9 @@ export class Scheduler {
         this.opened(lease, records)
         continue
       }
-      const entry = queue.cut(this.manner.records)
+      const entry = queue.cut(this.mode.records)
       const { key } = entry.records[0] as ConsumedRecord
-      if (this.manner.order !== 'key' || key === null) return entry
+      if (this.mode.order !== 'key' || key === null) return entry
       entry.key = Buffer.from(key).toString('latin1')
       const line = queue.lines.get(entry.key) ?? []
       const mustWait = queue.lines.has(entry.key) || owner.runningKeys.has(entry.key)
@@ -222,12 +222,12 @@ export class Scheduler {
 
   /** Whether a further record of the lease could become an entry now. */
   private takesMore({ owner, queue, isLoading }: Lease): boolean {
-    const { order } = this.manner
-    if (isLoading || owner.state !== 'reading' || !mayHandOut(owner)) return false
+    const { order } = this.mode
+    if (isLoading || owner.state !== 'reading' || !mayDispatch(owner)) return false
     if (order !== 'key') return queue.retries.length === 0 && (order === 'loop' || owner.running === 0)
     // Entries keep their memory until they are done, so partitions whose records fail must leave some to the others.
-    const mostBytes = queue.retries.length > 0 ? this.half / 2 : this.half
-    return queue.entries.length === 0 || (this.budget.entryBytes < mostBytes && queue.entries.length < AHEAD)
+    const maxBytes = queue.retries.length > 0 ? this.half / 2 : this.half
+    return queue.entries.length === 0 || (this.budget.entryBytes < maxBytes && queue.entries.length < MAX_READ_AHEAD)
   }
 
   private lacksRoom(lease: Lease): boolean {
@@ -235,7 +235,7 @@ export class Scheduler {
   }
 
   /** Whether the lease has nothing to hand out, and less than its share of the memory. */
-  private isHungry(lease: Lease, all: readonly Lease[]): boolean {
+  private isStarved(lease: Lease, all: readonly Lease[]): boolean {
     const { queue, terms } = lease
     const isAtEnd = queue.fetched.offset >= terms.end
     return !queue.hasMore && !isAtEnd && queue.bytes < this.half / all.length && this.takesMore(lease)
@@ -249,7 +249,7 @@ export class Scheduler {
 }
 
 /** Whether the application may get records of this partition now. */
-export function mayHandOut({ state, isPaused, seeking, mustCommitStart }: Ownership): boolean {
+export function mayDispatch({ state, isPaused, seeking, mustCommitStart }: Ownership): boolean {
   return (state === 'reading' || state === 'draining') && !isPaused && seeking === null && !mustCommitStart
 }
 

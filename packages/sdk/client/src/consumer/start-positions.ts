@@ -1,6 +1,6 @@
 import { ErrorCode, isRetriable } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
-import { type OffsetRules, type ReadingRange, readingRanges, type StartPosition } from '../cluster/list-offsets.ts'
+import { type OffsetOptions, type ReadingRange, readingRanges, type StartPosition } from '../cluster/list-offsets.ts'
 import { ClosedError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { FOLLOWING, type Terms } from './lease.ts'
@@ -14,7 +14,7 @@ interface Start {
 }
 
 /** How offsets are looked up, and whether reading stops after the records that are there at the start. */
-type StartRules = OffsetRules & { readonly untilEnd: boolean }
+type StartOptions = OffsetOptions & { readonly untilEnd: boolean }
 
 /** How long partitions with a leader wait for those whose leader does not respond. */
 const OTHERS_WAIT_MS = 3_000
@@ -23,7 +23,7 @@ const OTHERS_WAIT_MS = 3_000
 export async function startPositions(
   cluster: Cluster,
   assign: readonly Assignment[],
-  rules: StartRules,
+  rules: StartOptions,
 ): Promise<readonly Start[]> {
   const starts: Start[] = []
   for (const one of assign) starts.push(...(await startsOf(cluster, one, rules)))
@@ -41,7 +41,7 @@ export async function startPositions(
 async function startsOf(
   cluster: Cluster,
   { topic, partition, from = 'earliest', to = Number.POSITIVE_INFINITY }: Assignment,
-  { signal, untilEnd }: StartRules,
+  { signal, untilEnd }: StartOptions,
 ): Promise<readonly Start[]> {
   const { partitions, topicId } = await cluster.topicWith(partition ?? Number.POSITIVE_INFINITY, topic, signal)
   if (partition !== undefined && partition >= partitions.length)
@@ -61,7 +61,7 @@ async function startsOf(
  * Finds and returns the offsets of partitions. Those without a leader, or with an unresponsive one, are left to the fetcher,
  * unless there are no others.
  */
-async function locate(cluster: Cluster, starts: readonly Start[], rules: StartRules): Promise<readonly Start[]> {
+async function locate(cluster: Cluster, starts: readonly Start[], rules: StartOptions): Promise<readonly Start[]> {
   const byLeader = Map.groupBy(starts, ({ place }) => cluster.leader(place.topic, place.partition))
   const led = [...byLeader].flatMap(([leader, own]) => (leader < 0 ? [] : [own]))
   if (led.length > 1) {
@@ -76,7 +76,7 @@ async function locate(cluster: Cluster, starts: readonly Start[], rules: StartRu
   return find(cluster, led.length > 0 ? led.flat() : starts, rules)
 }
 
-async function find(cluster: Cluster, starts: readonly Start[], rules: StartRules): Promise<readonly Start[]> {
+async function find(cluster: Cluster, starts: readonly Start[], rules: StartOptions): Promise<readonly Start[]> {
   const froms = starts.map(({ place: { topic, partition }, from }) => ({ topic, partition, from }))
   const ranges = await readingRanges(cluster, froms, rules)
   for (const [at, one] of starts.entries()) {

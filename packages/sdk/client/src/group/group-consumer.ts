@@ -8,7 +8,7 @@ import { START_POSITION, type StartPosition } from '../cluster/list-offsets.ts'
 import type { Ownership } from '../consumer/lease.ts'
 import { Reading } from '../consumer/reading.ts'
 import { RecordLoop } from '../consumer/record-loop.ts'
-import { mayGoOn } from '../errors.ts'
+import { mayContinue } from '../errors.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { GroupProgress } from '../producer/transactions/transaction.ts'
@@ -17,7 +17,7 @@ import type { ConsumedRecord } from '../records/record.ts'
 import { PARTITION, type TopicPartition } from '../records/topic-partition.ts'
 import type { ConsumerLag, MemberLag } from '../telemetry/metrics.ts'
 import { sleep } from '../world.ts'
-import { Ending } from './ending.ts'
+import { Shutdown } from './shutdown.ts'
 import { GroupPartitions, isStarting } from './group-partitions.ts'
 import { type RecordHandler, RUN_OPTIONS, type RunOptions } from './handling/options.ts'
 import { runHandler } from './handling/run-handler.ts'
@@ -26,11 +26,11 @@ import { Member } from './membership/member.ts'
 import type { PartitionsChange } from './membership/membership.ts'
 import { SubscribedTopics } from './membership/subscribed-topics.ts'
 import { Committer } from './offsets/committer.ts'
-import { GroupBeginning } from './offsets/group-beginning.ts'
+import { GroupStart } from './offsets/group-start.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
 import { currentLag, knownLag } from './offsets/lag.ts'
 import { TransactionProgress } from './offsets/transaction-progress.ts'
-import { type GroupConsumerOptions, type GroupRules, groupRules } from './options.ts'
+import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './options.ts'
 
 /**
  * Reads topics as a member of a group, which shares the partitions among its members. Either iterate it (`for await`) or call `run`, only once. A
@@ -41,20 +41,20 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   implements AsyncIterable<ConsumedRecord<K, V>>, AsyncDisposable
 {
   private readonly cluster: Cluster
-  private readonly rules: GroupRules
+  private readonly rules: GroupSettings
   private readonly fetches: ConnectionPool
   /** Heartbeats and commits. */
   private readonly requests: ConnectionPool
   /** Requests that wait for the other members of a classic group. */
   private readonly joins: ConnectionPool
-  private readonly ending: Ending
+  private readonly ending: Shutdown
   private readonly stopped: AbortSignal
   private readonly leaving = new AbortController()
   private readonly decoder: RecordDecoder<K, V>
   private readonly reading: Reading
   private readonly loop: RecordLoop<K, V>
   private readonly member: Member
-  private readonly beginning: GroupBeginning
+  private readonly beginning: GroupStart
   private readonly committer: Committer
   private readonly partitions: GroupPartitions
   private readonly handledInTransaction: TransactionProgress
@@ -66,7 +66,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>, whenClosed: () => void = () => undefined) {
     needsCluster(cluster, 'client.consumer({ group, topics })')
-    const rules = groupRules(options)
+    const rules = groupSettings(options)
     this.cluster = cluster
     this.rules = rules
     this.options = options
@@ -74,7 +74,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.fetches = new ConnectionPool(cluster.options)
     this.requests = new ConnectionPool(cluster.options)
     this.joins = new ConnectionPool(cluster.options)
-    this.ending = new Ending(cluster, {
+    this.ending = new Shutdown(cluster, {
       finish: (late) => this.finishAndLeave(late),
       halt: () => partitions.halt(reading.all),
       abandon: () => partitions.drop(reading.all),
@@ -86,8 +86,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const left = closingSignal(this.leaving, cluster.signal)
     const coordinators = new Coordinators(cluster, this.requests)
     const offsets = new GroupOffsets(cluster, rules.group, coordinators)
-    const beginning = new GroupBeginning(cluster, offsets, rules)
-    const decoder = new RecordDecoder(options, cluster.retryRules(signal))
+    const beginning = new GroupStart(cluster, offsets, rules)
+    const decoder = new RecordDecoder(options, cluster.retryPolicy(signal))
     const group = {
       doubtAt: (wallMs: number) => member.doubtAt(wallMs),
       recreated: (owner: Ownership) => this.recreated(owner),
@@ -294,7 +294,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
       await sleep(this.cluster.world, this.rules.commitIntervalMs, signal)
       if (signal.aborted) return
       await this.committer.commit(this.reading.all).catch((error: unknown) => {
-        if (!mayGoOn(error) && !this.stopped.aborted) this.fail(error)
+        if (!mayContinue(error) && !this.stopped.aborted) this.fail(error)
       })
     }
   }

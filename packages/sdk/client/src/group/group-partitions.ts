@@ -4,14 +4,14 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { CommittedOffset } from '../cluster/committed-offsets.ts'
 import { FOLLOWING, type Ownership } from '../consumer/lease.ts'
 import type { Reading } from '../consumer/reading.ts'
-import { KafkaError, mayGoOn } from '../errors.ts'
+import { KafkaError, mayContinue } from '../errors.ts'
 import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
 import { sleep } from '../world.ts'
 import type { PartitionReading } from './membership/assignment-reconciler.ts'
 import type { Committer } from './offsets/committer.ts'
-import type { GroupBeginning } from './offsets/group-beginning.ts'
+import type { GroupStart } from './offsets/group-start.ts'
 import type { GroupOffsets } from './offsets/group-offsets.ts'
-import type { GroupRules } from './options.ts'
+import type { GroupSettings } from './options.ts'
 
 const RETRY_MS = 500
 /** A committed offset is validated against its topic's id and leader epochs. Older metadata may lack those that another member has seen. */
@@ -23,7 +23,7 @@ export interface GroupPartitionsParts {
   readonly cluster: Cluster
   readonly reading: Reading
   readonly offsets: GroupOffsets
-  readonly beginning: GroupBeginning
+  readonly beginning: GroupStart
   readonly committer: Committer
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
@@ -37,13 +37,13 @@ export class GroupPartitions implements PartitionReading {
   /** Whether a partition with records dispatched since the last transaction was revoked or lost. */
   hasLostProgress = false
   private readonly parts: GroupPartitionsParts
-  private readonly rules: GroupRules
+  private readonly rules: GroupSettings
   /** The names of the partitions that this member has owned before. */
   private readonly earlier = new Set<string>()
   /** The application is called once per partition, even if the consumer is closed meanwhile: it would otherwise store its buffered records twice. */
   private readonly revoking = new WeakMap<Ownership, Promise<unknown>>()
 
-  constructor(parts: GroupPartitionsParts, rules: GroupRules) {
+  constructor(parts: GroupPartitionsParts, rules: GroupSettings) {
     this.parts = parts
     this.rules = rules
   }
@@ -56,7 +56,7 @@ export class GroupPartitions implements PartitionReading {
       if (this.earlier.has(nameOf(place))) owner.lowest = Number.POSITIVE_INFINITY
       return owner
     })
-    const goOn = async (): Promise<void> => {
+    const resume = async (): Promise<void> => {
       for (let left = owners.filter(isStarting); left.length > 0; left = left.filter(isStarting)) {
         await sleep(cluster.world, RETRY_MS, signal)
         if (!signal.aborted) await this.tryToStart(left, topicsOf(left))
@@ -65,7 +65,7 @@ export class GroupPartitions implements PartitionReading {
     const oldest = cluster.world.now() - FRESH_MS
     const stale = topicsOf(owners).filter((topic) => (cluster.known(topic)?.fetchedAt ?? oldest) <= oldest)
     await Promise.race([this.tryToStart(owners, stale), reading.until(() => !owners.some(isStarting))])
-    void goOn()
+    void resume()
   }
 
   async stop(partitions: readonly TopicPartition[]): Promise<void> {
@@ -154,14 +154,14 @@ export class GroupPartitions implements PartitionReading {
         return topicId === undefined ? [] : [{ topic, partition, topicId, owner }]
       })
       if (known.length === 0) return
-      const answers = await offsets.fetch(known)
-      if ([...answers.values()].some((found) => 'offset' in found && found.offset < 0)) await beginning.ask()
+      const responses = await offsets.fetch(known)
+      if ([...responses.values()].some((found) => 'offset' in found && found.offset < 0)) await beginning.ask()
       for (const { owner, topicId } of known.filter((one) => isStarting(one.owner))) {
-        const found = answers.get(nameOf(owner)) as CommittedOffset | KafkaError
+        const found = responses.get(nameOf(owner)) as CommittedOffset | KafkaError
         if (found instanceof KafkaError) this.failUnlessPassing(found)
         else this.begin(owner, topicId, found)
       }
-      reading.answered()
+      reading.responded()
     } catch (error) {
       this.failUnlessPassing(error)
     }
@@ -182,7 +182,7 @@ export class GroupPartitions implements PartitionReading {
   /** The partitions of a deleted topic are revoked soon, unless it reappears. */
   private failUnlessPassing(error: unknown): void {
     const isUnknown = error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    if (!isUnknown && !mayGoOn(error) && !this.parts.signal.aborted) this.parts.fail(error)
+    if (!isUnknown && !mayContinue(error) && !this.parts.signal.aborted) this.parts.fail(error)
   }
 }
 

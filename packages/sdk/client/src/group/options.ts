@@ -58,7 +58,7 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
 }
 
 /** The options with their defaults. */
-export type GroupRules = Required<
+export type GroupSettings = Required<
   Omit<
     GroupConsumerOptions,
     'instanceId' | 'onRebalance' | 'onRevoke' | 'onRecreated' | 'signal' | 'key' | 'value' | 'onUndecodable' | 'commit'
@@ -126,7 +126,7 @@ const DEFAULTS = {
 }
 
 /** Throws `MillraceError` CONFIG_INVALID for invalid options. */
-export function groupRules<K, V>(options: GroupConsumerOptions<K, V>): GroupRules {
+export function groupSettings<K, V>(options: GroupConsumerOptions<K, V>): GroupSettings {
   check('client.consumer', GROUP_CONSUMER_OPTIONS, options)
   return withDefaults(DEFAULTS, options)
 }

@@ -41,7 +41,7 @@ export interface Withdrawal {
 }
 
 /** Replaces the waiter of a withdrawn record. */
-const NOBODY: Waiter = { sent: () => undefined, failed: () => undefined }
+const NO_WAITER: Waiter = { sent: () => undefined, failed: () => undefined }
 
 /** The approximate memory overhead of a record, for its promise and list entries. */
 export const RECORD_OVERHEAD_BYTES = 128
@@ -156,9 +156,9 @@ export class ProducerBatch {
   settle(
     topic: string,
     partition: number,
-    answer: { readonly baseOffset: number; readonly logAppendTimeMs: number },
+    response: { readonly baseOffset: number; readonly logAppendTimeMs: number },
   ): void {
-    const { baseOffset, logAppendTimeMs } = answer
+    const { baseOffset, logAppendTimeMs } = response
     for (let at = 0; at < this.waiters.length; at++)
       this.waiters[at]?.sent(this.places[at] as number, {
         topic,
@@ -188,7 +188,7 @@ export class ProducerBatch {
       const { waiter, place, error } = withdrawal
       const at = this.indexOf(withdrawal)
       if (at < 0) continue
-      this.waiters[at] = NOBODY
+      this.waiters[at] = NO_WAITER
       this.withdrawn++
       waiter.failed(place, sendError(error, false))
     }
@@ -206,7 +206,7 @@ export class ProducerBatch {
     this.timestamps = []
     for (const [at, content] of contents.entries()) {
       const waiter = waiters[at] as Waiter
-      if (waiter !== NOBODY) this.add(content, content.timestamp, { waiter, place: places[at] as number })
+      if (waiter !== NO_WAITER) this.add(content, content.timestamp, { waiter, place: places[at] as number })
     }
     this.withdrawn = 0
     this.encoded = null

@@ -5,7 +5,7 @@ import { KafkaError } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import type { ProducerBatch } from './batch.ts'
 import type { PartitionQueue } from './partition-queue.ts'
-import { MAYBE_WRITTEN, type PartitionAnswer, type SentBatch, WRONG_SEQUENCE } from './requests.ts'
+import { MAYBE_WRITTEN, type PartitionResponse, type SentBatch, WRONG_SEQUENCE } from './requests.ts'
 
 /** What the sender shares. */
 export interface FailureParts {
@@ -29,7 +29,7 @@ export class FailedBatches {
     this.parts = parts
   }
 
-  notWritten({ queue, batch }: SentBatch, outcome: PartitionAnswer | Error): void {
+  notWritten({ queue, batch }: SentBatch, outcome: PartitionResponse | Error): void {
     if (!(outcome instanceof Error) && !MAYBE_WRITTEN.has(outcome.errorCode as ErrorCode)) batch.refused()
     queue.notWritten(batch, outcome)
   }
@@ -39,7 +39,7 @@ export class FailedBatches {
    * own error, which was usually caused by the first one.
    */
   handle(queue: PartitionQueue): void {
-    const failed = queue.takeFailed<PartitionAnswer | Error>()
+    const failed = queue.takeFailed<PartitionResponse | Error>()
     const first = failed?.[0]
     if (failed === null || first === undefined) return
     const others = failed.slice(1).map(({ batch }) => batch)
@@ -47,7 +47,7 @@ export class FailedBatches {
     queue.putBack(others)
     const sent = { queue, batch: first.batch }
     if (first.outcome instanceof Error) this.handleError(sent, first.outcome)
-    else this.handleRefusal(sent, first.outcome)
+    else this.handleRejection(sent, first.outcome)
     for (const { batch } of failed) if (queue.has(batch)) this.withdrawRecords(queue, batch)
   }
 
@@ -64,19 +64,19 @@ export class FailedBatches {
     this.parts.finish(batch, () => undefined)
   }
 
-  private handleRefusal(sent: SentBatch, answer: PartitionAnswer): void {
+  private handleRejection(sent: SentBatch, response: PartitionResponse): void {
     const { queue, batch } = sent
     const { topic, partition } = queue
-    const code = answer.errorCode as ErrorCode
-    const error = new KafkaError(code, `topic ${topic} partition ${partition}`, answer.errorMessage)
+    const code = response.errorCode as ErrorCode
+    const error = new KafkaError(code, `topic ${topic} partition ${partition}`, response.errorMessage)
     const isTooLarge = code === ErrorCode.MESSAGE_TOO_LARGE || code === ErrorCode.RECORD_LIST_TOO_LARGE
     if (this.parts.canRenumber && batch.numbers !== null && WRONG_SEQUENCE.has(code)) return this.renumber(sent, error)
     if (isTooLarge && batch.count > 1) return this.splitBatch(sent)
     // Timestamps are checked before sequence numbers, so an earlier attempt may have passed. The other records would then be written twice.
     const mayHavePassed = code === ErrorCode.INVALID_TIMESTAMP && batch.maybeWritten && batch.numbers !== null
-    if (answer.recordErrors.length > 0 && !mayHavePassed)
-      return this.removeRefusedRecords(sent, answer.recordErrors, error)
-    const isNewLeader = this.parts.cluster.updateLeader(queue, answer.currentLeader)
+    if (response.recordErrors.length > 0 && !mayHavePassed)
+      return this.removeRejectedRecords(sent, response.recordErrors, error)
+    const isNewLeader = this.parts.cluster.updateLeader(queue, response.currentLeader)
     this.handleError(sent, error)
     if (isNewLeader && batch.failures === 1) queue.notBefore = 0
   }
@@ -91,9 +91,9 @@ export class FailedBatches {
   }
 
   /** The broker rejected the whole batch because of some records: these fail, and the others are sent again without them. */
-  private removeRefusedRecords(
+  private removeRejectedRecords(
     { queue, batch }: SentBatch,
-    refused: PartitionAnswer['recordErrors'],
+    refused: PartitionResponse['recordErrors'],
     error: KafkaError,
   ): void {
     const reasons = new Map(
@@ -150,7 +150,7 @@ export class FailedBatches {
 
   private retry({ queue, batch }: SentBatch, error: Error): void {
     const { cluster, refresher } = this.parts
-    queue.notBefore = cluster.world.now() + backoff(cluster.retryRules(), batch.failures++)
+    queue.notBefore = cluster.world.now() + backoff(cluster.retryPolicy(), batch.failures++)
     cluster.options.telemetry.counts.produceRetries++
     batch.lastError = error
     queue.putBack([batch])

@@ -56,7 +56,7 @@ export class ProducerIdentity implements ProducerIds {
 
   private request(): Promise<ProducerEpoch> {
     const { cluster } = this
-    return retrying('producer id', cluster.retryRules(), async () => {
+    return retrying('producer id', cluster.retryPolicy(), async () => {
       const { errorCode, producerId } = await cluster
         .sendToAny(InitProducerIdApi, NO_IDENTITY)
         .catch((error: Error) => Promise.reject(explained(error)))

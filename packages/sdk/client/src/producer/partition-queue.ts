@@ -2,7 +2,7 @@ import { ZERO_UUID } from '@millrace/base'
 import { type Accepted, ProducerBatch } from './batch.ts'
 import type { PartitionSequence } from './idempotence.ts'
 
-export interface BatchRules {
+export interface BatchSettings {
   readonly lingerMs: number
   readonly batchBytes: number
   readonly maxBatchBytes: number
@@ -15,7 +15,7 @@ const FIRST_CAPACITY_BYTES = 4_096
 /** A broker detects duplicates of the last five batches of an idempotent producer. */
 const MAX_IN_FLIGHT = 5
 /** A broker expires a producer's state after `producer.id.expiration.ms` without a batch, which is longer than this. */
-const REMEMBERED_MS = 60_000
+const PRODUCER_STATE_MS = 60_000
 
 /** A batch that was not written, with the response or error of its request. */
 export interface FailedBatch<Outcome> {
@@ -43,7 +43,7 @@ export class PartitionQueue {
   missingSince: number | null = null
   /** Null without idempotence. */
   readonly sequence: PartitionSequence | null
-  private readonly rules: BatchRules
+  private readonly rules: BatchSettings
   private batches: ProducerBatch[] = []
   /** In the order in which they were sent. */
   private inFlight: ProducerBatch[] = []
@@ -57,7 +57,7 @@ export class PartitionQueue {
   private limit: number
 
   // oxlint-disable-next-line max-params -- called only by `ProducerSender`
-  constructor(topic: string, partition: number, rules: BatchRules, sequence: PartitionSequence | null) {
+  constructor(topic: string, partition: number, rules: BatchSettings, sequence: PartitionSequence | null) {
     this.topic = topic
     this.sequence = sequence
     this.partition = partition
@@ -87,7 +87,7 @@ export class PartitionQueue {
    * alone, as a retry always is.
    */
   turnTo(leader: number, now: number): void {
-    const mayBeUnknown = leader !== this.lastLeader || now - this.lastAttemptAt > REMEMBERED_MS
+    const mayBeUnknown = leader !== this.lastLeader || now - this.lastAttemptAt > PRODUCER_STATE_MS
     if (mayBeUnknown && !this.hasInFlight && this.head?.numbers === null) this.sequence?.beginLog()
     this.lastLeader = leader
     this.lastAttemptAt = now
@@ -226,8 +226,8 @@ export class PartitionQueue {
   }
 
   /** Called when the broker rejected a batch of this size as too large: later ones have at most half of it. */
-  reduceLimit(refusedBytes: number): void {
-    this.limit = Math.max(1, Math.min(this.limit, Math.ceil(refusedBytes / 2)))
+  reduceLimit(rejectedBytes: number): void {
+    this.limit = Math.max(1, Math.min(this.limit, Math.ceil(rejectedBytes / 2)))
   }
 
   /** Removes and returns the batches whose delivery timeout has expired. */

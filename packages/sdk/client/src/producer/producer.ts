@@ -270,13 +270,13 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
 
   /** Closes the producer and throws, unless `mayWrite` allows writing. */
   private askToWrite(mayWrite: () => boolean): void {
-    let answer = 'returned false'
+    let outcome = 'returned false'
     try {
       if (mayWrite()) return
     } catch (error) {
-      answer = `threw ${String(error)}`
+      outcome = `threw ${String(error)}`
     }
-    const problem = `the producer was closed, because its mayWrite ${answer}`
+    const problem = `the producer was closed, because its mayWrite ${outcome}`
     this.abandon(problem)
     this.closed ??= this.shut()
     throw new ClosedError(problem)

@@ -20,7 +20,7 @@ export interface SentBatch {
 type PartitionRecords = ProduceRequest['topicData'][number]['partitionData'][number]
 
 /** The response for one partition of a Produce request. */
-export type PartitionAnswer = ProduceResponse['responses'][number]['partitionResponses'][number]
+export type PartitionResponse = ProduceResponse['responses'][number]['partitionResponses'][number]
 
 /** The result codes that mean that the broker has the batch. */
 export const WRITTEN: ReadonlySet<ErrorCode> = new Set([ErrorCode.NONE, ErrorCode.DUPLICATE_SEQUENCE_NUMBER])
@@ -46,7 +46,7 @@ export const WRONG_SEQUENCE: ReadonlySet<ErrorCode> = new Set([
 /** Later versions identify topics only by id. */
 const ProduceByNameApi = upTo(12, ProduceApi)
 /** How much later than the broker's own timeout the response may arrive. */
-const ANSWER_SLACK_MS = 5_000
+const RESPONSE_SLACK_MS = 5_000
 
 /** What the requests need from their producer. */
 export interface RequestParts {
@@ -87,16 +87,19 @@ export class ProduceRequests {
   }
 
   /** Sends one request to a leader. Never rejects: resolves with a response or an error for each batch, in order. */
-  async send(leader: number, batches: readonly SentBatch[]): Promise<readonly (PartitionAnswer | Error)[]> {
+  async send(leader: number, batches: readonly SentBatch[]): Promise<readonly (PartitionResponse | Error)[]> {
     try {
-      const answers = await this.request(leader, batches)
-      return batches.map(({ queue }) => answers.get(keyOf(queue.topic, queue.partition)) ?? leftOut())
+      const byPartition = await this.request(leader, batches)
+      return batches.map(({ queue }) => byPartition.get(keyOf(queue.topic, queue.partition)) ?? leftOut())
     } catch (error) {
       return batches.map(() => error as Error)
     }
   }
 
-  private async request(leader: number, batches: readonly SentBatch[]): Promise<ReadonlyMap<string, PartitionAnswer>> {
+  private async request(
+    leader: number,
+    batches: readonly SentBatch[],
+  ): Promise<ReadonlyMap<string, PartitionResponse>> {
     const { acks, requestTimeoutMs } = this.options
     const before = this.lastSent.get(leader)
     const sent = Promise.withResolvers<void>()
@@ -107,14 +110,14 @@ export class ProduceRequests {
       const connection = await this.cluster.broker(this.pool, leader)
       this.beforeRequest()
       for (const { batch } of batches) batch.attempted()
-      const answer =
+      const response =
         acks === 0
-          ? this.sendUnanswered(leader, connection, request)
+          ? this.sendWithoutResponse(leader, connection, request)
           : connection
-              .send(this.apiFor(request), request, requestTimeoutMs + ANSWER_SLACK_MS)
+              .send(this.apiFor(request), request, requestTimeoutMs + RESPONSE_SLACK_MS)
               .then(({ responses }) => byPartition(request, responses))
       sent.resolve()
-      return await answer
+      return await response
     } finally {
       sent.resolve()
     }
@@ -165,17 +168,17 @@ export class ProduceRequests {
     }
   }
 
-  private async sendUnanswered(
+  private async sendWithoutResponse(
     leader: number,
     connection: Connection,
     request: ProduceRequest,
-  ): Promise<ReadonlyMap<string, PartitionAnswer>> {
+  ): Promise<ReadonlyMap<string, PartitionResponse>> {
     const last = this.unanswered.get(leader)
     this.unanswered.set(leader, connection)
     // A broker that is not the leader any more can only close the connection. The leaders must be looked up before anything else is sent to it.
     if (last !== undefined && last !== connection)
       throw new ConnectionError(`broker ${leader} closed the connection after requests with acks 0`)
-    await connection.sendOnly(this.apiFor(request), request, this.options.requestTimeoutMs + ANSWER_SLACK_MS)
+    await connection.sendOnly(this.apiFor(request), request, this.options.requestTimeoutMs + RESPONSE_SLACK_MS)
     const responses = request.topicData.map(({ name, topicId, partitionData }) => ({
       name,
       topicId,
@@ -204,13 +207,13 @@ const UNKNOWN_OFFSET = Object.freeze({
 function byPartition(
   { topicData }: ProduceRequest,
   responses: ProduceResponse['responses'],
-): ReadonlyMap<string, PartitionAnswer> {
+): ReadonlyMap<string, PartitionResponse> {
   const names = new Map(topicData.map(({ name, topicId }) => [topicId, name]))
-  const answers = new Map<string, PartitionAnswer>()
+  const byPartition = new Map<string, PartitionResponse>()
   for (const { name, topicId, partitionResponses } of responses)
     for (const partition of partitionResponses)
-      answers.set(keyOf(name === '' ? (names.get(topicId) ?? '') : name, partition.index), partition)
-  return answers
+      byPartition.set(keyOf(name === '' ? (names.get(topicId) ?? '') : name, partition.index), partition)
+  return byPartition
 }
 
 function keyOf(topic: string, partition: number): string {

@@ -10,7 +10,7 @@ import type { Flushes } from './flushes.ts'
 import { PartitionSequence, ProducerIdentity, type ProducerIds } from './idempotence.ts'
 import type { ProducerSettings } from './options.ts'
 import { PartitionQueue } from './partition-queue.ts'
-import { type PartitionAnswer, ProduceRequests, type SentBatch, WRITTEN } from './requests.ts'
+import { type PartitionResponse, ProduceRequests, type SentBatch, WRITTEN } from './requests.ts'
 
 /** The batches for the next request to a broker. */
 interface NextRequest {
@@ -271,7 +271,7 @@ export class ProducerSender {
     const { head } = queue
     if (head !== null)
       head.lastError = new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${topic} partition ${partition}`)
-    queue.notBefore = now + backoff(this.cluster.retryRules(), queue.leaderless++)
+    queue.notBefore = now + backoff(this.cluster.retryPolicy(), queue.leaderless++)
     this.refresher.ask(topic)
   }
 
@@ -281,7 +281,7 @@ export class ProducerSender {
     const outcomes = await this.requests.send(leader, batches)
     this.inFlight.set(leader, (this.inFlight.get(leader) ?? 1) - 1)
     for (const [at, sent] of batches.entries()) {
-      this.handleOutcome(sent, outcomes[at] as PartitionAnswer | Error)
+      this.handleOutcome(sent, outcomes[at] as PartitionResponse | Error)
       this.failed.handle(sent.queue)
       this.blocked.delete(sent.queue)
       if (!sent.queue.empty) this.active.add(sent.queue)
@@ -291,7 +291,7 @@ export class ProducerSender {
     if (this.active.size > 0) this.schedule()
   }
 
-  private handleOutcome({ queue, batch }: SentBatch, outcome: PartitionAnswer | Error): void {
+  private handleOutcome({ queue, batch }: SentBatch, outcome: PartitionResponse | Error): void {
     if (outcome instanceof Error || !WRITTEN.has(outcome.errorCode as ErrorCode))
       return this.failed.notWritten({ queue, batch }, outcome)
     for (const earlier of queue.written(batch)) {

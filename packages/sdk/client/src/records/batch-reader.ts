@@ -31,7 +31,7 @@ export interface ReadRange {
   readonly aborted: readonly { readonly producerId: number; readonly firstOffset: number }[]
 }
 
-const DAMAGED =
+const CORRUPT_LOG_FIX =
   'The broker log is corrupt: repair it (millrace log repair), or start after this offset to read the other records.'
 
 /** The maximum size of a decompressed batch. */
@@ -181,5 +181,5 @@ function unreadable(batch: string, { message, cause }: Error): ProtocolError {
   const missing = cause as NodeJS.ErrnoException | undefined
   return missing?.code === 'MODULE_NOT_FOUND'
     ? new ProtocolError(`${batch} cannot be decompressed: ${missing.message}`, 'Install the package.')
-    : new ProtocolError(`${batch} is corrupt: ${message}`, DAMAGED)
+    : new ProtocolError(`${batch} is corrupt: ${message}`, CORRUPT_LOG_FIX)
 }

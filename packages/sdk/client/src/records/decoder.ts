@@ -1,7 +1,7 @@
 import { argument } from '@millrace/base'
 import { isFinal } from '../errors.ts'
 import { callback } from '../options.ts'
-import { before, type RetryRules, retrying } from '../retry.ts'
+import { before, type RetryPolicy, retrying } from '../retry.ts'
 import { DECODER, DecodingError, type Format, type FormatContext, type RecordFormats } from './formats.ts'
 import type { ConsumedRecord } from './record.ts'
 
@@ -29,19 +29,19 @@ interface Loading {
 }
 
 /** Formats that have received a response, in any consumer. */
-const ANSWERED = new WeakSet<object>()
+const RESPONDED = new WeakSet<object>()
 
 /** Decodes the records of one consumer, and first loads what its formats lack. */
 export class RecordDecoder<K, V> {
   private readonly options: DecodingOptions<K, V>
-  private readonly rules: RetryRules
+  private readonly rules: RetryPolicy
   private readonly isPlain: boolean
   /** The parts whose formats may have to load something. */
   private readonly loadingParts: readonly Part[]
   /** Records that a format rejected before it decoded them. */
   private readonly refused = new WeakMap<ConsumedRecord, DecodingError>()
 
-  constructor(options: DecodingOptions<K, V>, rules: RetryRules) {
+  constructor(options: DecodingOptions<K, V>, rules: RetryPolicy) {
     this.options = options
     this.rules = rules
     this.isPlain = options.key === undefined && options.value === undefined
@@ -50,7 +50,7 @@ export class RecordDecoder<K, V> {
 
   /** Whether a format has ever received a response. Until then, an error is probably a misconfiguration, such as a wrong URL. */
   get hasLoaded(): boolean {
-    return this.loadingParts.some((part) => ANSWERED.has(this.options[part] as object))
+    return this.loadingParts.some((part) => RESPONDED.has(this.options[part] as object))
   }
 
   /** Loads what the formats need for these records; undefined when nothing is missing. Failed attempts are retried for `timeoutMs`. */
@@ -131,7 +131,7 @@ export class RecordDecoder<K, V> {
     for (const loading of others) await this.loaded(loading, rules)
   }
 
-  private async loaded({ record, part, done }: Loading, rules: RetryRules): Promise<void> {
+  private async loaded({ record, part, done }: Loading, rules: RetryPolicy): Promise<void> {
     const what = `what the format needs for the ${part} of topic ${record.topic} partition ${record.partition} offset ${record.offset}`
     const { world, signal, timeoutMs } = this.rules
     await retrying(what, rules, async (tries) => {
@@ -146,7 +146,7 @@ export class RecordDecoder<K, V> {
         this.refused.set(record, new DecodingError(record, part, error))
       }
     })
-    ANSWERED.add(this.options[part] as object)
+    RESPONDED.add(this.options[part] as object)
   }
 }
 

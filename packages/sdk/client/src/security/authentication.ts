@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { type Api, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
 import { ConnectionError, isFinal, KafkaError } from '../errors.ts'
-import type { Login, SaslExchange } from './sasl.ts'
+import type { Authenticator, SaslExchange } from './sasl.ts'
 
 /** Sends a SASL request over a connection, ahead of all other requests. */
 export type SendFirst = <Q, R>(api: Api<Q, R>, request: Q) => Promise<R>
@@ -15,23 +15,23 @@ const LATEST_RENEWAL = 0.95
  * never. Rejects with `KafkaError` if the broker rejects the credentials, and propagates errors of the password and token callbacks.
  */
 export async function authenticate(
-  login: Login,
+  authenticator: Authenticator,
   broker: string,
   send: SendFirst,
   random: () => number,
 ): Promise<number> {
-  const what = `authentication to ${broker} ${login.name}`
-  const { errorCode, mechanisms } = await send(SaslHandshakeApi, { mechanism: login.mechanism })
+  const what = `authentication to ${broker} ${authenticator.name}`
+  const { errorCode, mechanisms } = await send(SaslHandshakeApi, { mechanism: authenticator.mechanism })
   if (errorCode !== ErrorCode.NONE) throw new KafkaError(errorCode as ErrorCode, what, refusal(errorCode, mechanisms))
-  const exchange = login.begin()
+  const exchange = authenticator.begin()
   let lifetimeMs = 0
   let step = await next(what, exchange)
   while (step.done !== true) {
-    const answer = await send(SaslAuthenticateApi, { authBytes: step.value })
-    if (answer.errorCode !== ErrorCode.NONE)
-      throw new KafkaError(answer.errorCode as ErrorCode, what, answer.errorMessage || null)
-    lifetimeMs = answer.sessionLifetimeMs
-    step = await next(what, exchange, answer.authBytes)
+    const response = await send(SaslAuthenticateApi, { authBytes: step.value })
+    if (response.errorCode !== ErrorCode.NONE)
+      throw new KafkaError(response.errorCode as ErrorCode, what, response.errorMessage || null)
+    lifetimeMs = response.sessionLifetimeMs
+    step = await next(what, exchange, response.authBytes)
   }
   if (lifetimeMs <= 0) return Number.POSITIVE_INFINITY
   return lifetimeMs * (EARLIEST_RENEWAL + (LATEST_RENEWAL - EARLIEST_RENEWAL) * random())

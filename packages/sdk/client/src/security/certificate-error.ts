@@ -29,17 +29,18 @@ export interface TlsSides {
   readonly hasCertificate: boolean
 }
 
-const AUTHORITY =
+const UNTRUSTED_CA =
   /^(UNABLE_TO_GET_ISSUER_CERT(_LOCALLY)?|UNABLE_TO_VERIFY_LEAF_SIGNATURE|SELF_SIGNED_CERT_IN_CHAIN|DEPTH_ZERO_SELF_SIGNED_CERT|CERT_SIGNATURE_FAILURE|CERT_UNTRUSTED|INVALID_CA|INVALID_PURPOSE|CERT_REJECTED)$/
 const REFUSED =
   /ALERT_(BAD_CERTIFICATE|UNKNOWN_CA|CERTIFICATE_UNKNOWN|CERTIFICATE_EXPIRED|CERTIFICATE_REVOKED|UNSUPPORTED_CERTIFICATE|ACCESS_DENIED)/
-const NO_COMMON_TERMS = /PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|HANDSHAKE_FAILURE|NO_SHARED_CIPHER|INSUFFICIENT_SECURITY/
+const NO_COMMON_PROTOCOL =
+  /PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|HANDSHAKE_FAILURE|NO_SHARED_CIPHER|INSUFFICIENT_SECURITY/
 
 /** Explains a TLS error; null for other errors. */
 export function explainTlsError(error: TlsFailure, { broker, hasCertificate }: TlsSides): Error | null {
   const { code = '' } = error
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return wrongName(error, broker)
-  if (AUTHORITY.test(code)) return unknownAuthority(code, broker)
+  if (UNTRUSTED_CA.test(code)) return untrustedCa(code, broker)
   if (code === 'CERT_HAS_EXPIRED')
     return new CertificateError(
       'expired',
@@ -70,7 +71,7 @@ function wrongName({ cert }: TlsFailure, broker: string): CertificateError {
   )
 }
 
-function unknownAuthority(code: string, broker: string): CertificateError {
+function untrustedCa(code: string, broker: string): CertificateError {
   return new CertificateError(
     'authority',
     `the certificate of ${broker} is signed by a CA that this client does not trust (${code})`,
@@ -80,15 +81,15 @@ function unknownAuthority(code: string, broker: string): CertificateError {
 
 /** The TLS alert that the broker sent before it closed the connection. With TLS 1.3 it arrives after the client's side of the handshake. */
 function explainAlert(code: string, { broker, hasCertificate }: TlsSides): Error | null {
-  const isRefused = REFUSED.test(code)
+  const isRejected = REFUSED.test(code)
   // Java sends the same alert for a missing certificate as for a bad one.
-  if (code.includes('ALERT_CERTIFICATE_REQUIRED') || (isRefused && !hasCertificate))
+  if (code.includes('ALERT_CERTIFICATE_REQUIRED') || (isRejected && !hasCertificate))
     return new CertificateError(
       'missing',
       `${broker} requires a client certificate`,
       'Specify one with its key: tls.cert and tls.key in createClient, ssl.keystore.location in a properties file.',
     )
-  if (isRefused)
+  if (isRejected)
     return new CertificateError(
       'refused',
       `${broker} rejected the client certificate (${code})`,
@@ -96,7 +97,7 @@ function explainAlert(code: string, { broker, hasCertificate }: TlsSides): Error
     )
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
     return withFix(`${broker} does not use TLS`, 'Connect to a listener with TLS, or remove the option tls.')
-  if (NO_COMMON_TERMS.test(code))
+  if (NO_COMMON_PROTOCOL.test(code))
     return withFix(
       `${broker} and this client have no TLS version or cipher suite in common (${code})`,
       'Compare ssl.enabled.protocols and ssl.cipher.suites of the listener with the options of this client.',

@@ -18,10 +18,10 @@ export interface ClientSettings {
 const PROTOCOL = 'security.protocol'
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 /** Security settings that have no effect here: most are specific to Java or Kerberos. */
-const WITHOUT_EFFECT =
+const IGNORED_SETTINGS =
   /^(ssl\.(protocol|provider|keymanager\.algorithm|trustmanager\.algorithm|secure\.random\.implementation)|sasl\.(kerberos|login)\..*|sasl\.oauthbearer\.(jwks\.|header\.urlencode|expected\.|clock\.skew|sub\.claim|scope\.claim).*|security\.providers)$/
 /** Broker settings, which a client ignores in a shared file. */
-const OF_SERVERS =
+const BROKER_SETTINGS =
   /^(ssl\.(client\.auth|principal\.mapping\.rules|allow\.(dn|san)\.changes)|sasl\.(enabled\.mechanisms|mechanism\.(inter\.broker|controller)\.protocol|server\..*)|security\.inter\.broker\.protocol)$/
 const KNOWN = new Set([
   'security.protocol',
@@ -96,9 +96,9 @@ function checkKeys(settings: AllSettings, protocol: string | null): void {
   const misspelled = settings.keys.find((key) => nearestName(key, [PROTOCOL], 2) !== null && key !== PROTOCOL)
   if (misspelled !== undefined) throw settings.invalid(misspelled, 'is unknown', `Did you mean ${PROTOCOL}?`)
   const secured = settings.keys.filter(
-    (key) => /^(security|ssl|sasl)\./.test(key) && settings.get(key) !== null && !OF_SERVERS.test(key),
+    (key) => /^(security|ssl|sasl)\./.test(key) && settings.get(key) !== null && !BROKER_SETTINGS.test(key),
   )
-  const first = secured.find((key) => !WITHOUT_EFFECT.test(key))
+  const first = secured.find((key) => !IGNORED_SETTINGS.test(key))
   if (protocol === null && first !== undefined)
     throw settings.invalid(
       'security.protocol',
@@ -108,7 +108,7 @@ function checkKeys(settings: AllSettings, protocol: string | null): void {
   if (protocol !== null && !PROTOCOLS.includes(protocol))
     throw settings.invalid('security.protocol', `cannot be ${protocol}`, `Use one of ${PROTOCOLS.join(', ')}.`)
   if (protocol === null || protocol === 'PLAINTEXT') return
-  const unknown = secured.find((key) => !KNOWN.has(key) && !WITHOUT_EFFECT.test(key))
+  const unknown = secured.find((key) => !KNOWN.has(key) && !IGNORED_SETTINGS.test(key))
   if (unknown === undefined) return
   const near = nearestName(unknown, KNOWN)
   throw settings.invalid(

@@ -76,11 +76,11 @@ async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
     redirect: 'error',
     signal: AbortSignal.timeout(TIMEOUT_MS),
   }).catch(unreachable)
-  const answer = parsed(await response.text().catch(unreachable))
-  const value = answer?.['access_token']
+  const body = parsed(await response.text().catch(unreachable))
+  const value = body?.['access_token']
   if (!response.ok || typeof value !== 'string')
-    throw new TokenError(options, refusalOf(response.status, answer), isTemporary(response.status))
-  const lastsMs = lifetimeMs(value, answer?.['expires_in'])
+    throw new TokenError(options, rejectionOf(response.status, body), isTemporary(response.status))
+  const lastsMs = lifetimeMs(value, body?.['expires_in'])
   return { value, age, renewAge: USED_PART * lastsMs, lastAge: lastsMs - Math.min(lastsMs / 10, MARGIN_MS) }
 }
 
@@ -108,8 +108,8 @@ class TokenError extends ConnectionError {
   }
 }
 
-function refusalOf(status: number, answer: Readonly<Record<string, unknown>> | null): string {
-  const { error, error_description: description } = answer ?? {}
+function rejectionOf(status: number, body: Readonly<Record<string, unknown>> | null): string {
+  const { error, error_description: description } = body ?? {}
   const reason = [error, description].filter((part) => typeof part === 'string').join(', ')
   return `responded with status ${status}${reason === '' ? ' and no access_token' : ` (${reason})`}`
 }

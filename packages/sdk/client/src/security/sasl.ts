@@ -17,14 +17,14 @@ export type SaslOptions = PasswordOptions | TokenOptions
 export type SaslExchange = AsyncGenerator<Uint8Array, void, Uint8Array>
 
 /** Authenticates any number of connections. Keeps the secrets in closures, so that inspecting a client does not reveal them. */
-export interface Login {
+export interface Authenticator {
   readonly mechanism: string
   /** For messages, such as `as alice with PLAIN`. */
   readonly name: string
   begin(): SaslExchange
 }
 
-export function loginOf(options: SaslOptions): Login {
+export function authenticatorOf(options: SaslOptions): Authenticator {
   const { mechanism } = options
   if (mechanism === 'OAUTHBEARER')
     return { mechanism, name: 'with a token (OAUTHBEARER)', begin: () => oauthbearer(options) }

@@ -9,7 +9,7 @@ const MIN_ITERATIONS = 4_096
 const MAX_ITERATIONS = 1_000_000
 const derive = promisify(pbkdf2)
 
-export interface ScramLogin {
+export interface ScramOptions {
   readonly mechanism: keyof typeof DIGESTS
   readonly username: string
   readonly password: string
@@ -17,7 +17,7 @@ export interface ScramLogin {
 
 /** SCRAM of RFC 5802 without channel binding. The broker must prove, too, that it knows the password. */
 export async function* scram(
-  { mechanism, username, password }: ScramLogin,
+  { mechanism, username, password }: ScramOptions,
   nonce = randomBytes(NONCE_BYTES).toString('base64'),
 ): SaslExchange {
   const digest = DIGESTS[mechanism]

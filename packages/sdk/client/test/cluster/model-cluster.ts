@@ -98,7 +98,7 @@ export class ModelCluster {
       maxFrameBytes: 1 << 20,
       telemetry: new Telemetry(),
       tls: null,
-      login: null,
+      authenticator: null,
       tracing: null,
       ...options,
     })

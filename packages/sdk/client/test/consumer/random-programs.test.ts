@@ -1,6 +1,6 @@
 import { expect, inject, it } from 'vitest'
 import type { Ownership } from '../../src/consumer/lease.ts'
-import type { Manner } from '../../src/consumer/scheduler.ts'
+import type { DispatchMode } from '../../src/consumer/scheduler.ts'
 import { type Running, SchedulerModel } from './scheduler-model.ts'
 
 type Below = (count: number) => number
@@ -8,7 +8,7 @@ type Below = (count: number) => number
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 15 * inject('depth') }, (_, at) => FIRST + at)
 const STEPS = 300
-const MANNERS: readonly Manner[] = [
+const MANNERS: readonly DispatchMode[] = [
   { order: 'loop', records: 1 },
   { order: 'loop', records: Number.POSITIVE_INFINITY },
   { order: 'partition', records: 1 },
@@ -71,7 +71,7 @@ function readBesideStuckRecord(model: SchedulerModel, way: 'fails' | 'hangs'): v
   })
 }
 
-function run(manner: Manner, below: Below): void {
+function run(manner: DispatchMode, below: Below): void {
   const prefetchBytes = [1, 2_000, 8_000, 16_000, 1_000_000][below(5)] as number
   const model = new SchedulerModel({ manner, partitions: 1 + below(4), prefetchBytes }, below)
   const endAll = (): void => {

@@ -1,7 +1,7 @@
 import { assert } from '@millrace/base'
 import { encodeBatch, setBaseOffset, setLeaderEpoch } from '@millrace/records'
 import { FOLLOWING, type Lease, Ownership } from '../../src/consumer/lease.ts'
-import { type Manner, Scheduler, type Task } from '../../src/consumer/scheduler.ts'
+import { type DispatchMode, Scheduler, type Task } from '../../src/consumer/scheduler.ts'
 import { BatchReader, extentOf } from '../../src/records/batch-reader.ts'
 
 const TOPIC = 'orders'
@@ -33,7 +33,7 @@ export interface Running extends Task {
 }
 
 export interface ModelShape {
-  readonly manner: Manner
+  readonly manner: DispatchMode
   readonly partitions: number
   readonly prefetchBytes: number
 }
@@ -54,7 +54,7 @@ export class SchedulerModel {
     this.shape = shape
     this.below = below
     this.scheduler = new Scheduler(shape.prefetchBytes, () => undefined)
-    this.scheduler.manner = shape.manner
+    this.scheduler.mode = shape.manner
     this.logs = Array.from({ length: shape.partitions }, () => this.randomLog())
     this.owners = this.logs.map((_, partition) => this.newOwner(partition))
   }
@@ -103,7 +103,7 @@ export class SchedulerModel {
 
   /** False if the program is busy or gets nothing. */
   take(): boolean {
-    if (this.running.length >= (this.shape.manner.order === 'loop' ? 1 : 4)) return false
+    if (this.running.length >= (this.shape.mode.order === 'loop' ? 1 : 4)) return false
     const task = this.scheduler.take(this.nowMs)
     if (task !== null) this.begin(task)
     return task !== null
@@ -111,7 +111,7 @@ export class SchedulerModel {
 
   /** A loop asks for the record after that of its task. */
   advance(task: Running): void {
-    const { order, records } = this.shape.manner
+    const { order, records } = this.shape.mode
     if (order !== 'loop' || records > 1 || !this.scheduler.advance(task)) return this.end(task)
     this.of(task.lease).open.delete(task.offsets[0] as number)
     this.running.pop()
@@ -176,7 +176,7 @@ export class SchedulerModel {
   private checkAllowed({ lease, offsets }: Running): void {
     const { open, dueMs } = this.of(lease)
     assert(lease.isLive && !lease.owner.isPaused, 'only live leases that are not paused hand out records')
-    assert(offsets.length > 0 && offsets.length <= this.shape.manner.records, 'a task has the wanted size')
+    assert(offsets.length > 0 && offsets.length <= this.shape.mode.records, 'a task has the wanted size')
     for (const offset of offsets) {
       assert(open.has(offset), 'a record that is done does not come again')
       assert((dueMs.get(offset) ?? 0) <= this.nowMs, 'a record comes again only after its failure and its delay')
@@ -186,7 +186,7 @@ export class SchedulerModel {
 
   /** Tasks of earlier leases count, too. */
   private checkOrder({ lease, offsets, key }: Running): void {
-    const isByKey = this.shape.manner.order === 'key'
+    const isByKey = this.shape.mode.order === 'key'
     if (isByKey && key === null) return
     const { keys } = this.logOf(lease)
     const line = [...this.of(lease).open].filter((offset) => !isByKey || keys.get(offset) === key)

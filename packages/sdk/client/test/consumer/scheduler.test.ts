@@ -1,14 +1,17 @@
 import { encodeBatch, setBaseOffset } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import { FOLLOWING, type Lease, Ownership } from '../../src/consumer/lease.ts'
-import { type Manner, Scheduler, type Task } from '../../src/consumer/scheduler.ts'
+import { type DispatchMode, Scheduler, type Task } from '../../src/consumer/scheduler.ts'
 import { BatchReader } from '../../src/records/batch-reader.ts'
 
 const PREFETCH_BYTES = 100_000
 
-function schedulerOf(order: Manner['order'], partitions: number): { scheduler: Scheduler; leases: readonly Lease[] } {
+function schedulerOf(
+  order: DispatchMode['order'],
+  partitions: number,
+): { scheduler: Scheduler; leases: readonly Lease[] } {
   const scheduler = new Scheduler(PREFETCH_BYTES, () => undefined)
-  scheduler.manner = { records: 1, order }
+  scheduler.mode = { records: 1, order }
   const terms = { ...FOLLOWING, topicId: 'id', search: null }
   const leases = Array.from(
     { length: partitions },

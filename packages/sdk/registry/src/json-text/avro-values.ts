@@ -1,31 +1,31 @@
 import { nearestName } from '@millrace/base'
 import type { Type, types as Types } from 'avsc'
 import { described } from '../avro.ts'
-import { Misfit, misfit, writeAt } from '../misfit.ts'
+import { SchemaMismatch, mismatch, writeAt } from '../mismatch.ts'
 import { floatIn, wholeIn } from '../values/numbers.ts'
 import { hasFields, type RecordValue, valueText } from '../values/record-value.ts'
 import { bytesIn } from './bytes.ts'
 
 /**
  * Converts a JSON value to a value of an Avro type. A union branch may be named, as in Avro's JSON encoding, but need not be if the value is unambiguous.
- * Throws a `Misfit`.
+ * Throws a `SchemaMismatch`.
  */
 export function avroValue(type: Type, json: unknown): unknown {
   const { typeName } = type
   if (typeName === 'record' || typeName === 'error') return recordValue(type as Types.RecordType, json)
   if (typeName === 'array') {
-    if (!Array.isArray(json)) throw misfit(described(type), json)
+    if (!Array.isArray(json)) throw mismatch(described(type), json)
     const { itemsType } = type as Types.ArrayType
     return json.map((one, at) => valueAt(itemsType, one, at))
   }
   if (typeName === 'map') {
-    if (!hasFields(json)) throw misfit(described(type), json)
+    if (!hasFields(json)) throw mismatch(described(type), json)
     const { valuesType } = type as Types.MapType
     return Object.fromEntries(Object.entries(json).map(([key, one]) => [key, valueAt(valuesType, one, key)]))
   }
   if (typeName.startsWith('union:')) return unionValue(type as Types.UnwrappedUnionType, json)
   const value = plainValue(typeName, json)
-  if (!type.isValid(value)) throw misfit(described(type), json)
+  if (!type.isValid(value)) throw mismatch(described(type), json)
   return value
 }
 
@@ -39,19 +39,19 @@ function valueAt(type: Type, json: unknown, at: string | number): unknown {
 }
 
 function recordValue(type: Types.RecordType, json: unknown): object {
-  if (!hasFields(json)) throw misfit(described(type), json)
+  if (!hasFields(json)) throw mismatch(described(type), json)
   const names = type.fields.map(({ name }) => name)
   const unknown = Object.keys(json).find((name) => !names.includes(name))
   if (unknown !== undefined) {
     const near = nearestName(unknown, names)
     const hint = near === null ? '' : `; did you mean ${near}?`
-    throw new Misfit(`has no field ${unknown}${hint}`)
+    throw new SchemaMismatch(`has no field ${unknown}${hint}`)
   }
   // A field may be named `__proto__`.
   const value = Object.create(null) as Record<string, unknown>
   for (const field of type.fields) {
     if (Object.hasOwn(json, field.name)) value[field.name] = valueAt(field.type, json[field.name], field.name)
-    else if (field.defaultValue() === undefined) throw new Misfit(`lacks the field ${field.name}`)
+    else if (field.defaultValue() === undefined) throw new SchemaMismatch(`lacks the field ${field.name}`)
   }
   return value
 }
@@ -60,7 +60,7 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
   const branches = (union.types as readonly Type[]).filter(({ typeName }) => typeName !== 'null')
   if (json === null) {
     if (branches.length < union.types.length) return null
-    throw misfit(described(union), json)
+    throw mismatch(described(union), json)
   }
   // A string is treated as bytes only where it cannot be a string.
   const isText = typeof json === 'string' && branches.some(({ typeName }) => typeName === 'string')
@@ -79,10 +79,10 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
       return valueOf(union, named, valueAt(named, Object.values(json as object)[0], nameOf(named)))
     // With a single branch, that branch's error is more specific.
     if (branches.length === 1) return avroValue(branches[0] as Type, json)
-    throw misfit(described(union), json)
+    throw mismatch(described(union), json)
   }
   if (found.length > 1 && hasFields(json))
-    throw new Misfit(
+    throw new SchemaMismatch(
       `matches ${found.map(({ branch }) => nameOf(branch)).join(' and ')}; specify the branch, as in {"${nameOf(first.branch)}": …}`,
     )
   return valueOf(union, first.branch, first.value)
@@ -96,7 +96,7 @@ function branchValue(branch: Type, json: unknown): { readonly branch: Type; read
   try {
     return { branch, value: avroValue(branch, json) }
   } catch (error) {
-    if (error instanceof Misfit) return null
+    if (error instanceof SchemaMismatch) return null
     throw error
   }
 }

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { avroLanguage, compileAvro } from '../avro.ts'
 import { reason, SchemaError } from '../errors.ts'
 import { loadJsonSchema } from '../json-schema.ts'
-import { Misfit } from '../misfit.ts'
+import { SchemaMismatch } from '../mismatch.ts'
 import { loadProtobuf, type ProtobufOptions } from '../protobuf.ts'
 import type { SchemaLanguage } from '../schema-format.ts'
 import type { SchemaType } from '../schemas.ts'
@@ -59,7 +59,7 @@ async function exactAvro(): Promise<ExactLanguage> {
         try {
           return encode(avroValue(type, parsedForUtf8(text)) as RecordValue)
         } catch (error) {
-          if (!(error instanceof Misfit)) throw error
+          if (!(error instanceof SchemaMismatch)) throw error
           const problem = `the value does not match the Avro schema: ${error.place} ${error.message}`
           throw new SchemaError(problem, 'Correct the value, or change the schema.', error)
         }

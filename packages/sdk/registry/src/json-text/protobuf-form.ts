@@ -1,5 +1,5 @@
 import type { Field, NamespaceBase, Type } from 'protobufjs'
-import { Misfit, misfit } from '../misfit.ts'
+import { SchemaMismatch, mismatch } from '../mismatch.ts'
 import { type Mapping, scalar } from '../protobuf-parts.ts'
 import { holdsNull, type MessageMappings, type ProtobufForm } from '../protobuf-values.ts'
 import { JSON_MESSAGES } from '../protobuf-well-known.ts'
@@ -60,7 +60,8 @@ function wholeMessage(type: Type, plain: Mapping): Mapping {
       }
       for (const { name, fieldsArray } of type.oneofsArray) {
         const given = fieldsArray.filter((field) => Object.hasOwn(message, field.name)).map((one) => namesOf(one)[0])
-        if (given.length > 1) throw new Misfit(`has ${given.join(' and ')}, but the oneof ${name} holds only one`)
+        if (given.length > 1)
+          throw new SchemaMismatch(`has ${given.join(' and ')}, but the oneof ${name} holds only one`)
       }
       return message
     },
@@ -88,7 +89,7 @@ function timestamp(plain: Mapping): Mapping {
     write: (value) => {
       if (hasFields(value)) return plain.write(value)
       const units = typeof value === 'string' ? instantUnits(value, 9) : null
-      if (units === null) throw misfit('a timestamp such as 2026-01-31T12:00:00Z', value)
+      if (units === null) throw mismatch('a timestamp such as 2026-01-31T12:00:00Z', value)
       const nanos = ((units % SECOND_NANOS) + SECOND_NANOS) % SECOND_NANOS
       return plain.write({ seconds: (units - nanos) / SECOND_NANOS, nanos: Number(nanos) })
     },
@@ -102,7 +103,7 @@ function duration(plain: Mapping): Mapping {
     write: (value) => {
       if (typeof value !== 'string') return plain.write(value)
       const [, sign, seconds, fraction = ''] = /^(-?)(\d+)(?:\.(\d{1,9}))?s$/.exec(value) ?? []
-      if (seconds === undefined) throw misfit('a duration such as 1.5s', value)
+      if (seconds === undefined) throw mismatch('a duration such as 1.5s', value)
       return plain.write({ seconds: `${sign}${seconds}`, nanos: `${sign}${fraction.padEnd(9, '0')}` })
     },
   }
@@ -135,7 +136,7 @@ function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
       if (!hasFields(json) || !Object.hasOwn(json, '@type')) return plain.write(json)
       const { '@type': typeUrl, ...fields } = json
       const inner = typeof typeUrl === 'string' ? typeAt(typeUrl) : undefined
-      if (inner === undefined) throw misfit('an Any whose @type is a message of the schema', typeUrl)
+      if (inner === undefined) throw mismatch('an Any whose @type is a message of the schema', typeUrl)
       const content = isGoogles(inner) && Object.keys(fields).join() === 'value' ? fields['value'] : fields
       return plain.write({ typeUrl, value: inner.encode(mappings.of(inner).write(content) as object).finish() })
     },

@@ -1,4 +1,4 @@
-import { Misfit } from '../misfit.ts'
+import { SchemaMismatch } from '../mismatch.ts'
 import { Decimal } from './decimal.ts'
 
 /** The shortest number that represents a 32-bit float: 0.1 for 0.10000000149011612. */
@@ -18,7 +18,7 @@ export function wholeIn(json: unknown): unknown {
   return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text)
 }
 
-/** The number for a field of a floating-point type; non-numeric values are unchanged. Throws a `Misfit` if one of the given digits would change. */
+/** The number for a field of a floating-point type; non-numeric values are unchanged. Throws a `SchemaMismatch` if one of the given digits would change. */
 export function floatIn(json: unknown, type: 'float' | 'double'): unknown {
   if (typeof json === 'string' && /^(?:NaN|-?Infinity)$/.test(json)) return Number(json)
   const given = Decimal.of(json)
@@ -31,5 +31,5 @@ export function floatIn(json: unknown, type: 'float' | 'double'): unknown {
   const lower = (): Decimal => new Decimal(stored.toExponential(100).replace(/50*e/, '0e'))
   if (given.compare(shown) === 0) return stored
   if (Number.isFinite(stored) && [longer, lower].some((form) => given.compare(form()) === 0)) return stored
-  throw new Misfit(`has more digits than a ${type} holds: the nearest one is ${shown}`)
+  throw new SchemaMismatch(`has more digits than a ${type} holds: the nearest one is ${shown}`)
 }

@@ -57,8 +57,8 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('two copies of a topic get the answers of each other', [
     'sdk/client/src/batches/batch-reader.ts',
-    'lane.asked.has(leader) || together.has(place)) left.push(wish)\n      else requests.get(lane)?.set(leader, together.set(place, wish))',
-    'lane.asked.has(leader)) left.push(wish)\n      else requests.get(lane)?.set(leader, together.set(place + together.size, wish))',
+    'lane.asked.has(leader) || together.has(place)) left.push(pending)\n      else requests.get(lane)?.set(leader, together.set(place, pending))',
+    'lane.asked.has(leader)) left.push(pending)\n      else requests.get(lane)?.set(leader, together.set(place + together.size, pending))',
   ]),
   bug('a copy stops when a less compacted replica leads its source', [
     'services/migration/src/copy/same-records.ts',

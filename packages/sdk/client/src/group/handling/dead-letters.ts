@@ -9,12 +9,12 @@ const MAX_STACK = 8_000
 const MAX_MESSAGE = 2_000
 
 /** Why a record was dead-lettered. */
-export interface GivenUp {
+export interface HandlerFailure {
   readonly error: unknown
   readonly attempts: number
 }
 
-export interface DeadLetterPlace {
+export interface DeadLetterTarget {
   readonly cluster: Cluster
   /** Where the records go. */
   readonly topic: string
@@ -26,10 +26,10 @@ export interface DeadLetterPlace {
 
 /** Writes records that could not be handled to another topic, with their key, value and headers, and the error context. */
 export class DeadLetters {
-  private readonly place: DeadLetterPlace
+  private readonly place: DeadLetterTarget
   private readonly producer: Producer
 
-  constructor(place: DeadLetterPlace) {
+  constructor(place: DeadLetterTarget) {
     this.place = place
     // A record may have fitted into its own topic only with compression. Every client can read gzip.
     this.producer = new Producer(place.cluster, { compression: 'gzip' })
@@ -42,7 +42,7 @@ export class DeadLetters {
   }
 
   /** Resolves when all in-sync replicas have the record. */
-  async write(record: ConsumedRecord, why: GivenUp): Promise<void> {
+  async write(record: ConsumedRecord, why: HandlerFailure): Promise<void> {
     const { key, value } = record
     const own = record.headers.filter((header) => !header.key.startsWith(PREFIX))
     const { topic } = this.place
@@ -55,7 +55,7 @@ export class DeadLetters {
     await this.producer.close({ timeoutMs: 0 })
   }
 
-  private headers(record: ConsumedRecord, { error, attempts }: GivenUp): readonly RecordHeader[] {
+  private headers(record: ConsumedRecord, { error, attempts }: HandlerFailure): readonly RecordHeader[] {
     const { topic, partition, offset, timestamp } = record
     const isError = error instanceof Error
     const values = {

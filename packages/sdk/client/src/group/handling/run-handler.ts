@@ -12,7 +12,7 @@ import { DeadLetters } from './dead-letters.ts'
 import type { HandlerContext, RecordHandler, RunOptions } from './options.ts'
 
 /** What a run shares with its consumer. */
-export interface RunPlace<K, V> {
+export interface RunContext<K, V> {
   readonly cluster: Cluster
   readonly group: string
   readonly reading: Reading
@@ -28,7 +28,7 @@ const RETRY_DEFAULTS = { attempts: 5, delayMs: 1_000, maxDelayMs: 60_000 }
 
 /** Calls a handler for the tasks of a reading, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
-  place: RunPlace<K, V>,
+  place: RunContext<K, V>,
   { concurrency = 1, orderBy = 'partition', retry = { attempts: 1 }, deadLetter: topic }: RunOptions,
   handler: RecordHandler<K, V>,
 ): Promise<void> {
@@ -76,7 +76,7 @@ export async function runHandler<K, V>(
     return false
   }
 
-  reading.scheduler.manner = { records: 1, order: orderBy }
+  reading.scheduler.mode = { records: 1, order: orderBy }
   await deadLetters?.check().catch((error: unknown) => {
     if (!signal.aborted) place.fail(error)
   })
@@ -92,7 +92,7 @@ export async function runHandler<K, V>(
 
 /** A handler of raw records: it decodes them for the application's handler, in a span if tracing is enabled, and reports each attempt. */
 function observedHandler<K, V>(
-  { cluster, group, decoder }: RunPlace<K, V>,
+  { cluster, group, decoder }: RunContext<K, V>,
   handler: RecordHandler<K, V>,
 ): RecordHandler {
   const { world, tracing } = cluster.options

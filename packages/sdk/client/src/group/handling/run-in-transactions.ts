@@ -18,7 +18,7 @@ export type TransactionHandler<K, V, OutK, OutV> = (
   context: HandlerContext,
 ) => unknown
 
-export interface TransactionPlace<K, V> {
+export interface TransactionContext<K, V> {
   readonly world: ClientWorld
   readonly loop: RecordLoop<K, V>
   readonly batches: AsyncIterable<readonly ConsumedRecord<K, V>[]>
@@ -31,11 +31,11 @@ const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
 /** A transaction accepts further buffered batches for this long after its start. */
 const JOIN_MS = 100
 /** After an abort, each batch gets its own transaction for this long, so that one that keeps failing does not abort the others. */
-const ALONE_MS = 10_000
+const ISOLATION_MS = 10_000
 
 /** Handles batches in transactions. After a retriable error, or when partitions are revoked, the records since the last commit are redelivered. */
 export async function handleInTransactions<K, V, OutK, OutV>(
-  { world, loop, batches, progress, signal }: TransactionPlace<K, V>,
+  { world, loop, batches, progress, signal }: TransactionContext<K, V>,
   producer: Producer<OutK, OutV>,
   handler: TransactionHandler<K, V, OutK, OutV>,
 ): Promise<void> {
@@ -46,7 +46,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
   for await (const first of batches) {
     const begun: (readonly [Ownership, number])[] = []
     const handleAll = async (transaction: Transaction<OutK, OutV>): Promise<void> => {
-      const untilMs = world.now() - failedAt > ALONE_MS ? world.now() + JOIN_MS : Number.NEGATIVE_INFINITY
+      const untilMs = world.now() - failedAt > ISOLATION_MS ? world.now() + JOIN_MS : Number.NEGATIVE_INFINITY
       transaction.commitOffsets({ progress })
       for (let records: typeof first | null = first; records !== null;) {
         const { owner } = (loop.current as Task).lease
@@ -71,7 +71,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       }
       // Even if the transaction could not begin.
       progress.aborted()
-      if (!isPassing(error) && begun.every(([owner]) => owner.isHeld)) throw error
+      if (!isTransient(error) && begun.every(([owner]) => owner.isHeld)) throw error
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
   }
@@ -104,7 +104,7 @@ async function settled<K, V>(
 }
 
 /** Whether the transaction was aborted for a reason that may not affect the next one. */
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   if (isRetriable(error)) return true
   const reaction = error instanceof KafkaError ? reactionTo(error.code) : null
   // The group has assigned partitions to other members, or will do so.

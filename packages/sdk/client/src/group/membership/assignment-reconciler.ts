@@ -11,7 +11,7 @@ export interface PartitionReading {
   drop(partitions: readonly TopicPartition[]): void
 }
 
-export interface ReconcilerPlace {
+export interface ReconcilerContext {
   readonly reading: PartitionReading
   readonly signal: AbortSignal
   /** Never throws. */
@@ -26,7 +26,7 @@ export interface ReconcilerPlace {
  * assignment that arrives meanwhile replaces the target.
  */
 export class AssignmentReconciler implements AssignmentTarget {
-  private readonly place: ReconcilerPlace
+  private readonly place: ReconcilerContext
   private readonly held = new Map<string, TopicPartition>()
   private target: ReadonlyMap<string, TopicPartition> = new Map()
   /** Incremented when all partitions are lost, which invalidates the steps in progress. */
@@ -35,7 +35,7 @@ export class AssignmentReconciler implements AssignmentTarget {
   /** An assignment has arrived since the last step began. */
   private isNew = false
 
-  constructor(place: ReconcilerPlace) {
+  constructor(place: ReconcilerContext) {
     this.place = place
   }
 

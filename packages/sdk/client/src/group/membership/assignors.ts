@@ -67,7 +67,7 @@ function assignSticky(
 ): Assignments {
   const assignments: Assignments = new Map(inOrder(members).map(({ memberId }) => [memberId, []]))
   const subscribers = subscribersOf(members)
-  const takersOf = (partition: TopicPartition): readonly Taker[] =>
+  const candidatesOf = (partition: TopicPartition): readonly Candidate[] =>
     (subscribers.get(partition.topic) ?? []).map((member) => ({
       partitions: assignments.get(member.memberId) ?? [],
       cost: costOf(partition, member, members),
@@ -84,32 +84,32 @@ function assignSticky(
   // Partitions that few members can read are placed first.
   free.sort((a, b) => (subscribers.get(a.topic)?.length ?? 0) - (subscribers.get(b.topic)?.length ?? 0))
   for (const partition of free) {
-    const takers = takersOf(partition)
-    const least = Math.min(...takers.map(({ cost }) => cost))
-    leastLoaded(takers.filter(({ cost }) => cost === least))?.partitions.push(partition)
+    const candidates = candidatesOf(partition)
+    const least = Math.min(...candidates.map(({ cost }) => cost))
+    leastLoaded(candidates.filter(({ cost }) => cost === least))?.partitions.push(partition)
   }
-  while (moveOne(assignments, takersOf));
+  while (moveOne(assignments, candidatesOf));
   return assignments
 }
 
 /** A member that can read a partition. */
-interface Taker {
+interface Candidate {
   /** The partitions that it has. */
   readonly partitions: TopicPartition[]
   readonly cost: number
 }
 
 /** Moves one partition to a member that has at least two fewer, at the lowest cost. Returns false when there is none. */
-function moveOne(assignments: Assignments, takersOf: (partition: TopicPartition) => readonly Taker[]): boolean {
+function moveOne(assignments: Assignments, candidatesOf: (partition: TopicPartition) => readonly Candidate[]): boolean {
   for (const partitions of [...assignments.values()].toSorted((a, b) => b.length - a.length)) {
-    let best: { readonly at: number; readonly taker: Taker } | null = null
-    for (let at = partitions.length - 1; at >= 0 && best?.taker.cost !== 0; at--) {
-      const taker = leastLoaded(takersOf(partitions[at] as TopicPartition).filter(({ cost }) => cost < 1))
-      if (taker === undefined || taker.partitions.length + 2 > partitions.length) continue
-      if (best === null || taker.cost < best.taker.cost) best = { at, taker }
+    let best: { readonly at: number; readonly candidate: Candidate } | null = null
+    for (let at = partitions.length - 1; at >= 0 && best?.candidate.cost !== 0; at--) {
+      const candidate = leastLoaded(candidatesOf(partitions[at] as TopicPartition).filter(({ cost }) => cost < 1))
+      if (candidate === undefined || candidate.partitions.length + 2 > partitions.length) continue
+      if (best === null || candidate.cost < best.candidate.cost) best = { at, candidate }
     }
     if (best === null) continue
-    best.taker.partitions.push(...partitions.splice(best.at, 1))
+    best.candidate.partitions.push(...partitions.splice(best.at, 1))
     return true
   }
   return false
@@ -126,10 +126,10 @@ function ownersOf(members: readonly AssignorMember[]): ReadonlyMap<string, strin
   return owners
 }
 
-function leastLoaded(takers: readonly Taker[]): Taker | undefined {
-  let least: Taker | undefined
-  for (const taker of takers)
-    if (least === undefined || taker.partitions.length < least.partitions.length) least = taker
+function leastLoaded(candidates: readonly Candidate[]): Candidate | undefined {
+  let least: Candidate | undefined
+  for (const candidate of candidates)
+    if (least === undefined || candidate.partitions.length < least.partitions.length) least = candidate
   return least
 }
 

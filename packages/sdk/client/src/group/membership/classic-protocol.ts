@@ -8,17 +8,17 @@ import {
   SyncGroupApi,
   type SyncGroupResponse,
 } from '@millrace/protocol'
-import { checkAnswer } from '../../cluster/check-answer.ts'
+import { checkResponse } from '../../cluster/check-response.ts'
 import type { Coordinators } from '../../cluster/coordinators.ts'
 import { reactionTo } from '../../error-reactions.ts'
-import { mayGoOn } from '../../errors.ts'
+import { mayContinue } from '../../errors.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 import { sleep } from '../../world.ts'
-import type { GroupRules } from '../options.ts'
+import type { GroupSettings } from '../options.ts'
 import { type Assignments, type AssignorMember, ASSIGNORS, type CostOf } from './assignors.ts'
-import type { MembershipPlace } from './consumer-protocol.ts'
+import type { MembershipContext } from './consumer-protocol.ts'
 import { leaveSoon } from './leaving.ts'
-import { answerMs, type MemberIdentity, type Membership } from './membership.ts'
+import { responseTimeoutMs, type MemberIdentity, type Membership } from './membership.ts'
 import { decodeAssignment, encodeAssignment, encodeSubscription } from './subscription-messages.ts'
 import { Subscriptions } from './subscriptions.ts'
 import { TopicPartitions } from './topic-partitions.ts'
@@ -27,7 +27,7 @@ import { WakeUp } from './wake-up.ts'
 const NO_GENERATION = -1
 const RETRY_MS = 500
 
-export interface ClassicPlace extends MembershipPlace {
+export interface ClassicContext extends MembershipContext {
   /** For requests that wait for other members, and so block later requests on their connection. */
   readonly waiting: Pick<Coordinators, 'send'>
   /** Default: the partitions of topics. */
@@ -60,8 +60,8 @@ interface DividedTopics {
   readonly partitions: string
 }
 
-export type ClassicRules = Pick<
-  GroupRules,
+export type ClassicSettings = Pick<
+  GroupSettings,
   'group' | 'assignor' | 'sessionTimeoutMs' | 'rebalanceTimeoutMs' | 'instanceId'
 >
 
@@ -70,8 +70,8 @@ export type ClassicRules = Pick<
  * the group rebalances, and rejoins after it has revoked partitions.
  */
 export class ClassicMember implements Membership {
-  private readonly place: ClassicPlace
-  private readonly rules: ClassicRules
+  private readonly place: ClassicContext
+  private readonly rules: ClassicSettings
   private readonly work: SharedWork
   private readonly wakeUp: WakeUp
   /** How long the group keeps a member that sends no heartbeats, even during a rebalance. */
@@ -92,7 +92,7 @@ export class ClassicMember implements Membership {
   /** Settles when the group has responded to the request for a member id. */
   private idRequest: Promise<unknown> = Promise.resolve()
 
-  constructor(place: ClassicPlace, rules: ClassicRules, topics: readonly string[]) {
+  constructor(place: ClassicContext, rules: ClassicSettings, topics: readonly string[]) {
     this.place = place
     this.wakeUp = new WakeUp(place.cluster.world)
     this.work = place.work ?? new TopicPartitions(place.cluster)
@@ -144,7 +144,7 @@ export class ClassicMember implements Membership {
     const request = (version: number): LeaveGroupRequest =>
       version < 3 ? { groupId, memberId, members: [] } : { groupId, memberId: '', members }
     await this.place.coordinators.send(groupId, LeaveGroupApi, request, {
-      timeoutMs: answerMs(this.place.cluster),
+      timeoutMs: responseTimeoutMs(this.place.cluster),
       signal,
     })
   }
@@ -163,8 +163,8 @@ export class ClassicMember implements Membership {
         else await this.heartbeat()
         if (!this.mustJoin) await this.wakeUp.wait(this.heartbeatMs, signal)
       } catch (error) {
-        const goesOn = this.hasJoined ? mayGoOn(error) : isRetriable(error)
-        if (!goesOn && !signal.aborted) return target.fail(error as Error)
+        const continues = this.hasJoined ? mayContinue(error) : isRetriable(error)
+        if (!continues && !signal.aborted) return target.fail(error as Error)
         await this.wakeUp.wait(RETRY_MS, signal)
       }
     }
@@ -184,7 +184,7 @@ export class ClassicMember implements Membership {
     const request = { groupId, generationId, memberId, groupInstanceId }
     const sentMs = session.look()
     const { errorCode } = await coordinators.send(groupId, HeartbeatApi, request, {
-      timeoutMs: answerMs(this.place.cluster),
+      timeoutMs: responseTimeoutMs(this.place.cluster),
       signal,
     })
     return { errorCode, sentMs }
@@ -196,8 +196,8 @@ export class ClassicMember implements Membership {
     for (;;) {
       await sleep(cluster.world, this.heartbeatMs, joined)
       if (joined.aborted || target.owned.length === 0) return
-      const answer = await this.beat().catch(() => null)
-      if (answer?.errorCode === ErrorCode.REBALANCE_IN_PROGRESS) session.confirmed(answer.sentMs, this.sessionMs)
+      const response = await this.beat().catch(() => null)
+      if (response?.errorCode === ErrorCode.REBALANCE_IN_PROGRESS) session.confirmed(response.sentMs, this.sessionMs)
     }
   }
 
@@ -243,7 +243,7 @@ export class ClassicMember implements Membership {
   private joinsAgainAfter(errorCode: number): boolean {
     if (reactionTo(errorCode) === 'join') this.fenced()
     else if (JOINS_AGAIN.has(errorCode)) this.mustJoin = true
-    else checkAnswer({ errorCode }, `group ${this.rules.group}`)
+    else checkResponse({ errorCode }, `group ${this.rules.group}`)
     return errorCode !== ErrorCode.NONE
   }
 
@@ -266,13 +266,13 @@ export class ClassicMember implements Membership {
       reason: this.reason,
     }
     const { coordinators, waiting, signal } = this.place
-    const rules = { timeoutMs: rebalanceTimeoutMs + answerMs(this.place.cluster), signal }
+    const rules = { timeoutMs: rebalanceTimeoutMs + responseTimeoutMs(this.place.cluster), signal }
     const isNew = this.memberId === '' && instanceId === null
     if (!isNew) return waiting.send(groupId, JoinGroupApi, request, rules)
     // A new member gets its id first. It needs the id to leave, even if it closes before the response: otherwise the group would wait for it.
-    const sent = (answer: Promise<JoinGroupResponse>): void => {
+    const sent = (response: Promise<JoinGroupResponse>): void => {
       const learn = ({ memberId }: JoinGroupResponse): void => void (this.memberId = memberId)
-      this.idRequest = answer.then(learn, () => undefined)
+      this.idRequest = response.then(learn, () => undefined)
     }
     return coordinators.send(groupId, JoinGroupApi, request, { ...rules, sent })
   }
@@ -295,7 +295,7 @@ export class ClassicMember implements Membership {
     }
     const { waiting, signal } = this.place
     return waiting.send(groupId, SyncGroupApi, request, {
-      timeoutMs: rebalanceTimeoutMs + answerMs(this.place.cluster),
+      timeoutMs: rebalanceTimeoutMs + responseTimeoutMs(this.place.cluster),
       signal,
     })
   }

@@ -4,30 +4,30 @@ import {
   type ConsumerGroupHeartbeatRequest,
   type ConsumerGroupHeartbeatResponse,
 } from '@millrace/protocol'
-import { checkAnswer } from '../../cluster/check-answer.ts'
+import { checkResponse } from '../../cluster/check-response.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Coordinators } from '../../cluster/coordinators.ts'
 import { reactionTo } from '../../error-reactions.ts'
-import { mayGoOn } from '../../errors.ts'
+import { mayContinue } from '../../errors.ts'
 import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
-import type { GroupRules } from '../options.ts'
+import type { GroupSettings } from '../options.ts'
 import { leaveSoon } from './leaving.ts'
-import { answerMs, type AssignmentTarget, type MemberIdentity, type Membership } from './membership.ts'
+import { responseTimeoutMs, type AssignmentTarget, type MemberIdentity, type Membership } from './membership.ts'
 import type { Session } from './session.ts'
 import { WakeUp } from './wake-up.ts'
 
 /** Special member epochs. */
 const JOIN = 0
 const LEAVE = -1
-const LEAVE_FOR_A_WHILE = -2
+const LEAVE_STATIC = -2
 /** The broker does not report the session timeout, which is at least this long, and at least several heartbeat intervals. */
-const SHORTEST_SESSION_MS = 6_000
+const MIN_SESSION_MS = 6_000
 /** Used until the first response reports the interval. */
 const FIRST_INTERVAL_MS = 1_000
 
 type AssignedById = readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
 
-export interface MembershipPlace {
+export interface MembershipContext {
   readonly cluster: Cluster
   readonly coordinators: Coordinators
   readonly signal: AbortSignal
@@ -37,8 +37,8 @@ export interface MembershipPlace {
 
 /** A member of a group in which the coordinator assigns the partitions (KIP-848). It uses only heartbeat requests. */
 export class ConsumerProtocolMember implements Membership {
-  private readonly place: MembershipPlace
-  private readonly rules: GroupRules
+  private readonly place: MembershipContext
+  private readonly rules: GroupSettings
   private readonly memberId: string
   private readonly wakeUp: WakeUp
   private epoch = JOIN
@@ -47,7 +47,7 @@ export class ConsumerProtocolMember implements Membership {
   private topics: readonly string[]
   /** The content of the last heartbeat, as a string. */
   private told = { topics: '', owned: '' }
-  private isAnswered = false
+  private hasResponse = false
   /** Join requests that may have added this member to the group, although no response confirms it. */
   private openJoins = 0
   /** The code of the last warning about why this member cannot join. */
@@ -58,7 +58,7 @@ export class ConsumerProtocolMember implements Membership {
   private readonly topicIds = new Map<string, string>()
   private loop: Promise<void> = Promise.resolve()
 
-  constructor(place: MembershipPlace, rules: GroupRules, topics: readonly string[]) {
+  constructor(place: MembershipContext, rules: GroupSettings, topics: readonly string[]) {
     this.place = place
     this.memberId = place.cluster.world.uuid()
     this.wakeUp = new WakeUp(place.cluster.world)
@@ -95,7 +95,7 @@ export class ConsumerProtocolMember implements Membership {
     return leaveSoon(this.place.cluster, async (signal) => {
       await this.loop
       if (this.epoch === JOIN && this.openJoins === 0) return
-      await this.ask(this.rules.instanceId === null ? LEAVE : LEAVE_FOR_A_WHILE, signal)
+      await this.ask(this.rules.instanceId === null ? LEAVE : LEAVE_STATIC, signal)
     })
   }
 
@@ -106,8 +106,8 @@ export class ConsumerProtocolMember implements Membership {
       try {
         intervalMs = await this.heartbeat()
       } catch (error) {
-        const goesOn = this.hasJoined ? mayGoOn(error) : isRetriable(error)
-        if (!goesOn && !signal.aborted) return target.fail(error as Error)
+        const continues = this.hasJoined ? mayContinue(error) : isRetriable(error)
+        if (!continues && !signal.aborted) return target.fail(error as Error)
       }
       await this.wakeUp.wait(intervalMs, signal)
     }
@@ -127,10 +127,10 @@ export class ConsumerProtocolMember implements Membership {
       this.fenced()
       return 0
     }
-    checkAnswer(response, `group ${this.rules.group}`)
+    checkResponse(response, `group ${this.rules.group}`)
     this.epoch = memberEpoch
     this.hasJoined = true
-    const shortestMs = Math.min(SHORTEST_SESSION_MS, this.rules.sessionTimeoutMs)
+    const shortestMs = Math.min(MIN_SESSION_MS, this.rules.sessionTimeoutMs)
     this.place.session.confirmed(sentMs, Math.max(shortestMs, 3 * heartbeatIntervalMs))
     this.unnamed = assignment?.topicPartitions ?? this.unnamed
     if (this.unnamed !== null) await this.take(this.unnamed)
@@ -158,19 +158,19 @@ export class ConsumerProtocolMember implements Membership {
 
   private async ask(epoch: number, signal: AbortSignal): Promise<ConsumerGroupHeartbeatResponse> {
     const request = (): ConsumerGroupHeartbeatRequest => this.request(epoch)
-    const sent = (answer: Promise<ConsumerGroupHeartbeatResponse>): void => {
-      if (epoch === JOIN) void this.joining(answer)
+    const sent = (pending: Promise<ConsumerGroupHeartbeatResponse>): void => {
+      if (epoch === JOIN) void this.joining(pending)
     }
-    const rules = { timeoutMs: answerMs(this.place.cluster), signal, sent }
+    const rules = { timeoutMs: responseTimeoutMs(this.place.cluster), signal, sent }
     const response = await this.place.coordinators.send(this.rules.group, ConsumerGroupHeartbeatApi, request, rules)
     this.openJoins = 0
-    this.isAnswered = response.errorCode === ErrorCode.NONE
+    this.hasResponse = response.errorCode === ErrorCode.NONE
     return response
   }
 
-  private async joining(answer: Promise<ConsumerGroupHeartbeatResponse>): Promise<void> {
+  private async joining(pending: Promise<ConsumerGroupHeartbeatResponse>): Promise<void> {
     this.openJoins++
-    const errorCode = await answer.then((response) => response.errorCode).catch(() => null)
+    const errorCode = await pending.then((response) => response.errorCode).catch(() => null)
     // The coordinator can return its other errors after it has persisted the new member.
     if (errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) this.openJoins--
   }
@@ -183,10 +183,10 @@ export class ConsumerProtocolMember implements Membership {
     const { group: groupId, instanceId, rebalanceTimeoutMs } = this.rules
     const { owned } = this.place.target
     const told = { topics: JSON.stringify(this.topics), owned: JSON.stringify(this.byId(owned)) }
-    const isComplete = epoch === JOIN || (epoch > JOIN && !this.isAnswered)
+    const isComplete = epoch === JOIN || (epoch > JOIN && !this.hasResponse)
     const before = isComplete ? null : epoch < JOIN ? told : this.told
     this.told = told
-    this.isAnswered = false
+    this.hasResponse = false
     return {
       groupId,
       memberId: this.memberId,

@@ -1,8 +1,8 @@
 import type { ClientTimer, ClientWorld } from '../../world.ts'
 
 /** The fraction of the session timeout after which an unconfirmed member gives up, so that it has stopped before others take over. */
-const PATIENCE = 0.6
-const LOOKS = 20
+const EXPIRY_FRACTION = 0.6
+const CHECKS_PER_SESSION = 20
 /** Enough heartbeats per session that a response may be late or lost. */
 const HEARTBEATS = 10
 /** The limit of heartbeats in flight. More would add no information. */
@@ -34,7 +34,7 @@ export class HeartbeatWatch {
     const { world } = member
     this.timers = [
       world.every(member.sessionTimeoutMs / HEARTBEATS, () => void this.ask()).unref(),
-      world.every(member.sessionTimeoutMs / LOOKS, () => this.watch()).unref(),
+      world.every(member.sessionTimeoutMs / CHECKS_PER_SESSION, () => this.watch()).unref(),
     ]
   }
 
@@ -55,7 +55,7 @@ export class HeartbeatWatch {
 
   /** Expires the member if it was not confirmed for too long. */
   check(): void {
-    if (this.silentMs <= this.member.sessionTimeoutMs * PATIENCE) return
+    if (this.silentMs <= this.member.sessionTimeoutMs * EXPIRY_FRACTION) return
     this.forget()
     this.member.expired()
   }

@@ -6,14 +6,14 @@ import type { ConnectionPool } from '../../cluster/connection-pool.ts'
 import { Coordinators } from '../../cluster/coordinators.ts'
 import { KafkaError } from '../../errors.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
-import type { GroupRules } from '../options.ts'
+import type { GroupSettings } from '../options.ts'
 import { AssignmentReconciler, type PartitionReading } from './assignment-reconciler.ts'
 import { ClassicMember } from './classic-protocol.ts'
 import { ConsumerProtocolMember } from './consumer-protocol.ts'
 import type { Membership, PartitionsChange } from './membership.ts'
 import { Session } from './session.ts'
 
-export interface MemberPlace {
+export interface MemberContext {
   readonly cluster: Cluster
   /** For heartbeats and commits. */
   readonly coordinators: Coordinators
@@ -28,15 +28,15 @@ export interface MemberPlace {
 
 /** This consumer as a member of its group, in the protocol that the broker supports. */
 export class Member {
-  private readonly place: MemberPlace
-  private readonly rules: GroupRules
+  private readonly place: MemberContext
+  private readonly rules: GroupSettings
   private readonly reconciler: AssignmentReconciler
   private membership: Membership | null = null
   private session: Session | null = null
   private topics: readonly string[] = []
   private hasHandedOver = false
 
-  constructor(place: MemberPlace, rules: GroupRules) {
+  constructor(place: MemberContext, rules: GroupSettings) {
     this.place = place
     this.rules = rules
     this.reconciler = new AssignmentReconciler({

@@ -3,11 +3,11 @@ import type { Committer } from '../../cluster/committed-offsets.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 import type { RebalanceEvent } from '../../telemetry/telemetry.ts'
 
-const ANSWER_MS = 10_000
+const RESPONSE_TIMEOUT_MS = 10_000
 
 /** How long a member waits for a response. A coordinator responds from memory: one that takes longer is gone, and the session timeout keeps running. */
-export function answerMs({ options }: Cluster): number {
-  return Math.min(ANSWER_MS, options.requestTimeoutMs)
+export function responseTimeoutMs({ options }: Cluster): number {
+  return Math.min(RESPONSE_TIMEOUT_MS, options.requestTimeoutMs)
 }
 
 /** An assignment change, without the member's identity. */

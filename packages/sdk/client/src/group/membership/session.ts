@@ -1,6 +1,6 @@
 import type { ClientTimer, ClientWorld } from '../../world.ts'
 
-const LOOK_MS = 500
+const CHECK_INTERVAL_MS = 500
 
 /**
  * The period in which a member is certain to own its partitions. After it, the group may have reassigned them: this process was paused, or it cannot reach
@@ -19,7 +19,7 @@ export class Session {
   /** `closedInDoubt` is called if the signal is aborted while the session is in doubt, before `doubt` resolves. */
   constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>, closedInDoubt: () => void) {
     this.world = world
-    this.looking = world.every(LOOK_MS, () => this.look()).unref()
+    this.looking = world.every(CHECK_INTERVAL_MS, () => this.look()).unref()
     const close = (): void => {
       this.looking.cancel()
       if (this.doubtAt(this.look()) !== null) closedInDoubt()

@@ -2,9 +2,9 @@ import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts
 import { sleep } from '../../world.ts'
 
 /** The interval of topic discovery. It is short, because users wait for the first records of a topic that they have just created. */
-const LOOK_MS = 2_000
+const CHECK_INTERVAL_MS = 2_000
 /** If there are so many topics that listing them is slow, they are listed less often. */
-const SHARE_OF_TIME = 50
+const INTERVAL_FACTOR = 50
 
 /** The names of the topics that a group reads: those that were given, and those that match a pattern now. */
 export class SubscribedTopics {
@@ -29,7 +29,7 @@ export class SubscribedTopics {
   pauseAfter(tookMs: number): number {
     const usualMs = Math.min(tookMs, this.lastMs)
     this.lastMs = tookMs
-    return Math.min(this.cluster.options.metadataMaxAgeMs, Math.max(LOOK_MS, SHARE_OF_TIME * usualMs))
+    return Math.min(this.cluster.options.metadataMaxAgeMs, Math.max(CHECK_INTERVAL_MS, INTERVAL_FACTOR * usualMs))
   }
 
   /** Sorted. Internal topics never match a pattern. Rejects when no broker responds. */

@@ -49,7 +49,7 @@ export class TopicPartitions implements SharedWork {
     const all = [...Array(Math.max(known, topic.known)).keys()]
     topic.missing = [...all.slice(known), ...topic.missing.filter((partition) => partition >= all.length)]
     topic.known = known
-    this.giveUpMissing(topic)
+    this.dropMissing(topic)
     return [...all.slice(0, known), ...topic.missing]
   }
 
@@ -69,7 +69,7 @@ export class TopicPartitions implements SharedWork {
 
   lost(): void {}
 
-  private giveUpMissing(topic: Topic): void {
+  private dropMissing(topic: Topic): void {
     const now = this.cluster.world.now()
     if (topic.missing.length > 0) topic.missingSince ??= now
     else topic.missingSince = null

@@ -6,17 +6,20 @@ import { KafkaError } from '../../errors.ts'
 import { nameOf } from '../../records/topic-partition.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import type { Member } from '../membership/member.ts'
-import type { GroupBeginning } from './group-beginning.ts'
+import type { GroupStart } from './group-start.ts'
 import type { GroupOffsets, OffsetInTopic } from './group-offsets.ts'
 
 /** The topic was deleted, or a broker does not know it yet. The offset stays pending, in case the topic still exists. */
-const IS_GONE: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
+const UNKNOWN_TOPIC_ERRORS: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+])
 const RETRY_MS = 100
 
 export interface CommitterParts {
   readonly world: ClientWorld
   readonly offsets: GroupOffsets
-  readonly beginning: Pick<GroupBeginning, 'mark'>
+  readonly beginning: Pick<GroupStart, 'mark'>
   readonly member: () => Pick<Member, 'committer' | 'fenced'>
   /** Aborted when the member leaves its group. */
   readonly signal: AbortSignal
@@ -105,7 +108,7 @@ export class Committer {
       for (const open of sent) {
         const code = refused.get(nameOf(open)) ?? ErrorCode.NONE
         if (code === ErrorCode.NONE) this.committed(open)
-        if (code === ErrorCode.NONE || IS_GONE.has(code)) continue
+        if (code === ErrorCode.NONE || UNKNOWN_TOPIC_ERRORS.has(code)) continue
         const error = new KafkaError(code, whatOf(open))
         // The group may have started a generation that this member is about to learn of. If the member was removed, the next heartbeat reports that.
         const reaction = code === ErrorCode.ILLEGAL_GENERATION ? 'rebalance' : reactionTo(code)

@@ -1,6 +1,6 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { OffsetCommitApi } from '@millrace/protocol'
-import { checkAnswer } from '../../cluster/check-answer.ts'
+import { checkResponse } from '../../cluster/check-response.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import {
   askCommittedOffsets,
@@ -46,14 +46,14 @@ export class GroupOffsets {
       askCommittedOffsets(connection, groupId, { partitions, requireStable }),
     )
     const what = (place: string): string => `offset of group ${groupId} for ${place}`
-    const answers = new Map<string, CommittedOffset | KafkaError>(
+    const responses = new Map<string, CommittedOffset | KafkaError>(
       found.map(({ errorCode, ...offset }) => {
         const name = nameOf(offset)
         return [name, errorCode === ErrorCode.NONE ? offset : new KafkaError(errorCode as ErrorCode, what(name))]
       }),
     )
-    for (const place of partitions) if (!answers.has(nameOf(place))) checkAnswer(undefined, what(nameOf(place)))
-    return answers
+    for (const place of partitions) if (!responses.has(nameOf(place))) checkResponse(undefined, what(nameOf(place)))
+    return responses
   }
 
   /**
@@ -92,10 +92,10 @@ export class GroupOffsets {
     const own = refused.size === 0 ? offsets : offsets.filter((offset) => !refused.has(nameOf(offset)))
     if (own.length === 0) return refused
     const names = new Map(own.map(({ topicId, topic }) => [topicId, topic]))
-    const answer = await connection.send(api, commitRequest(this.groupId, member(), own))
-    for (const { name, topicId, partitions } of answer.topics)
+    const response = await connection.send(api, commitRequest(this.groupId, member(), own))
+    for (const { name, topicId, partitions } of response.topics)
       for (const { partitionIndex, errorCode } of partitions) {
-        if (COORDINATOR_ERRORS.has(errorCode)) checkAnswer({ errorCode }, `commit of group ${this.groupId}`)
+        if (COORDINATOR_ERRORS.has(errorCode)) checkResponse({ errorCode }, `commit of group ${this.groupId}`)
         const topic = name === '' ? (names.get(topicId) ?? '') : name
         if (errorCode !== ErrorCode.NONE)
           refused.set(nameOf({ topic, partition: partitionIndex }), errorCode as ErrorCode)

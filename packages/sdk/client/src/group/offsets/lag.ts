@@ -1,5 +1,5 @@
 import type { Cluster } from '../../cluster/cluster.ts'
-import { LATEST, listOffsets, type OffsetRules } from '../../cluster/list-offsets.ts'
+import { LATEST, listOffsets, type OffsetOptions } from '../../cluster/list-offsets.ts'
 import type { Ownership } from '../../consumer/lease.ts'
 import type { ConsumerLag } from '../../telemetry/metrics.ts'
 
@@ -19,7 +19,7 @@ export function knownLag(owners: readonly Ownership[]): readonly ConsumerLag[] {
 export async function currentLag(
   cluster: Cluster,
   owners: readonly Ownership[],
-  rules: OffsetRules & { readonly maxWaitMs: number },
+  rules: OffsetOptions & { readonly maxWaitMs: number },
 ): Promise<readonly ConsumerLag[]> {
   const oldest = cluster.world.now() - rules.maxWaitMs - MAX_AGE_MS
   const old = owners

@@ -8,7 +8,7 @@ import {
   ProduceApi,
   TxnOffsetCommitApi,
 } from '@millrace/protocol'
-import { checkAnswer } from '../../cluster/check-answer.ts'
+import { checkResponse } from '../../cluster/check-response.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { type Committer, type NewOffset, offsetsByTopic } from '../../cluster/committed-offsets.ts'
 import { ConnectionPool } from '../../cluster/connection-pool.ts'
@@ -18,7 +18,7 @@ import { isRetriableCode } from '../../error-reactions.ts'
 import { KafkaError, TimeoutError } from '../../errors.ts'
 import type { ProducerEpoch } from '../../records/batch-writer.ts'
 import { byTopic, nameOf, type TopicPartition } from '../../records/topic-partition.ts'
-import type { RetryRules } from '../../retry.ts'
+import type { RetryPolicy } from '../../retry.ts'
 import type { ProducerIds } from '../idempotence.ts'
 
 /** The APIs of one version of the protocol. */
@@ -62,7 +62,7 @@ const NOT_OPEN: ReadonlySet<number> = new Set([
 /** Errors of an offset commit with a stale member epoch. */
 const STALE: ReadonlySet<number> = new Set([ErrorCode.ILLEGAL_GENERATION, ErrorCode.STALE_MEMBER_EPOCH])
 
-export interface TransactionalIdPlace {
+export interface TransactionalIdContext {
   readonly cluster: Cluster
   readonly transactionalId: string
   readonly timeoutMs: number
@@ -87,7 +87,7 @@ export interface TransactionOffsets {
  */
 export class TransactionalId implements ProducerIds {
   readonly transactionalId: string
-  private readonly place: TransactionalIdPlace
+  private readonly place: TransactionalIdContext
   private readonly pool: ConnectionPool
   private readonly coordinators: Coordinators
   private readonly groups: Coordinators
@@ -112,7 +112,7 @@ export class TransactionalId implements ProducerIds {
   private fenced: KafkaError | null = null
   private readonly first: Promise<unknown>
 
-  constructor(place: TransactionalIdPlace) {
+  constructor(place: TransactionalIdContext) {
     this.place = place
     this.transactionalId = place.transactionalId
     this.pool = new ConnectionPool(place.cluster.options)
@@ -185,7 +185,7 @@ export class TransactionalId implements ProducerIds {
     this.isUnused = errorCode === ErrorCode.NONE && this.protocol.raisesEpoch
     if (this.isUnused) this.producer = { producerId, producerEpoch }
     if (errorCode === ErrorCode.NONE) return true
-    if (!NOT_OPEN.has(errorCode)) checkAnswer({ errorCode }, this.name)
+    if (!NOT_OPEN.has(errorCode)) checkResponse({ errorCode }, this.name)
     if (outcome === 'commit') {
       await this.end('abort').catch(() => undefined)
       if (this.fenced === null) return false
@@ -213,29 +213,29 @@ export class TransactionalId implements ProducerIds {
     return `transactionalId ${this.transactionalId}`
   }
 
-  private rules(timeoutMs = this.place.cluster.options.retryTimeoutMs): RetryRules {
-    return { ...this.place.cluster.retryRules(this.place.signal), backoffMs: FIRST_BACKOFF_MS, timeoutMs }
+  private rules(timeoutMs = this.place.cluster.options.retryTimeoutMs): RetryPolicy {
+    return { ...this.place.cluster.retryPolicy(this.place.signal), backoffMs: FIRST_BACKOFF_MS, timeoutMs }
   }
 
-  private ask<T>(question: (connection: Connection) => Promise<T>, rules = this.rules()): Promise<T> {
-    return this.coordinators.askOne(this.transactionalId, question, rules)
+  private ask<T>(query: (connection: Connection) => Promise<T>, rules = this.rules()): Promise<T> {
+    return this.coordinators.askOne(this.transactionalId, query, rules)
   }
 
   /** Gets a new epoch. The first one fences all producers that had the transactional id before. */
   private async init(): Promise<void> {
     const { transactionalId, timeoutMs: transactionTimeoutMs } = this.place
-    const answer = await this.ask(async (connection) => {
+    const response = await this.ask(async (connection) => {
       const found = await connection.send(InitProducerIdApi, {
         transactionalId,
         transactionTimeoutMs,
         ...this.producer,
       })
-      if (!OUTDATED.has(found.errorCode)) checkAnswer(found, this.name)
+      if (!OUTDATED.has(found.errorCode)) checkResponse(found, this.name)
       this.protocol = connection.feature('transaction.version') >= 2 ? PRESENT : OLD
       return found
     })
-    if (answer.errorCode !== ErrorCode.NONE) throw (this.fenced = this.fencedError())
-    this.producer = { producerId: answer.producerId, producerEpoch: answer.producerEpoch }
+    if (response.errorCode !== ErrorCode.NONE) throw (this.fenced = this.fencedError())
+    this.producer = { producerId: response.producerId, producerEpoch: response.producerEpoch }
     this.isUnused = true
   }
 
@@ -251,12 +251,12 @@ export class TransactionalId implements ProducerIds {
     const timeoutMs = committed ? Math.max(retryTimeoutMs, this.place.timeoutMs) : retryTimeoutMs
     return this.ask(async (connection) => {
       if (committed) this.commitsSent++
-      const answer = await connection.send(protocol.endTxn, { transactionalId, ...producer, committed })
+      const response = await connection.send(protocol.endTxn, { transactionalId, ...producer, committed })
       // It may have been executed, which only a retry can reveal.
-      if (committed && answer.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR)
-        throw Object.assign(new KafkaError(answer.errorCode, this.name), { retriable: true })
-      if (isRetriableCode(answer.errorCode)) checkAnswer(answer, this.name)
-      return answer
+      if (committed && response.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR)
+        throw Object.assign(new KafkaError(response.errorCode, this.name), { retriable: true })
+      if (isRetriableCode(response.errorCode)) checkResponse(response, this.name)
+      return response
     }, this.rules(timeoutMs))
   }
 
@@ -277,7 +277,7 @@ export class TransactionalId implements ProducerIds {
       )
       // If one partition fails, those that could have been added get this error.
       const failed = errors.filter(({ errorCode }) => errorCode !== ErrorCode.OPERATION_NOT_ATTEMPTED)
-      for (const one of failed) checkAnswer(one, `${this.name}: topic ${one.name} partition ${one.partitionIndex}`)
+      for (const one of failed) checkResponse(one, `${this.name}: topic ${one.name} partition ${one.partitionIndex}`)
     })
     for (const one of missing) this.added.add(nameOf(one))
   }
@@ -289,7 +289,7 @@ export class TransactionalId implements ProducerIds {
     if (!protocol.raisesEpoch)
       await this.ask(async (connection) => {
         const request = { transactionalId, ...producer, groupId: group }
-        checkAnswer(await connection.send(AddOffsetsToTxnApi, request), what)
+        checkResponse(await connection.send(AddOffsetsToTxnApi, request), what)
       })
     await this.groups.askOne(
       group,

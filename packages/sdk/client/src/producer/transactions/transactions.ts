@@ -36,13 +36,13 @@ export interface TransactionParts<K, V> {
 }
 
 /** Record errors that indicate that the transaction is no longer open. */
-const IS_OVER: ReadonlySet<number> = new Set([
+const NOT_OPEN_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_PRODUCER_EPOCH,
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_TXN_STATE,
 ])
 /** Errors that may not affect the next transaction. */
-const IS_PASSING: ReadonlySet<number> = new Set([
+const TRANSIENT_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.TRANSACTION_ABORTABLE,
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
   ErrorCode.UNKNOWN_PRODUCER_ID,
@@ -189,8 +189,8 @@ export class Transactions<K, V> {
       if (error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED) return error
     }
     const code = codeOf(cause)
-    if (IS_OVER.has(code)) return id.timedOut(cause)
-    return IS_PASSING.has(code) ? Object.assign(cause as Error, { retriable: true }) : cause
+    if (NOT_OPEN_ERRORS.has(code)) return id.timedOut(cause)
+    return TRANSIENT_ERRORS.has(code) ? Object.assign(cause as Error, { retriable: true }) : cause
   }
 }
 

@@ -4,7 +4,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 const CLOSE_MS = 30_000
 
 /** The steps of a consumer's shutdown. */
-export interface EndingSteps {
+export interface ShutdownSteps {
   /** Finishes in-progress work, and leaves the group. `late` is aborted when the close timeout expires. */
   readonly finish: (late: AbortSignal) => Promise<void>
   /** No more records may start, not even those that later ones have overtaken. */
@@ -16,10 +16,10 @@ export interface EndingSteps {
 }
 
 /** The shutdown of a group consumer, triggered by the application, a signal or an error. */
-export class Ending {
+export class Shutdown {
   /** Aborted when no more records are dispatched. The member stays in its group until its records are committed. */
   readonly stopped: AbortSignal
-  private readonly steps: EndingSteps
+  private readonly steps: ShutdownSteps
   private readonly stopping = new AbortController()
   private readonly late = new AbortController()
   private readonly limit: CloseLimit
@@ -28,7 +28,7 @@ export class Ending {
   private closing: Promise<void> | null = null
   private failure: { readonly error: unknown } | null = null
 
-  constructor({ world, signal }: Cluster, steps: EndingSteps) {
+  constructor({ world, signal }: Cluster, steps: ShutdownSteps) {
     this.steps = steps
     this.stopped = closingSignal(this.stopping, signal)
     this.drainLimit = new CloseLimit(world, () => steps.halt())

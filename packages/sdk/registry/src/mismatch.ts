@@ -2,7 +2,7 @@ import { argument } from '@millrace/base'
 import { Decimal } from './values/decimal.ts'
 
 /** A part of a value that its schema does not allow. */
-export class Misfit extends Error {
+export class SchemaMismatch extends Error {
   /** From the outermost field to the innermost. */
   readonly path: (string | number)[] = []
 
@@ -12,8 +12,8 @@ export class Misfit extends Error {
   }
 }
 
-export function misfit(expected: string, value: unknown): Misfit {
-  return new Misfit(
+export function mismatch(expected: string, value: unknown): SchemaMismatch {
+  return new SchemaMismatch(
     `must be ${expected}, not ${value instanceof Decimal ? shortened(value.text) : argument.shown(value)}`,
   )
 }
@@ -22,12 +22,12 @@ function shortened(digits: string): string {
   return digits.length > 80 ? `${digits.slice(0, 80)}…` : digits
 }
 
-/** Converts the part of a value that is at a field or index. A `Misfit` in it gets this path. */
+/** Converts the part of a value that is at a field or index. A `SchemaMismatch` in it gets this path. */
 export function writeAt(write: (value: unknown) => unknown, value: unknown, at: string | number): unknown {
   try {
     return write(value)
   } catch (error) {
-    if (error instanceof Misfit) error.path.unshift(at)
+    if (error instanceof SchemaMismatch) error.path.unshift(at)
     throw error
   }
 }

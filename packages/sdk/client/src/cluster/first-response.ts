@@ -1,4 +1,4 @@
-import { type ClientTimer, type ClientWorld, judgeAfter } from '../world.ts'
+import { type ClientTimer, type ClientWorld, afterPendingIo } from '../world.ts'
 
 /** How one request is sent to several candidates. */
 export interface Search<C, R> {
@@ -19,7 +19,7 @@ export interface Search<C, R> {
  * Hedged request: tries one candidate after another, and resolves with the first response. The next one is tried when one fails or is slow. A slow one is not cancelled, so an
  * unresponsive candidate costs only its head start, and a busy one can still respond. There must be at least one.
  */
-export async function firstAnswer<C, R>(candidates: readonly C[], search: Search<C, R>): Promise<R> {
+export async function firstResponse<C, R>(candidates: readonly C[], search: Search<C, R>): Promise<R> {
   const { promise, resolve, reject } = Promise.withResolvers<R>()
   const errors: Error[] = []
   let asked = 0
@@ -35,7 +35,7 @@ export async function firstAnswer<C, R>(candidates: readonly C[], search: Search
       askNext()
     }
     timer?.cancel()
-    if (asked < candidates.length) timer = judgeAfter(search.world, search.headStartMs(), late)
+    if (asked < candidates.length) timer = afterPendingIo(search.world, search.headStartMs(), late)
     const failed = (error: Error): void => {
       errors.push(error)
       if (search.isFinal(error, candidate)) reject(error)

@@ -6,7 +6,7 @@ import type { StartPosition } from '../../cluster/list-offsets.ts'
 import { KafkaError } from '../../errors.ts'
 import { nameOf } from '../../records/topic-partition.ts'
 import { retrying } from '../../retry.ts'
-import type { GroupRules } from '../options.ts'
+import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
 /** The metadata that is committed with the offsets. */
@@ -23,10 +23,10 @@ interface Beginning {
  * topic. The others are new, and are read from their first record: producers discover new partitions sooner than a group does. Kafka's own consumers skip what is
  * written in between (KIP-1327).
  */
-export class GroupBeginning {
+export class GroupStart {
   private readonly cluster: Cluster
   private readonly offsets: GroupOffsets
-  private readonly rules: Pick<GroupRules, 'from' | 'topics'>
+  private readonly rules: Pick<GroupSettings, 'from' | 'topics'>
   /** By topic. Those that are missing were created after this member had begun. */
   private readonly beginnings = new Map<string, Beginning>()
   /** When this member and the group began, in milliseconds since the Unix epoch. Recorded only if topics can be added. */
@@ -34,7 +34,7 @@ export class GroupBeginning {
   /** A checksum of the names and patterns. The group's start time applies only to these: a topic that the application adds later is not a new one. */
   private readonly subscription: string
 
-  constructor(cluster: Cluster, offsets: GroupOffsets, rules: GroupBeginning['rules']) {
+  constructor(cluster: Cluster, offsets: GroupOffsets, rules: GroupStart['rules']) {
     this.cluster = cluster
     this.offsets = offsets
     this.rules = rules
@@ -45,7 +45,7 @@ export class GroupBeginning {
   async look(topics: readonly string[], signal: AbortSignal): Promise<void> {
     if (this.rules.from !== 'latest') return
     const beganMs = Math.floor(this.cluster.world.wallMs())
-    const errors = await retrying('topics', this.cluster.retryRules(signal), () => this.cluster.update(topics))
+    const errors = await retrying('topics', this.cluster.retryPolicy(signal), () => this.cluster.update(topics))
     for (const topic of topics) {
       const { topicId = ZERO_UUID, partitions = null } = this.cluster.known(topic) ?? {}
       // A topic that this client is not yet authorized to describe can be an old one.
@@ -65,8 +65,8 @@ export class GroupBeginning {
     if (places.length === 0) return
     const committed = await this.offsets.fetch(places, { requireStable: false })
     for (const place of places) {
-      const answer = committed.get(nameOf(place)) as CommittedOffset | KafkaError
-      if (!(answer instanceof KafkaError)) this.learn(place, answer)
+      const response = committed.get(nameOf(place)) as CommittedOffset | KafkaError
+      if (!(response instanceof KafkaError)) this.learn(place, response)
     }
   }
 
