@@ -71,9 +71,9 @@ function readBesideStuckRecord(model: SchedulerModel, way: 'fails' | 'hangs'): v
   })
 }
 
-function run(manner: DispatchMode, below: Below): void {
+function run(mode: DispatchMode, below: Below): void {
   const prefetchBytes = [1, 2_000, 8_000, 16_000, 1_000_000][below(5)] as number
-  const model = new SchedulerModel({ manner, partitions: 1 + below(4), prefetchBytes }, below)
+  const model = new SchedulerModel({ mode, partitions: 1 + below(4), prefetchBytes }, below)
   const endAll = (): void => {
     while (model.running[0] !== undefined) model.end(model.running[0])
   }
@@ -87,13 +87,13 @@ function run(manner: DispatchMode, below: Below): void {
     if (owner.state === 'draining') model.replace(owner, 'lost')
   }
   // What a stuck task holds cannot be freed, and with `key` that may be a whole batch.
-  const hasRoom = prefetchBytes >= 8_000 || manner.order === 'partition'
-  if (hasRoom) readBesideStuckRecord(model, manner.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
+  const hasRoom = prefetchBytes >= 8_000 || mode.order === 'partition'
+  if (hasRoom) readBesideStuckRecord(model, mode.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
   endAll()
   readAll(model, model.owners, (task) => model.end(task))
   expect(model.scheduler.budget).toEqual({ bytes: 0, openBytes: 0, entryBytes: 0 })
 }
 
-it.each(MANNERS)('random programs get each record once, in order, within the memory: $order, $records', (manner) => {
-  for (const seed of SEEDS) expect(() => run(manner, seeded(seed)), `MILLRACE_SEED=${seed}`).not.toThrow()
+it.each(MANNERS)('random programs get each record once, in order, within the memory: $order, $records', (mode) => {
+  for (const seed of SEEDS) expect(() => run(mode, seeded(seed)), `MILLRACE_SEED=${seed}`).not.toThrow()
 })

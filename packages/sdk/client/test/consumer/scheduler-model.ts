@@ -33,7 +33,7 @@ export interface Running extends Task {
 }
 
 export interface ModelShape {
-  readonly manner: DispatchMode
+  readonly mode: DispatchMode
   readonly partitions: number
   readonly prefetchBytes: number
 }
@@ -54,7 +54,7 @@ export class SchedulerModel {
     this.shape = shape
     this.below = below
     this.scheduler = new Scheduler(shape.prefetchBytes, () => undefined)
-    this.scheduler.mode = shape.manner
+    this.scheduler.mode = shape.mode
     this.logs = Array.from({ length: shape.partitions }, () => this.randomLog())
     this.owners = this.logs.map((_, partition) => this.newOwner(partition))
   }
