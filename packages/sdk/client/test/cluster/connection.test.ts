@@ -117,7 +117,7 @@ describe('a connection', () => {
     expect(attempts).toBeLessThan(30)
   })
 
-  it('stays when the answer has come while the process stood still', async () => {
+  it('stays when the answer has come while the process was paused', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const producer = cluster.client().producer({ acks: 1, requestTimeoutMs: 1 })
     await producer.send({ topic: TOPIC, value: 'first' })

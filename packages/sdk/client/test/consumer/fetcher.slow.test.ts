@@ -302,7 +302,7 @@ describe('a consumer after errors', () => {
         ({ value }) => text(value as ConsumedRecord),
         (error: Error) => error.message,
       )
-      expect(next).toMatch(onOutOfRange === 'fail' ? /created again/ : /^r0$/)
+      expect(next).toMatch(onOutOfRange === 'fail' ? /recreated/ : /^r0$/)
       consumer.close()
     }
   })

@@ -38,7 +38,7 @@ export interface ModelShape {
   readonly prefetchBytes: number
 }
 
-/** Plays the broker and the program for a scheduler, and throws as soon as that breaks a rule. */
+/** Plays the broker and the program for a scheduler, and throws as soon as that violates an invariant. */
 export class SchedulerModel {
   readonly scheduler: Scheduler
   readonly owners: Ownership[]

@@ -122,7 +122,7 @@ describe('a member of a work group', () => {
     await expect.poll(() => parts).toEqual([])
   })
 
-  it('loses its parts after a standstill that is shorter than its session, but longer than a rebalance waits', async () => {
+  it('loses its parts after a process pause that is shorter than its session, but longer than a rebalance waits', async () => {
     await group.close()
     await join({ sessionTimeoutMs: 10 * SESSION_MS, rebalanceTimeoutMs: SESSION_MS })
     const isHeld = group.lease()
@@ -130,7 +130,7 @@ describe('a member of a work group', () => {
     expect(isHeld()).toBe(false)
   })
 
-  it('knows right after a standstill that its parts are lost, also when it has them again', async () => {
+  it('knows right after a process pause that its parts are lost, also when it has them again', async () => {
     const before = group.lease()
     await passWithHeartbeats()
     expect(before()).toBe(true)

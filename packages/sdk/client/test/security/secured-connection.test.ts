@@ -58,7 +58,7 @@ describe('a client with TLS and a login', () => {
     expect(JSON.stringify(client.metrics())).not.toContain(PASSWORD)
   })
 
-  it('trusts an authority whose file begins with a byte order mark', async () => {
+  it('trusts a CA whose file begins with a byte order mark', async () => {
     await using cluster = await clusterWithLogin()
     cluster.topic('t')
     const ca = Buffer.from(`\uFEFF${authority.certificate}`)
@@ -154,7 +154,7 @@ describe('a certificate that is not accepted is explained', () => {
     expect(error.message).toMatch(message)
   })
 
-  it('of an unknown authority', async () => {
+  it('of an unknown CA', async () => {
     await using cluster = await clusterWithLogin()
     expect(await failure(cluster, { tls: true })).toMatchObject({ name: 'CertificateError', problem: 'authority' })
   })

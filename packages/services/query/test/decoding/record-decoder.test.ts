@@ -87,7 +87,7 @@ it('reads what names a schema in its bytes or in a header, and keeps the bytes o
   const all = await decoder.decodeAll([written, record(damaged), record(unknown), record('text')])
   expect(all.map(({ decoded }) => decoded.value)).toMatchObject([
     { decoder: 'avro', schemaId: 1, text: '{"id":7}', why: 'It begins with the id of schema 1.' },
-    { decoder: 'avro', schemaId: 1, text: null, error: expect.stringMatching(/do not fit/) as string },
+    { decoder: 'avro', schemaId: 1, text: null, error: expect.stringMatching(/do not match/) as string },
     { schemaId: 2313, text: null, error: expect.stringMatching(/2313/) as string },
     { decoder: 'text', text: 'text' },
   ])

@@ -190,7 +190,7 @@ describe('a dead-letter topic', () => {
     })
   })
 
-  it('gets at once what no attempt can mend, and what cannot be decoded', async () => {
+  it('gets at once what no attempt can fix, and what cannot be decoded', async () => {
     await using at = await scene()
     fill(at.cluster, ['{"id":1}', 'no JSON', '{"id":2}'])
     const consumer = at.cluster.client().consumer({ ...options, value: json<{ id: number }>() })

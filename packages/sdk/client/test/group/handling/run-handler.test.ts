@@ -63,7 +63,7 @@ describe('a handler', () => {
     await running
   })
 
-  it('begins no further record after a standstill in the midst of a turn, until the group has answered', async () => {
+  it('begins no further record after a process pause in the midst of a turn, until the group has answered', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     fill(cluster, 0, ['a', 'b', 'c'])
     ScriptedGroup.on(cluster)
@@ -84,7 +84,7 @@ describe('a handler', () => {
     await running
   })
 
-  it('does not get a record if the process has stood still while its batch was opened', async () => {
+  it('does not get a record if the process was paused while its batch was opened', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     fill(cluster, 0, ['a'])
     ScriptedGroup.on(cluster)

@@ -2,7 +2,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { FEW_PARTITIONS } from '../quick-groups.ts'
 
-/** A member that has read a record when its process stands still, and the reasons of its rebalances. */
+/** A member that has read a record when its process is paused, and the reasons of its rebalances. */
 async function afterStandstill({ client }: TestCluster) {
   const reasons: string[] = []
   const consumer = client.consumer({
