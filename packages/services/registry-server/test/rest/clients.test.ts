@@ -48,7 +48,7 @@ test('wrong requests get an error that says what is wrong', async () => {
     ['GET /nothing', undefined, 404, 404, /Not Found/],
     ['DELETE /schemas/types', undefined, 405, 405, /Method Not Allowed/],
     ['GET /subjects/%zz', undefined, 400, 400, /%zz/],
-    ['POST /subjects/a/versions', '{"schema"', 400, 400, /not JSON/],
+    ['POST /subjects/a/versions', '{"schema"', 400, 400, /not valid JSON/],
     ['POST /subjects/a/versions', '', 422, 422, /JSON object/],
     ['POST /subjects/a/versions', {}, 422, 42201, /Empty schema/],
     ['POST /subjects/a/versions', { schema: '"strin"' }, 422, 42201, /strin/],
