@@ -52,7 +52,7 @@ describe('the settings of a node', () => {
     vi.stubEnv('KAFKA_NUM_PARTITIONS', 'many')
     vi.stubEnv('MILLRACE_LOG_RETENTON_MS', '1')
     const { code, stderr } = await run(['server', '--config', file, '--override', 'node.id=x'])
-    expect(stderr).toContain('KAFKA_NUM_PARTITIONS: num.partitions=many: must be a whole number')
+    expect(stderr).toContain('KAFKA_NUM_PARTITIONS: num.partitions=many: must be an integer')
     expect(stderr).toContain(
       'MILLRACE_LOG_RETENTON_MS: unknown key "log.retenton.ms": did you mean "log.retention.ms"?',
     )

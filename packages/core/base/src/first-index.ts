@@ -1,5 +1,5 @@
 /**
- * Searches `length` sorted places by halves. Returns the first index for which `isReached` is true, or `length` if there is none. It must be true for all
+ * Binary search over `length` sorted positions. Returns the first index for which `isReached` is true, or `length` if there is none. It must be true for all
  * indexes after that one, too.
  */
 export function firstIndex(length: number, isReached: (index: number) => boolean): number {

@@ -12,7 +12,7 @@ export function isCopiedEpoch(leaderEpoch: number): boolean {
   return leaderEpoch <= COPIED_OFFSET_EPOCH
 }
 
-/** Transactions that were copied from another cluster have their producer id plus this, which is above all ids that a cluster gives. */
+/** Transactions that were copied from another cluster have their producer id plus this, which is above all ids that a cluster assigns. */
 export const COPIED_IDS = 2 ** 52
 
 /** The internal topic that stores the state of transactions. */
@@ -21,7 +21,7 @@ export const TRANSACTION_STATE_TOPIC = '__transaction_state'
 /** The topics in which coordinators keep their state. */
 export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC])
 
-/** The topic in which the nodes write who has changed what. */
+/** The audit log topic, in which the nodes record who changed what. */
 export const CHANGES_TOPIC = '__changes'
 
 /** Whether only nodes write to the topic. Clients see it as internal. */

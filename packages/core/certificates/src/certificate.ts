@@ -2,7 +2,7 @@ import { createHash, type KeyObject, randomBytes, sign, type X509Certificate } f
 import { isIPv4, isIPv6 } from 'node:net'
 import { der, type DerValue, objectId, partsOf, pem, readDer, TAG } from './der.ts'
 
-/** What a new certificate says. */
+/** The contents of a new certificate. */
 export interface CertificateContent {
   readonly name: string
   /** Host names and IP addresses. */
@@ -12,10 +12,10 @@ export interface CertificateContent {
   readonly publicKey: KeyObject
 }
 
-/** Who signs a certificate. */
+/** The issuer of a certificate. */
 export interface Signer {
   readonly key: KeyObject
-  /** Null: the certificate is that of the authority itself. */
+  /** Null for the self-signed certificate of the CA. */
   readonly certificate: X509Certificate | null
 }
 
@@ -28,7 +28,7 @@ const SIGNATURES: Readonly<Record<string, Buffer>> = {
 /** Creates a certificate (RFC 5280) as PEM text. */
 export function signedCertificate(content: CertificateContent, { key, certificate }: Signer): string {
   const algorithm = SIGNATURES[key.asymmetricKeyType ?? '']
-  if (algorithm === undefined) throw new RangeError(`a key of the type ${key.asymmetricKeyType} signs no certificates`)
+  if (algorithm === undefined) throw new RangeError(`a key of type ${key.asymmetricKeyType} cannot sign certificates`)
   const subject = der(TAG.sequence, der(TAG.set, der(TAG.sequence, objectId('2.5.4.3'), utf8(content.name))))
   const publicKey = content.publicKey.export({ type: 'spki', format: 'der' })
   const isAuthority = certificate === null
@@ -38,7 +38,7 @@ export function signedCertificate(content: CertificateContent, { key, certificat
     part(0, der(TAG.integer, Buffer.of(2))),
     der(TAG.integer, serialNumber()),
     algorithm,
-    // Byte for byte, because some programs compare names so.
+    // Copied byte for byte, because some implementations compare names that way.
     isAuthority ? subject : subjectNameOf(certificate.raw).raw,
     der(TAG.sequence, time(content.from), time(content.until)),
     subject,
@@ -78,13 +78,13 @@ function extensions(hosts: readonly string[], { isAuthority, publicKey, issuerKe
   if (isAuthority)
     return [
       extension('2.5.29.19', der(TAG.sequence, TRUE), 'critical'),
-      // It signs certificates and lists of revoked ones.
+      // Key usage: keyCertSign and cRLSign.
       extension('2.5.29.15', bits(1, Buffer.of(0b0000_0110)), 'critical'),
       ...ids,
     ]
   return [
     extension('2.5.29.19', der(TAG.sequence), 'critical'),
-    // It signs, and encrypts keys.
+    // Key usage: digitalSignature and keyEncipherment.
     extension('2.5.29.15', bits(5, Buffer.of(0b1010_0000)), 'critical'),
     extension('2.5.29.37', der(TAG.sequence, objectId('1.3.6.1.5.5.7.3.1'), objectId('1.3.6.1.5.5.7.3.2'))),
     ...(hosts.length === 0 ? [] : [extension('2.5.29.17', der(TAG.sequence, ...hosts.map(hostName)))]),
@@ -98,7 +98,7 @@ function extension(id: string, value: Buffer, critical?: 'critical'): Buffer {
   return der(TAG.sequence, objectId(id), ...(critical === undefined ? [] : [TRUE]), der(TAG.octetString, value))
 }
 
-/** Tells which key of an authority has signed (RFC 5280, section 4.2.1.2). */
+/** The key identifier, which indicates the CA key that signed (RFC 5280, section 4.2.1.2). */
 function identifier(publicKey: Buffer): Buffer {
   const [, key] = partsOf(readDer(publicKey))
   return createHash('sha1')

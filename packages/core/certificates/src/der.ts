@@ -21,12 +21,12 @@ export const TAG = {
   set: 0x31,
 } as const
 
-/** The bit of values that consist of others. */
+/** The "constructed" bit of a tag. */
 const CONSTRUCTED = 0x20
 /** Files of other programs are not nested deeper. */
 const MAX_LEVELS = 50
 
-/** Reads the value at the start. Older programs write values without a length, which end with two zeros. Throws `RangeError` for other bytes. */
+/** Reads the value at the start. Accepts the indefinite-length form that older tools write. Throws `RangeError` for other bytes. */
 export function readDer(bytes: Uint8Array, level = 0): DerValue {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const [tag, first] = buffer

@@ -12,19 +12,19 @@ export interface KeyPair {
   readonly key: string
 }
 
-/** Whom a certificate names, and how long it is valid. */
+/** The subject and validity period of a certificate. */
 export interface Subject {
-  /** The common name. Only letters, digits, spaces, dots, hyphens and underscores, so that rules for it stay simple. */
+  /** The common name. Only letters, digits, spaces, dots, hyphens and underscores, so that ACLs and mapping rules for it stay simple. */
   readonly name: string
   /** Host names and IP addresses of a server. */
   readonly hosts?: readonly string[]
-  /** Default 825, the most that many programs accept for a server. */
+  /** Default 825, the maximum that many clients accept for a server. */
   readonly days?: number
   /** Default: now. */
   readonly from?: Date
 }
 
-/** Signs certificates. Its own certificate is what the other side must trust. */
+/** A CA. Peers must have its certificate in their truststore. */
 export interface Authority extends KeyPair {
   issue(subject: Subject): KeyPair
 }
@@ -39,16 +39,16 @@ const RSA_BITS = 2_048
 const LONG_LENGTH = 0x81
 const NAME = /^[\w][\w .-]*$/
 
-/** Creates an authority with a new key. Throws `RangeError` for an invalid name. */
+/** Creates a CA with a new key. Throws `RangeError` for an invalid name. */
 export function createAuthority({ days = AUTHORITY_DAYS, ...subject }: Omit<Subject, 'hosts'>): Authority {
   const pair = signed({ ...subject, days }, null)
   return { ...pair, issue: (other) => signed(other, pair) }
 }
 
-/** An authority whose certificate and key were stored. Throws if they cannot be read. */
+/** Loads a CA from its stored certificate and key. Throws if they cannot be read. */
 export function loadAuthority(pair: KeyPair): Authority {
   if (!new X509Certificate(pair.certificate).checkPrivateKey(createPrivateKey(pair.key)))
-    throw new RangeError('the certificate and the key do not belong together')
+    throw new RangeError('the certificate and the key do not match')
   return { ...pair, issue: (subject) => signed(subject, pair) }
 }
 
@@ -63,10 +63,10 @@ export function derCertificate(file: Uint8Array): string | null {
   }
 }
 
-/** Without an issuer the certificate is that of an authority, which signs itself. */
+/** Without an issuer, creates a self-signed CA certificate. */
 function signed(subject: Subject, issuer: KeyPair | null): KeyPair {
   const { name, hosts = [], days = DAYS, from = new Date() } = subject
-  if (!NAME.test(name)) throw new RangeError(`"${name}" is no name for a certificate`)
+  if (!NAME.test(name)) throw new RangeError(`"${name}" is not a valid certificate name`)
   const { publicKey, privateKey: key } = generateKeyPairSync('rsa', {
     modulusLength: RSA_BITS,
     publicKeyEncoding: { type: 'spki', format: 'pem' },

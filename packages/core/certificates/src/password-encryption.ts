@@ -10,7 +10,7 @@ export interface Algorithm {
 
 const PBES2 = '1.2.840.113549.1.5.13'
 
-/** The encryptions of PKCS12 itself (RFC 7292, appendix C), which Java before version 17 and OpenSSL before version 3 use. */
+/** The encryption schemes of PKCS12 itself (RFC 7292, appendix C), which Java before version 17 and OpenSSL before version 3 use. */
 const OLD: Readonly<Record<string, readonly [cipher: '3des' | 'rc2', keyBytes: number]>> = {
   '1.2.840.113549.1.12.1.3': ['3des', 24],
   '1.2.840.113549.1.12.1.4': ['3des', 16],
@@ -77,7 +77,7 @@ function decryptedWithPbes2(parameters: DerValue, encrypted: Buffer, password: s
   const [name, length] = CIPHERS[id] ?? []
   if (name === undefined || length === undefined) throw new RangeError(`the cipher ${id} is not supported`)
   const key = pbkdf2(derivation, password, length)
-  // OpenSSL has given up DES, which is the same as DES-EDE3 with one key three times.
+  // OpenSSL has dropped DES, which is the same as DES-EDE3 with one key three times.
   const isDes = name === 'des-cbc'
   const used = isDes ? Buffer.concat([key, key, key]) : key
   return plainOf(isDes ? 'des-ede3-cbc' : name, { key: used, iv: octetsOf(iv) }, encrypted)

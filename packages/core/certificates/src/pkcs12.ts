@@ -86,7 +86,7 @@ function certificateOf(value: DerValue): string {
   return pem('CERTIFICATE', octetsOf(partsOf(partsOf(value)[1] as DerValue)[0] as DerValue))
 }
 
-/** The file has a checksum that only somebody with the password can compute. */
+/** Verifies the MAC of the file, which is keyed with the password. */
 function checkMac(mac: DerValue, content: Buffer, password: string): void {
   const [info, salt, rounds] = partsOf(mac) as [DerValue, DerValue, DerValue | undefined]
   const [algorithm, digest] = partsOf(info) as [DerValue, DerValue]

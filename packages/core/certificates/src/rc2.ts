@@ -1,5 +1,5 @@
 /**
- * The cipher RC2 (RFC 2268) in CBC mode. OpenSSL, and so Node, has given it up, but Java before version 17 and OpenSSL before version 3 encrypt the certificates in
+ * The cipher RC2 (RFC 2268) in CBC mode. OpenSSL, and so Node, has dropped it, but Java before version 17 and OpenSSL before version 3 encrypt the certificates in
  * PKCS12 files with it. It only reads such files.
  */
 export function decryptRc2(key: Uint8Array, iv: Uint8Array, encrypted: Uint8Array): Buffer {

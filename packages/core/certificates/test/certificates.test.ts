@@ -48,9 +48,9 @@ it('a certificate names hosts by name and address, and begins and ends when it s
 
 it('the certificate and the key of a stored authority must belong together', () => {
   const { key } = createAuthority({ name: 'Other' })
-  expect(() => loadAuthority({ certificate: authority.certificate, key })).toThrow('do not belong together')
+  expect(() => loadAuthority({ certificate: authority.certificate, key })).toThrow('do not match')
 })
 
 it('a name that could change the meaning of rules is refused', () => {
-  expect(() => authority.issue({ name: 'node-1,O=Other' })).toThrow('is no name for a certificate')
+  expect(() => authority.issue({ name: 'node-1,O=Other' })).toThrow('is not a valid certificate name')
 })

@@ -45,7 +45,7 @@ export function schema<F extends FieldMap>(declaration: Omit<MessageDeclaration<
   const [min, max] = versions
   assert(min >= 0 && min <= max, `${name} has the invalid version range ${min} to ${max}`)
   const flexible = declaration.flexible ?? null
-  // Codecs are kept, because they depend only on the declaration.
+  // Codecs are cached, because they depend only on the declaration.
   const codecs: Codec<StructOf<F>>[] = []
   const codec = (version: number): Codec<StructOf<F>> => {
     const known = codecs[version]

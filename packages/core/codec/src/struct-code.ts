@@ -93,7 +93,7 @@ function compiled(layout: Layout): StructCode | null {
     const create = new Function(...Object.keys(scope), source) as (...values: unknown[]) => StructCode
     return create(...Object.values(scope))
   } catch (error) {
-    // Runtimes refuse with errors of several kinds.
+    // Runtimes that forbid code generation throw various kinds of errors.
     if (error instanceof SyntaxError) throw error
     return null
   }

@@ -11,7 +11,7 @@ import type { ApiVersionsResponse } from './messages/18-api-versions.ts'
 const RESPONSE_LIMITS: DecodeLimits = { maxElements: 10_000_000 }
 
 /**
- * The most list elements of a request, nested ones included. Kafka's tools name all groups or topics that a broker has in one request. Every element
+ * The maximum array elements of a request, nested ones included. Kafka's tools name all groups or topics that a broker has in one request. Every element
  * keeps the broker busy for some microseconds.
  */
 export const MAX_REQUEST_ELEMENTS = 100_000
@@ -30,7 +30,7 @@ export interface DecodedRequest {
 
 /**
  * Decodes a whole request frame, without the four bytes of its length. Byte fields are views of the frame. Throws `DecodeError` if it does
- * not begin with a request of a supported version: the connection is then closed without an answer. Bytes after the request are ignored,
+ * not begin with a request of a supported version: the connection is then closed without a response. Bytes after the request are ignored,
  * as in Kafka, because librdkafka 2.16 sends three of them after a Metadata request for all topics.
  */
 export function decodeRequest(frame: Uint8Array): DecodedRequest {
@@ -85,7 +85,7 @@ export function responseCorrelationId(frame: Uint8Array): number {
 
 /**
  * Decodes a whole response frame, without the four bytes of its length, to a request sent in `version`. A broker that knows ApiVersions
- * only in older versions answers in version 0 with UNSUPPORTED_VERSION (KIP-511), which is decoded too. Throws `DecodeError`.
+ * only in older versions responds in version 0 with UNSUPPORTED_VERSION (KIP-511), which is decoded too. Throws `DecodeError`.
  */
 export function decodeResponse<R>(
   api: Api<unknown, R>,
@@ -99,7 +99,7 @@ export function decodeResponse<R>(
   return { correlationId, value }
 }
 
-/** Encodes the answer to ApiVersions in an unsupported version: it has version 0 and lists only the versions of ApiVersions (KIP-511). */
+/** Encodes the response to ApiVersions in an unsupported version: it has version 0 and lists only the versions of ApiVersions (KIP-511). */
 export function encodeUnsupportedApiVersions(correlationId: number): Uint8Array[] {
   const [minVersion, maxVersion] = ApiVersionsApi.advertised
   const value: ApiVersionsResponse = {

@@ -13,7 +13,7 @@ export interface RequestHeader {
   readonly correlationId: number
   readonly clientId: string | null
   /**
-   * False only for ApiVersions in an unsupported version: the answer then is `encodeUnsupportedApiVersions` (KIP-511), and the body
+   * False only for ApiVersions in an unsupported version: the response then is `encodeUnsupportedApiVersions` (KIP-511), and the body
    * must not be decoded. Every other unsupported request is a DecodeError.
    */
   readonly supported: boolean
@@ -36,7 +36,7 @@ export function responseHeaderVersion(api: Api, version: number): 0 | 1 {
 
 /**
  * Decodes the header of a request frame, without the four bytes of its length. Throws `DecodeError` if it is invalid or if the API or the
- * version is not supported: in all these cases the connection is closed without an answer.
+ * version is not supported: in all these cases the connection is closed without a response.
  */
 export function decodeRequestHeader(frame: Uint8Array): RequestHeader {
   return readRequestHeader(new Reader(frame))

@@ -35,7 +35,7 @@ export type RecordsVerdict =
   | { readonly error: ErrorCode; readonly message: string; readonly recordErrors?: readonly RecordError[] }
 
 const ACCEPTED: BatchVerdict = Object.freeze({ error: ErrorCode.NONE })
-/** The most record errors in one response. */
+/** The maximum number of record errors in one response. */
 const MAX_RECORD_ERRORS = 100
 const NO_TIMESTAMP = -1
 

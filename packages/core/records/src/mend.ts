@@ -12,7 +12,7 @@ import {
 } from './header.ts'
 
 /**
- * Makes a whole batch readable that compaction by an earlier version has spoiled. Returns whether the batch was one. There are two kinds:
+ * Repairs a complete batch that compaction by an earlier version left unreadable. Returns whether it did. There are two cases:
  *
  * - A batch without records that is still marked as compressed. Clients decompress the empty section, and fail.
  * - A batch with a delete horizon beyond 2^63, because `delete.retention.ms` was the largest one. The overflow also turned the signs of the

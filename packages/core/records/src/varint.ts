@@ -29,7 +29,7 @@ export class VarintReader {
 
   /**
    * A 64-bit zig-zag varint of at most ten bytes. Throws if a double cannot represent it exactly. Only the lowest bit of the tenth byte
-   * counts, as in Kafka's clients.
+   * is used, as in Kafka's clients.
    */
   varlong(): number {
     const value = this.roundedVarlong()

@@ -1,12 +1,12 @@
 import { type Acl, type AclFilter, Operation, ResourceType } from './acls.ts'
 
-// Kafka's numbers, in which requests and the metadata log have rules.
+// Kafka's numeric codes, with which requests and the metadata log encode ACLs.
 const ANY = 1
 const MATCH = 2
 export const PATTERN_NUMBERS = { literal: 3, prefixed: 4 } as const
 export const PERMISSION_NUMBERS = { deny: 2, allow: 3 } as const
 
-/** A rule as requests have it. */
+/** An ACL in its wire format. */
 export interface NumberedAcl {
   readonly resourceType: number
   readonly resourceName: string
@@ -27,12 +27,12 @@ export interface NumberedFilter {
   readonly permissionType: number
 }
 
-/** A number in a request has no meaning. */
+/** A request contains an unknown numeric code. */
 export class UnknownNumber extends Error {
   override readonly name = 'UnknownNumber'
 }
 
-/** The rule that a client wants to create. Throws {@link UnknownNumber}. */
+/** The ACL that a client wants to create. Throws {@link UnknownNumber}. */
 export function aclOf(acl: NumberedAcl): Acl {
   const { resourceName, principal, host } = acl
   return {
@@ -60,7 +60,7 @@ export function aclFilterOf(filter: NumberedFilter): AclFilter {
 }
 
 function definite<T>(value: T | null, what: string): T {
-  if (value === null) throw new UnknownNumber(`${what} of a rule cannot be "any"`)
+  if (value === null) throw new UnknownNumber(`${what} of an ACL cannot be "any"`)
   return value
 }
 

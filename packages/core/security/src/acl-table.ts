@@ -1,18 +1,18 @@
 import { type Acl, type ResourceType, WILDCARD } from './acls.ts'
 
-/** The rules of a cluster, found by the resource to which they apply. */
+/** The ACLs of a cluster, found by the resource to which they apply. */
 export interface Acls extends Iterable<Acl> {
   readonly size: number
-  /** Another number after each change, so that decisions can be kept until then. */
+  /** Changes with every modification, so that decisions can be cached until then. */
   readonly version: number
   has(acl: Acl): boolean
-  /** The rules of all patterns that apply to a resource: its name, a prefix of it, and `*`. */
+  /** The ACLs of all patterns that apply to a resource: its name, a prefix of it, and `*`. */
   matching(type: ResourceType, name: string): readonly Acl[]
-  /** All rules for a type of resource. */
+  /** All ACLs for a type of resource. */
   ofType(type: ResourceType): Iterable<Acl>
 }
 
-/** The rules of one type of resource, by the name of their pattern. The lists are replaced and never modified. */
+/** The ACLs of one type of resource, by the name of their pattern. The lists are replaced and never modified. */
 interface TypeRules {
   readonly literal: Map<string, readonly Acl[]>
   readonly prefixed: Map<string, readonly Acl[]>
@@ -22,7 +22,7 @@ interface TypeRules {
 
 const NONE: readonly Acl[] = Object.freeze([])
 
-/** {@link Acls} that can be changed. The cost of a change or a lookup does not depend on the number of rules for other resources. */
+/** {@link Acls} that can be changed. The cost of a change or a lookup does not depend on the number of ACLs for other resources. */
 export class AclTable implements Acls {
   size = 0
   version = 0
@@ -54,7 +54,7 @@ export class AclTable implements Acls {
     return found
   }
 
-  /** Does nothing if the table has the rule. */
+  /** Does nothing if the table has the ACL. */
   add(acl: Acl): void {
     if (this.has(acl)) return
     const rules = this.rulesOf(acl.resourceType)
@@ -65,7 +65,7 @@ export class AclTable implements Acls {
     this.version++
   }
 
-  /** Does nothing if the table does not have the rule. */
+  /** Does nothing if the table does not have the ACL. */
   remove(acl: Acl): void {
     if (!this.has(acl)) return
     const rules = this.rulesOf(acl.resourceType)
@@ -86,7 +86,7 @@ export class AclTable implements Acls {
     this.version++
   }
 
-  /** An independent table with the same rules. */
+  /** An independent table with the same ACLs. */
   copy(): AclTable {
     const copy = new AclTable()
     copy.size = this.size

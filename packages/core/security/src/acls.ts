@@ -37,16 +37,16 @@ export const CLUSTER_NAME = 'kafka-cluster'
 
 /** As the name of a literal pattern: all resources of the type. As a host: all hosts. */
 export const WILDCARD = '*'
-/** The principal that stands for everybody. */
+/** The wildcard principal. */
 export const EVERYBODY = 'User:*'
 
-/** One rule, as the metadata log has it. */
+/** One ACL, as the metadata log has it. */
 export interface Acl {
   readonly resourceType: ResourceType
   readonly resourceName: string
   /** For `literal`, the name `*` stands for all resources of the type. */
   readonly pattern: 'literal' | 'prefixed'
-  /** As text, such as `User:alice`. `User:*` stands for everybody. */
+  /** As text, such as `User:alice`. `User:*` matches all users. */
   readonly principal: string
   /** An IP address, or `*`. */
   readonly host: string
@@ -54,7 +54,7 @@ export interface Acl {
   readonly permission: 'allow' | 'deny'
 }
 
-/** Which rules are meant. Null matches everything. */
+/** An ACL filter. Null matches everything. */
 export interface AclFilter {
   readonly resourceType: ResourceType | null
   readonly resourceName: string | null

@@ -1,6 +1,6 @@
 export type ScramMechanism = 'SCRAM-SHA-256' | 'SCRAM-SHA-512'
 
-/** What the metadata log has of a user's password. The password cannot be computed from it. */
+/** A user's SCRAM credential, as stored in the metadata log. The password cannot be computed from it. */
 export interface ScramCredential {
   readonly salt: Uint8Array
   readonly storedKey: Uint8Array

@@ -24,7 +24,7 @@ export function parseJaas(text: string): LoginModule | string {
   for (let at = 0; at < rest.length - 1; at += 3) {
     const [name, equals, value] = rest.slice(at, at + 3)
     if (name?.kind !== 'word' || equals?.text !== '=' || value === undefined || value.kind === 'sign')
-      return `after "${name?.kind === 'word' ? name.text : flag.text}" it is not option="value"`
+      return `expected option="value" after "${name?.kind === 'word' ? name.text : flag.text}"`
     options.set(name.text, value.text)
   }
   return { name: module.text.slice(module.text.lastIndexOf('.') + 1), options }

@@ -1,6 +1,6 @@
 /** How the subject of a client's certificate becomes the name of its principal. */
 export interface PrincipalMapping {
-  /** Null if no rule matches. Then the client is refused. */
+  /** Null if no rule matches. Then the client is rejected. */
   nameOf(subject: string): string | null
 }
 
@@ -11,7 +11,7 @@ const RULE = new RegExp(String.raw`\s*(?:(DEFAULT)|RULE:${ESCAPED_TEXT}/${ESCAPE
 
 /**
  * Reads Kafka's `ssl.principal.mapping.rules` (KIP-371): `RULE:pattern/replacement/` with an optional `L` or `U` for lower or upper case, or `DEFAULT`
- * for the whole subject, separated by commas. The first rule whose pattern matches the whole subject counts. Returns a string if a rule is invalid.
+ * for the whole subject, separated by commas. The first rule whose pattern matches the whole subject applies. Returns a string if a rule is invalid.
  */
 export function parsePrincipalMapping(text: string): PrincipalMapping | string {
   const rules: Rule[] = []

@@ -1,6 +1,6 @@
-/** Who sent a request, as the connection proved it. Kafka writes it as `User:alice`. */
+/** The authenticated identity of a client. Kafka writes it as `User:alice`. */
 export interface Principal {
-  /** `User`, unless a rule of the ACLs uses another type. */
+  /** `User`, unless an ACL uses another type. */
   readonly type: string
   readonly name: string
 }

@@ -5,21 +5,21 @@ import type { Authorizer } from './authorizer.ts'
 import type { Caller } from './principal.ts'
 
 export interface StandardAuthorizerOptions {
-  /** Principals such as `User:admin` that may do everything. */
+  /** Principals such as `User:admin` that are authorized for all operations. */
   readonly superUsers: readonly string[]
-  /** Whether everything is allowed on a resource to which no rule applies. */
+  /** Whether everything is allowed on a resource to which no ACL applies. */
   readonly allowWithoutRules: boolean
 }
 
 const EVERYTHING = 0xffff
-/** The operations that also allow to describe the resource, or its settings. A rule that denies them does not deny that. */
+/** The operations that imply Describe or DescribeConfigs. Denying them does not deny the implied operation. */
 const DESCRIBES = bits(Operation.READ, Operation.WRITE, Operation.DELETE, Operation.ALTER)
 const DESCRIBES_CONFIGS = bits(Operation.ALTER_CONFIGS)
-/** The longest name whose decision is kept: that of a topic. A client can ask about longer ones, up to 32 KB. */
+/** The maximum name length for a cached decision: that of a topic. A client can ask about longer ones, up to 32 KB. */
 const MAX_NAME = 249
-/** What the decisions of one caller may take. A decision about a topic takes about 200 bytes. */
+/** The cache size limit per caller. A decision about a topic takes about 200 bytes. */
 const MAX_CALLER_BYTES = 4 * 1024 * 1024
-/** What a kept decision takes beside its name, and a caller without decisions. */
+/** The memory overhead of a cached decision, excluding its name, and of a caller without decisions. */
 const DECISION_BYTES = 100
 const CALLER_BYTES = 1000
 
@@ -27,10 +27,10 @@ function bits(...operations: readonly Operation[]): number {
   return operations.reduce((all, one) => all | (1 << one), 0)
 }
 
-/** What was decided for a principal at an address since the last change of the rules. */
+/** The cached decisions for a principal and host since the ACLs last changed. */
 class Decisions {
   readonly isSuperUser: boolean
-  /** Of the rules; NaN if these decisions were dropped. */
+  /** The ACL version; NaN if these decisions were evicted. */
   version: number
   bytes = CALLER_BYTES
   /** By type of resource: the allowed operations by name. */
@@ -45,9 +45,9 @@ class Decisions {
 }
 
 /**
- * Decides by rules as Kafka's authorizer of the same name: a rule that denies wins over all that allow, and what no rule allows is denied.
- * Decisions are kept until a rule changes. All connections of a principal from one address share them, and when they take too much memory, the
- * oldest are dropped.
+ * Authorizes by ACLs, like Kafka's authorizer of the same name: deny takes precedence over allow, and the default is to deny.
+ * Decisions are cached until an ACL changes. All connections of a principal from one address share them, and when they take too much memory, the
+ * oldest are evicted.
  */
 export class StandardAuthorizer implements Authorizer {
   private readonly acls: Acls
@@ -57,9 +57,9 @@ export class StandardAuthorizer implements Authorizer {
   private readonly callers = new WeakMap<Caller, Decisions>()
   /** By principal and address, the oldest first. */
   private readonly shared = new Map<string, Decisions>()
-  /** What all kept decisions take, as an estimate. */
+  /** The estimated size of the cache. */
   private bytes = 0
-  /** Of the rules by which they were decided. */
+  /** The ACL version of the cached decisions. */
   private version = Number.NaN
 
   constructor(acls: Acls, { superUsers, allowWithoutRules }: StandardAuthorizerOptions) {
@@ -68,7 +68,7 @@ export class StandardAuthorizer implements Authorizer {
     this.withoutRules = allowWithoutRules ? EVERYTHING : 0
   }
 
-  /** What the kept decisions take, as an estimate. */
+  /** The estimated size of the cache. */
   get keptBytes(): number {
     return this.bytes
   }
@@ -94,7 +94,7 @@ export class StandardAuthorizer implements Authorizer {
     const key = type * 100 + operation
     const kept = decisions.onAny.get(key)
     if (kept !== undefined) return kept
-    // As in Kafka, any name stands for the resources without a rule of their own.
+    // As in Kafka, any name stands for the resources without an ACL of their own.
     const allowed =
       this.isAllowed(caller, operation, type, 'hardcode') || this.hasAllowedPattern(caller, operation, type)
     decisions.onAny.set(key, allowed)
@@ -132,7 +132,7 @@ export class StandardAuthorizer implements Authorizer {
     this.makeRoom(decisions)
   }
 
-  /** Drops the oldest decisions of others. */
+  /** Evicts the oldest decisions of other callers. */
   private makeRoom(decisions: Decisions): void {
     if (this.bytes <= BUDGETS.decisionBytes) return
     for (const [key, one] of this.shared) {
@@ -172,7 +172,7 @@ export class StandardAuthorizer implements Authorizer {
     return allowed & ~denied
   }
 
-  /** Whether the pattern of a rule allows the operation, and no other rule denies it for the whole pattern. */
+  /** Whether the pattern of an ACL allows the operation, and no other ACL denies it for the whole pattern. */
   private hasAllowedPattern(caller: Caller, operation: Operation, type: ResourceType): boolean {
     const allowed: Acl[] = []
     const denied = { literal: new Set<string>(), prefixed: new Set<string>() }

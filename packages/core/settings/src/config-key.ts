@@ -3,7 +3,7 @@ export type ConfigType = 'boolean' | 'string' | 'int' | 'short' | 'long' | 'doub
 
 /**
  * The declaration of a setting. It is used to read server.properties, to check values, and for the
- * answers of DescribeConfigs. Settings of Kafka have the same names here.
+ * DescribeConfigs responses. Settings of Kafka have the same names here.
  */
 export interface ConfigKey {
   readonly name: string

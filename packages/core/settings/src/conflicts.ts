@@ -19,7 +19,7 @@ interface Pair {
 
 const GROUP_TIMES = ['heartbeat.interval.ms', 'session.timeout.ms', 'assignment.interval.ms']
 
-/** The combinations that Kafka refuses. */
+/** The combinations that Kafka rejects. */
 const PAIRS: readonly Pair[] = [
   ...['group.consumer', 'group.share', 'group.streams'].flatMap((group) => [
     ...GROUP_TIMES.flatMap((time) => [
@@ -59,7 +59,7 @@ const authorizer = 'authorizer.class.name'
 const superUsers = 'super.users'
 const everyone = 'allow.everyone.if.no.acl.found'
 
-/** A node must not be more open than its file says, and not be closed to everybody. */
+/** A node must be neither less secure than its configuration implies, nor inaccessible to everyone. */
 function accessConflicts(properties: Properties): readonly ConfigConflict[] {
   const textOf = (name: string): string => (properties.get(name) ?? '').trim().toLowerCase()
   if (textOf(authorizer) === '') {
@@ -69,11 +69,11 @@ function accessConflicts(properties: Properties): readonly ConfigConflict[] {
     ].flat()
     return restricting.map((key) => ({
       keys: [key, authorizer],
-      message: `${key} needs ${authorizer}, because everybody may do everything without it; remove ${key} if that is intended`,
+      message: `${key} requires ${authorizer}, because all operations are allowed without an authorizer; remove ${key} if that is intended`,
     }))
   }
   if (textOf(superUsers) !== '' || textOf(everyone) === 'true') return []
-  const message = `${authorizer} needs ${superUsers}, because nobody else could create the first rules`
+  const message = `${authorizer} requires ${superUsers}, because no one else could create the first ACLs`
   return [{ keys: [authorizer, superUsers], message }]
 }
 

@@ -104,7 +104,7 @@ export function converted(value: string, factor: number): string {
 
 /**
  * The effective settings of a topic. `overrides` are the topic's own; `brokerProperties` are those of the broker, dynamic ones combined with those of
- * its file by {@link layered}. Invalid values are ignored, because earlier versions stored some values that are refused now.
+ * its file by {@link layered}. Invalid values are ignored, because earlier versions stored some values that are rejected now.
  */
 export function effectiveTopicConfig(overrides: Properties, brokerProperties: Properties): TopicConfig {
   const of = (name: string): string => {
@@ -136,7 +136,7 @@ export function effectiveTopicConfig(overrides: Properties, brokerProperties: Pr
   }
 }
 
-/** Combines several layers of broker settings. For each setting the first valid value counts. */
+/** Combines several layers of broker settings. For each setting the first valid value applies. */
 export function layered(...layers: readonly Properties[]): Properties {
   const all = new Map<string, string>()
   for (const layer of [...layers].reverse())

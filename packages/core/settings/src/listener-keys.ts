@@ -8,7 +8,7 @@ import { isSecurityKey } from './security-keys.ts'
 export interface ListenerKey {
   /** As it is written. It can have dots. */
   readonly listener: string
-  /** Null if the setting counts for all mechanisms. */
+  /** Null if the setting applies to all mechanisms. */
   readonly mechanism: string | null
   readonly key: string
 }
@@ -18,7 +18,7 @@ const MECHANISMS = ['plain', 'scram-sha-256', 'scram-sha-512', 'oauthbearer', 'g
 /** Only these can differ between mechanisms. */
 const OF_MECHANISM = /^(?:sasl\.|connections\.max\.reauth\.ms$)/
 
-/** Security settings of Kafka's clients, and of brokers of Kafka 4.4. They have no effect here, and none makes a node more open. */
+/** Security settings of Kafka's clients, and of brokers of Kafka 4.4. They have no effect here, and ignoring them does not weaken security. */
 const OTHER_KEYS: ReadonlySet<string> = new Set([
   'sasl.mechanism',
   'sasl.oauthbearer.allow.unverified.audience',
@@ -26,7 +26,7 @@ const OTHER_KEYS: ReadonlySet<string> = new Set([
   'sasl.oauthbearer.header.urlencode',
 ])
 
-/** Takes the setting of one listener apart. Null if it is none, or if Kafka and Millrace have no such key. */
+/** Parses a listener-prefixed setting. Null if the name has no such prefix, or if the key is unknown. */
 export function listenerKey(name: string): ListenerKey | null {
   if (!name.startsWith(PREFIX)) return null
   const rest = name.slice(PREFIX.length)
@@ -51,7 +51,7 @@ export function isBrokerKey(name: string): boolean {
   return isKey(name) || listenerKey(name) !== null
 }
 
-/** Whether a name can only be meant as a setting of encryption, of logins or of a listener. Others may belong to plugins of Kafka. */
+/** Whether a name can only be meant as a TLS, SASL or listener setting. Others may belong to plugins of Kafka. */
 export function isMeantForSecurity(name: string): boolean {
   return /^(?:ssl|sasl|listener\.name)\./.test(name)
 }

@@ -15,7 +15,7 @@ export const mirrorSourceRule: ValueRule = {
     value.trim() === '' || parsed(value) !== null ? null : 'must be the id and the name of a topic, as in ID:NAME',
 }
 
-/** The topic that a topic with these settings copies; null for a usual topic, and once the copy was promoted. */
+/** The source of a mirror topic with these settings; null for a regular topic, and after promotion. */
 export function mirrorSource(settings: Properties): MirrorSource | null {
   return parseBoolean(settings.get('mirror.promoted') ?? '') ? null : mirrorOrigin(settings)
 }
@@ -42,7 +42,7 @@ export const promotedOffsetsRule: ValueRule = {
     /^[\d,]*$/.test(value.trim()) ? null : 'must be the offset of each partition or nothing, as in 120,,7',
 }
 
-/** The lowest producer id that the cluster may give, from its cluster-wide settings. */
+/** The lowest producer id that the cluster may assign, from its cluster-wide settings. */
 export function firstProducerId(clusterWide: Properties): number {
   const first = parseWhole(clusterWide.get('producer.id.first') ?? '0')
   return first >= 0 ? first : 0

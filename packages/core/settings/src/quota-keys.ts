@@ -11,7 +11,7 @@ const addressCounts: ValueRule = {
     parseList(text).every((one) => ADDRESS_COUNT.test(one)) ? null : 'must be a list such as 10.0.0.1:100,10.0.0.2:0',
 }
 
-/** Reads `max.connections.per.ip.overrides`, with addresses as connections have them. What is not valid is left out. */
+/** Reads `max.connections.per.ip.overrides`, normalizing the addresses. Invalid entries are skipped. */
 export function parseAddressCounts(text: string): ReadonlyMap<string, number> {
   const valid = parseList(text).filter((one) => ADDRESS_COUNT.test(one))
   return new Map(
@@ -28,47 +28,51 @@ export function isConnectionLimit(name: string): boolean {
   return name.startsWith('max.connection') && Object.hasOwn(QUOTA_KEYS, name)
 }
 
-/** What a listener takes if neither it nor the node has the setting: more than people have, and less than uses up the memory of a node. */
+/** The limits of a listener if neither it nor the node sets any: above normal use, but too low to exhaust the memory of a node. */
 export const USUAL_CONNECTIONS = { 'max.connections': 20_000, 'max.connections.per.ip': 10_000 } as const
 
-const ONE_LISTENER = 'With the prefix listener.name.NAME. it counts for one listener.'
+const ONE_LISTENER = 'Use the prefix listener.name.NAME. to set it for a single listener.'
 
-/** How much clients may use, besides the quotas that are set in the running cluster. */
+/** Static client limits, as opposed to the quotas that are set dynamically. */
 export const QUOTA_KEYS: Readonly<Record<string, Declared>> = {
   'controller.quota.window.num': [
     int({ min: 1 }),
     '11',
-    'How many windows controller_mutation_rate has. A client can make the changes of all of them at once.',
+    'The number of sample windows for the controller_mutation_rate quota. A client can use the allowance of all windows in one burst.',
   ],
-  'controller.quota.window.size.seconds': [int({ min: 1 }), '1', 'The length of each of these windows.'],
+  'controller.quota.window.size.seconds': [
+    int({ min: 1 }),
+    '1',
+    'The length of each sample window for the controller_mutation_rate quota.',
+  ],
   'max.connection.creation.rate': [
     int({ min: 0 }),
     LIMITLESS,
-    `How many client connections a second can be opened. Later ones wait for up to a second, further ones are closed. ${ONE_LISTENER}`,
+    `The maximum number of new client connections per second. Connections above the rate are throttled for up to one second; any beyond that are closed. ${ONE_LISTENER}`,
     'dynamic',
   ],
   'max.connections': [
     int({ min: 0 }),
     LIMITLESS,
-    `The maximum number of client connections; further ones are closed. If it is not set, each listener takes ${USUAL_CONNECTIONS['max.connections']}. The listener in inter.broker.listener.name is excepted if there are others. ${ONE_LISTENER}`,
+    `The maximum number of client connections. Connections above the limit are closed. If not set, each listener accepts ${USUAL_CONNECTIONS['max.connections']}. The listener in inter.broker.listener.name is exempt if there are other listeners. ${ONE_LISTENER}`,
     'dynamic',
   ],
   'max.connections.per.ip': [
     int({ min: 0 }),
     LIMITLESS,
-    `The maximum number of client connections from one address; further ones are closed. If it is not set, each listener takes ${USUAL_CONNECTIONS['max.connections.per.ip']}. ${ONE_LISTENER}`,
+    `The maximum number of client connections per IP address. Connections above the limit are closed. If not set, each listener accepts ${USUAL_CONNECTIONS['max.connections.per.ip']} per address. ${ONE_LISTENER}`,
     'dynamic',
   ],
   'max.connections.per.ip.overrides': [
     addressCounts,
     '',
-    'Other limits for some addresses: 10.0.0.1:100,10.0.0.2:0. Host names have no effect.',
+    'Per-address overrides of max.connections.per.ip, such as 10.0.0.1:100,10.0.0.2:0. Host names have no effect.',
     'dynamic',
   ],
   'quota.window.num': [
     int({ min: 1 }),
     '11',
-    'The number of windows over which the use of a client is measured for its quotas.',
+    'The number of sample windows over which usage is measured for client quotas.',
   ],
-  'quota.window.size.seconds': [int({ min: 1 }), '1', 'The length of each of these windows.'],
+  'quota.window.size.seconds': [int({ min: 1 }), '1', 'The length of each sample window for client quotas.'],
 }

@@ -12,7 +12,8 @@ interface Restriction {
 
 const isSet = (value: string): boolean => value.trim() !== ''
 const POLICY = 'must be removed: policies are Java classes, which Millrace cannot run, so nothing would be checked'
-const CALLBACK = 'must be removed: it is a Java class, which Millrace cannot run, so it would not check any login'
+const CALLBACK =
+  'must be removed: it is a Java class, which Millrace cannot run, so it would not verify any credentials'
 
 const RESTRICTIONS: Readonly<Record<string, Restriction>> = {
   'alter.config.policy.class.name': { restricts: isSet, problem: POLICY },

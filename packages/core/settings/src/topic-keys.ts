@@ -22,205 +22,206 @@ const DECLARED: Readonly<Record<string, Declared>> = {
   'cleanup.policy': [
     listOf('compact', 'delete'),
     'delete',
-    'What happens to old records: "delete" removes segments above the retention limits, "compact" keeps the last record of every key. Both can be combined.',
+    'The cleanup policy of the log: "delete" removes segments that exceed the retention time or size, and "compact" enables log compaction, which retains the latest record for each key. The two can be combined.',
     'log.cleanup.policy',
   ],
   'compression.gzip.level': [
     except(int({ min: -1, max: 9 }), 0, 'from 1 to 9, or -1 for the default of the codec'),
     '-1',
-    'The level for batches that the broker compresses with gzip; -1 is the codec default.',
+    'The compression level for batches that the broker compresses with gzip. -1 selects the codec default.',
     'compression.gzip.level',
   ],
   'compression.lz4.level': [
     int({ min: 1, max: 17 }),
     '9',
-    'The level for batches that the broker compresses with lz4.',
+    'The compression level for batches that the broker compresses with lz4.',
     'compression.lz4.level',
   ],
   'compression.type': [
     oneOf('uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer'),
     'producer',
-    'The codec of stored batches; "producer" keeps the codec of the producer.',
+    'The compression codec of stored batches. "producer" retains the codec that the producer used.',
     'compression.type',
   ],
   'compression.zstd.level': [
     int({ min: -131072, max: 22 }),
     '3',
-    'The level for batches that the broker compresses with zstd.',
+    'The compression level for batches that the broker compresses with zstd.',
     'compression.zstd.level',
   ],
   'delete.retention.ms': [
     long({ min: 0 }),
     '86400000',
-    'How long compaction keeps tombstones. A consumer that reads from the beginning must reach the end within this time to see them.',
+    'The retention time of tombstones (delete markers) in a compacted topic. A consumer that starts from the beginning must reach the end of the log within this time to see them.',
     'log.cleaner.delete.retention.ms',
   ],
   'file.delete.delay.ms': [
     long({ min: 0 }),
     '60000',
-    'How long a deleted segment stays on disk, so that active reads can finish.',
+    'The delay before a deleted segment is removed from disk, which lets in-flight reads complete.',
     'log.segment.delete.delay.ms',
   ],
   'flush.messages': [
     long({ min: 1 }),
     LONG_MAX_TEXT,
-    'Sync after this many records. Brokers with flush.mode=fsync sync before they acknowledge and need no such limit.',
+    'The number of records after which the log is flushed to disk (fsync). Not needed with flush.mode=fsync, which flushes before every acknowledgment.',
     'log.flush.interval.messages',
   ],
   'flush.ms': [
     long({ min: 0 }),
     LONG_MAX_TEXT,
-    'Sync at least this often. Brokers with flush.mode=fsync sync before they acknowledge and need no such limit.',
+    'The maximum interval between flushes of the log to disk (fsync). Not needed with flush.mode=fsync, which flushes before every acknowledgment.',
     'log.flush.interval.ms',
     'log.flush.scheduler.interval.ms',
   ],
   'follower.replication.throttled.replicas': [
     throttled,
     '',
-    'The replicas to which follower.replication.throttled.rate applies.',
+    'The replicas throttled by follower.replication.throttled.rate: a list of partition:broker, or * for all.',
   ],
   'index.interval.bytes': [
     int({ min: 0 }),
     '4096',
-    'The distance in bytes between two entries of the offset index.',
+    'The number of log bytes between entries in the offset index.',
     'log.index.interval.bytes',
   ],
   'leader.replication.throttled.replicas': [
     throttled,
     '',
-    'The replicas to which leader.replication.throttled.rate applies.',
+    'The replicas throttled by leader.replication.throttled.rate: a list of partition:broker, or * for all.',
   ],
   'local.retention.bytes': [
     long({ min: -2 }),
     '-2',
-    'The bytes of a tiered partition that are kept locally; -2 means retention.bytes.',
+    'With tiered storage, the maximum size of a partition on local disk. -2 uses retention.bytes.',
     'log.local.retention.bytes',
   ],
   'local.retention.ms': [
     long({ min: -2 }),
     '-2',
-    'How long the records of a tiered partition are kept locally; -2 means retention.ms.',
+    'With tiered storage, the retention time on local disk. -2 uses retention.ms.',
     'log.local.retention.ms',
   ],
   'max.compaction.lag.ms': [
     long({ min: 1 }),
     LONG_MAX_TEXT,
-    'The maximum time until a record is compacted.',
+    'The maximum time a record can remain uncompacted.',
     'log.cleaner.max.compaction.lag.ms',
   ],
   'max.message.bytes': [
     int({ min: 0 }),
     '1048588',
-    'The maximum size of a record batch, after compression.',
+    'The maximum message size: the largest record batch that the topic accepts, after compression.',
     'message.max.bytes',
   ],
   'message.timestamp.after.max.ms': [
     long({ min: 0 }),
     '3600000',
-    'How far in the future a record timestamp may be.',
+    'The maximum time by which a record timestamp may be ahead of the broker clock.',
     'log.message.timestamp.after.max.ms',
   ],
   'message.timestamp.before.max.ms': [
     long({ min: 0 }),
     LONG_MAX_TEXT,
-    'How far in the past a record timestamp may be.',
+    'The maximum time by which a record timestamp may be behind the broker clock.',
     'log.message.timestamp.before.max.ms',
   ],
   'message.timestamp.type': [
     oneOf('CreateTime', 'LogAppendTime'),
     'CreateTime',
-    'Whether the timestamp of a record is set by its producer or when the leader appends it.',
+    'The source of record timestamps: CreateTime is set by the producer, LogAppendTime by the leader when it appends the record.',
     'log.message.timestamp.type',
   ],
   'min.cleanable.dirty.ratio': [
     double({ min: 0, max: 1 }),
     '0.5',
-    'The fraction of a log that must be uncompacted before the log is compacted.',
+    'The minimum ratio of dirty (uncompacted) bytes at which a log becomes eligible for compaction.',
     'log.cleaner.min.cleanable.ratio',
   ],
   'min.compaction.lag.ms': [
     long({ min: 0 }),
     '0',
-    'The minimum time before a record can be compacted.',
+    'The minimum time a record remains uncompacted.',
     'log.cleaner.min.compaction.lag.ms',
   ],
   'min.insync.replicas': [
     int({ min: 1 }),
     '1',
-    'The number of in-sync replicas that is required for writes with acks=all, and before consumers can read new records.',
+    'The minimum number of in-sync replicas (ISR) required for a write with acks=all to succeed, and for new records to become visible to consumers.',
     'min.insync.replicas',
   ],
   'mirror.promoted': [
     boolean,
     'false',
-    'Whether the copy of the topic in mirror.source has ended, so that clients can write. "millrace migrate promote" sets it.',
+    'Whether the mirror topic has been promoted (cutover): it no longer copies from mirror.source and accepts client writes. Set by "millrace migrate promote".',
   ],
   'mirror.promoted.offsets': [
     promotedOffsetsRule,
     '',
-    'Where each partition of a copy ended at its promotion, in the order of the partitions. "millrace migrate promote" sets it.',
+    'The end offset of each partition of a mirror topic at its promotion, in partition order. Set by "millrace migrate promote".',
   ],
   'mirror.source': [
     mirrorSourceRule,
     '',
-    'The topic of another cluster that this one copies, as ID:NAME. Only users who may alter the cluster can set it; "millrace migrate start" does.',
+    'The topic in the source cluster that this topic mirrors, as ID:NAME. Setting it requires the Alter permission on the cluster. Set by "millrace migrate start".',
   ],
   'mirror.source.cluster.id': [
     text,
     '',
-    'The id of the cluster that has the topic in mirror.source. "millrace migrate start" sets it.',
+    'The ID of the source cluster that hosts the topic in mirror.source. Set by "millrace migrate start".',
   ],
-  preallocate: [boolean, 'false', 'Whether segment files are created with their full size.', 'log.preallocate'],
-  'remote.log.copy.disable': [boolean, 'false', 'Whether copying of a tiered topic to remote storage is stopped.'],
+  preallocate: [boolean, 'false', 'Whether to preallocate new segment files at their full size.', 'log.preallocate'],
+  'remote.log.copy.disable': [boolean, 'false', 'With tiered storage, disables uploading segments to remote storage.'],
   'remote.log.delete.on.disable': [
     boolean,
     'false',
-    'Whether remote data is deleted when tiering of a topic is disabled.',
+    'Whether to delete remote data when tiered storage is disabled for a topic.',
   ],
-  'remote.storage.enable': [
-    boolean,
-    'false',
-    'Whether the topic uses tiered storage, which this version does not support.',
-  ],
+  'remote.storage.enable': [boolean, 'false', 'Enables tiered storage for the topic. Not supported in this version.'],
   'retention.bytes': [
     long(),
     '-1',
-    'The size of a partition above which its oldest segments are deleted; -1 means no limit.',
+    'Size-based retention: the size of a partition above which its oldest segments are deleted. -1 means no limit.',
     'log.retention.bytes',
   ],
   'retention.ms': [
     long({ min: -1 }),
     '604800000',
-    'How long records are kept before their segments are deleted; -1 means no limit.',
+    'Time-based retention: how long records are retained before their segments are deleted. -1 means no limit.',
     'log.retention.ms',
     ['log.retention.minutes', MINUTES],
     ['log.retention.hours', HOURS],
   ],
-  'segment.bytes': [int({ min: 1048576 }), '1073741824', 'The maximum size of a segment file.', 'log.segment.bytes'],
+  'segment.bytes': [
+    int({ min: 1048576 }),
+    '1073741824',
+    'The maximum size of a log segment file. A new segment is rolled when it is reached.',
+    'log.segment.bytes',
+  ],
   'segment.index.bytes': [
     int({ min: 4 }),
     '10485760',
-    'The maximum size of the offset index of a segment.',
+    'The maximum size of the offset index file of a segment.',
     'log.index.size.max.bytes',
   ],
   'segment.jitter.ms': [
     long({ min: 0 }),
     '0',
-    'A random time up to this is subtracted from segment.ms, so that segments are not all closed at once.',
+    'The maximum random jitter subtracted from segment.ms, so that segments do not all roll at the same time.',
     'log.roll.jitter.ms',
     ['log.roll.jitter.hours', HOURS],
   ],
   'segment.ms': [
     long({ min: 1 }),
     '604800000',
-    'The age at which a segment is closed even if it is not full.',
+    'The age at which the active segment is rolled, even if it is not full.',
     'log.roll.ms',
     ['log.roll.hours', HOURS],
   ],
   'unclean.leader.election.enable': [
     boolean,
     'false',
-    'Whether a replica outside of the ISR can become leader if there is no other one. Acknowledged records can be lost.',
+    'Enables unclean leader election: a replica outside the ISR may become leader if no other is available. This can cause loss of acknowledged records.',
     'unclean.leader.election.enable',
   ],
 }
@@ -268,12 +269,12 @@ function brokerDefault(synonym: Synonym): BrokerDefault {
   return typeof synonym === 'string' ? { name: synonym, factor: 1 } : { name: synonym[0], factor: synonym[1] }
 }
 
-/** The settings that only copies of topics of another cluster have. */
+/** The settings that only mirror topics have. */
 export const MIRROR_SETTINGS: readonly string[] = [...TOPIC_KEYS.keys()].filter((name) => name.startsWith('mirror.'))
 
 const KAFKA_TOPIC_KEYS = new Map([...TOPIC_KEYS].filter(([name]) => !MIRROR_SETTINGS.includes(name)))
 
-/** The settings that clients are told of a topic with these own ones. Tools pass them on to Apache Kafka, which refuses those that it does not know. */
+/** The settings reported to clients for a topic with these overrides. Tools pass them on to Apache Kafka, which rejects unknown ones. */
 export function listedTopicKeys(own: ReadonlyMap<string, string>): ReadonlyMap<string, ConfigKey> {
   return MIRROR_SETTINGS.some((name) => own.has(name)) ? TOPIC_KEYS : KAFKA_TOPIC_KEYS
 }

@@ -87,7 +87,7 @@ export function parseBoolean(value: string): boolean {
 }
 
 /**
- * Parses a whole number; returns NaN for any other text. Numbers that are too large for a
+ * Parses an integer; returns NaN for any other text. Numbers that are too large for a
  * double become `LONG_MAX` or `LONG_MIN`, which mean "no limit".
  */
 export function parseWhole(value: string): number {
@@ -118,11 +118,11 @@ function whole(type: ConfigType, bounds: Required<Range>, range: Range): ValueRu
     type,
     problem(value) {
       const trimmed = value.trim()
-      if (!/^[+-]?\d{1,40}$/.test(trimmed)) return `must be a whole number${usual}`
+      if (!/^[+-]?\d{1,40}$/.test(trimmed)) return `must be an integer${usual}`
       const exact = BigInt(trimmed.replace(/^\+/, ''))
       // `LONG_MAX` is the nearest double, which is one more than Long.MAX_VALUE.
-      if (exact > (max === LONG_MAX ? BigInt(max) - 1n : BigInt(max))) return `must be a whole number ${between}`
-      if (exact < BigInt(min)) return `must be a whole number${range.min === undefined ? ` ${between}` : usual}`
+      if (exact > (max === LONG_MAX ? BigInt(max) - 1n : BigInt(max))) return `must be an integer ${between}`
+      if (exact < BigInt(min)) return `must be an integer${range.min === undefined ? ` ${between}` : usual}`
       return null
     },
   }

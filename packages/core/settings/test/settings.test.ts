@@ -99,14 +99,14 @@ describe('an invalid value', () => {
   })
 
   test('is refused with a description of valid values', () => {
-    expect(topicConfigProblem('segment.ms', '0')).toBe('segment.ms=0: must be a whole number of at least 1')
-    expect(topicConfigProblem('segment.bytes', '1e9')).toContain('must be a whole number of at least 1048576')
+    expect(topicConfigProblem('segment.ms', '0')).toBe('segment.ms=0: must be an integer of at least 1')
+    expect(topicConfigProblem('segment.bytes', '1e9')).toContain('must be an integer of at least 1048576')
     expect(topicConfigProblem('segment.bytes', '9999999999')).toContain('from 1048576 to 2147483647')
     expect(topicConfigProblem('compression.type', 'gz')).toContain('zstd, lz4, snappy, gzip or producer')
     expect(brokerConfigProblem('log.retention.ms', '0')).toBe(
       'log.retention.ms=0: must be at least 1, or -1 for no limit',
     )
-    expect(brokerConfigProblem('log.roll.ms', '-1')).toBe('log.roll.ms=-1: must be a whole number of at least 1')
+    expect(brokerConfigProblem('log.roll.ms', '-1')).toBe('log.roll.ms=-1: must be an integer of at least 1')
   })
 
   test('an unknown name is refused with a list of known ones, the most similar first', () => {
@@ -229,7 +229,7 @@ describe('the settings of a group', () => {
     expect(groupConfigProblem(SESSION, '44999', NONE)).toContain('at least 45000 (group.consumer.min.session')
     expect(groupConfigProblem(SESSION, '60001', NONE)).toContain('at most 60000 (group.consumer.max.session')
     expect(groupConfigProblem(SESSION, '1', properties({ 'group.consumer.min.session.timeout.ms': '1' }))).toBeNull()
-    expect(groupConfigProblem(SESSION, 'x', NONE)).toContain('whole number')
+    expect(groupConfigProblem(SESSION, 'x', NONE)).toContain('an integer')
     expect(groupConfigProblem('share.session.timeout.ms', '45000', NONE)).toContain('unknown group setting')
   })
 

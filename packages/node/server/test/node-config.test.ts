@@ -189,7 +189,7 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
 
   it.each([
     ['log.retention.ms=0', '13: log.retention.ms=0: must be at least 1, or -1 for no limit'],
-    ['log.roll.ms=0', '13: log.roll.ms=0: must be a whole number of at least 1'],
+    ['log.roll.ms=0', '13: log.roll.ms=0: must be an integer of at least 1'],
     ['broker.id=2', '13: broker.id=2: must be the same as node.id=1; broker.id can be left out'],
     [
       'connections.max.idle.ms=50',
@@ -281,7 +281,7 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
     ['sasl.enabled.mechanisms=PLAIN', 'it would restrict nobody'],
     ['listener.name.plaintext.scram-sha-256.sasl.jaas.config=x required password="hush";', 'it would restrict nobody'],
     ['peer.principals=User:node', 'every program could act as a node'],
-    ['sasl.server.callback.handler.class=com.example.Handler', 'it would not check any login'],
+    ['sasl.server.callback.handler.class=com.example.Handler', 'it would not verify any credentials'],
     ['create.topic.policy.class.name=com.example.Policy', 'nothing would be checked'],
   ])('is refused with %s, because the node would be less secure than configured', (line, reason) => {
     const [problem = '', ...others] = problemsOf(`${KAFKA_FILE}${line}`)
@@ -305,8 +305,8 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
 
   it.each([
     ['authorizer.class.name=com.example.OwnAuthorizer', 'must be one of'],
-    ['super.users=User:admin', 'needs authorizer.class.name'],
-    ['allow.everyone.if.no.acl.found=false', 'needs authorizer.class.name'],
+    ['super.users=User:admin', 'requires authorizer.class.name'],
+    ['allow.everyone.if.no.acl.found=false', 'requires authorizer.class.name'],
   ])('is refused with only %s, because everybody could do everything', (line, reason) => {
     expect(problemsOf(`${KAFKA_FILE}${line}`).join()).toContain(reason)
   })
@@ -315,8 +315,10 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
     const authorizer = 'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer'
     const file = `${KAFKA_FILE}${authorizer}\nsuper.users=User:CN=admin,O=x;User:backup\n`
     expect(problemsOf(file)).toEqual([])
-    expect(problemsOf(file.replace(/super.users.*/, ''))).toEqual([expect.stringContaining('needs super.users')])
-    expect(problemsOf(file.replace(authorizer, ''))).toEqual([expect.stringContaining('needs authorizer.class.name')])
+    expect(problemsOf(file.replace(/super.users.*/, ''))).toEqual([expect.stringContaining('requires super.users')])
+    expect(problemsOf(file.replace(authorizer, ''))).toEqual([
+      expect.stringContaining('requires authorizer.class.name'),
+    ])
     expect(problemsOf(file.replace('User:backup', 'backup'))).toEqual([expect.stringContaining('separated by')])
   })
 
@@ -427,5 +429,5 @@ it('keeps the limits for the connections of one listener, and checks them', () =
   const key = 'listener.name.plaintext.max.connections'
   const { config, withoutEffect } = readNodeConfig(`${KAFKA_FILE}${key}=7`, 'host')
   expect([config?.properties.get(key), withoutEffect]).toEqual(['7', []])
-  expect(problemsOf(`${KAFKA_FILE}${key}=many`).join()).toContain('must be a whole number')
+  expect(problemsOf(`${KAFKA_FILE}${key}=many`).join()).toContain('must be an integer')
 })

@@ -12,7 +12,7 @@ export const check = argument.checker(process)
 
 /** How long a test cluster waits by default. The tests of this repository change it, because they also run on busy machines. */
 export const DEFAULTS = {
-  /** Most test runners end a test after 5 s, and the message must be there before. */
+  /** Most test runners time out after 5 s, and the error must be reported before that. */
   timeoutMs: 4_000,
   /** Until a node that was started is ready. No option changes it. */
   readyMs: 20_000,

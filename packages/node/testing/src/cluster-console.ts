@@ -4,7 +4,7 @@ import type { Node } from '@millrace/server'
 
 interface ClusterParts {
   readonly options: ClientOptions
-  /** The address of the schema registry; empty if there is none. */
+  /** The URL of the schema registry; empty if there is none. */
   readonly registry: string
   /** Returns a node that runs, which can ask the others. */
   readonly running: () => Node
@@ -16,7 +16,7 @@ export interface ClusterConsole {
   close(): Promise<void>
 }
 
-/** Opens a console for the cluster. It runs beside the nodes, so that it goes on when some are killed. Its packages are loaded here, because most tests do not need them. */
+/** Opens a console for the cluster. It runs beside the nodes, so that it stays up when some are killed. Its packages are loaded here, because most tests do not need them. */
 export async function openClusterConsole({ options, registry, running }: ClusterParts): Promise<ClusterConsole> {
   const { startConsole } = await import('@millrace/console')
   const { ClusterWatch } = await import('@millrace/diagnostics')

@@ -25,20 +25,20 @@ export interface SharedWorld {
   readonly clock: TestClock
 }
 
-/** A node from one start to its end. */
+/** One run of a node, from start to exit. */
 interface NodeRun {
   readonly mortal: MortalWorld
   /** Rejects if the node cannot start. Never settles if the node is killed before. */
   readonly started: Promise<Node>
   /** Null until the node has started. */
   node: Node | null
-  /** The fatal error that ended the node, if there was one. */
+  /** The fatal error that stopped the node, if there was one. */
   failure: string | null
 }
 
 const POLL_INTERVAL_MS = 5
 
-/** A node with what it keeps when its process ends: its disk, and the state of its network. */
+/** A node with the state that survives a process exit: its disk and its network faults. */
 export class ClusterNode {
   readonly id: number
   readonly clients = new ClientNetwork(new TcpStreams())
@@ -112,7 +112,7 @@ export class ClusterNode {
     this.shared.network.resume(this.name)
   }
 
-  /** Ends a pause and all delays. */
+  /** Resumes the node and removes all delays. */
   undisturb(): void {
     if (this.isPaused) this.resume()
     for (const path of Object.values(this.paths)) path.slow(0)
@@ -159,7 +159,7 @@ export class ClusterNode {
     return running
   }
 
-  /** Encrypted connections of clients can be cut, too. Nodes reach each other in memory, where nothing is encrypted. */
+  /** Client TLS connections can be interrupted, too. Nodes communicate in memory, without TLS. */
   private tls(): Tls {
     const { clock } = this.shared
     const inner = new NodeTls(this.log, new RateLimitedLog(this.log, clock))

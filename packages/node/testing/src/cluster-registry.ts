@@ -9,7 +9,7 @@ export interface ClusterRegistry {
 }
 
 /**
- * Starts a schema registry over the topic `_schemas` of the cluster. It runs beside the nodes, so that it has one address, which stays the same whoever is
+ * Starts a schema registry over the topic `_schemas` of the cluster. It runs beside the nodes, so that its URL stays the same whichever node is
  * killed. Its package is loaded here, because most tests do not need it.
  */
 export async function startClusterRegistry(options: ClientOptions, closeTimeoutMs: number): Promise<ClusterRegistry> {

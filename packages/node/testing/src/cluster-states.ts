@@ -19,7 +19,7 @@ export interface WaitOptions {
 
 /** Which records to read, and as what. */
 export interface ReadOptions<K, V> extends WaitOptions {
-  /** Wait until there are at least so many. Default 0: read what is there. */
+  /** Wait for at least this many records. Default 0: read the existing records. */
   readonly count?: number
   /** Default: text. */
   readonly key?: Format<K>
@@ -28,17 +28,17 @@ export interface ReadOptions<K, V> extends WaitOptions {
 }
 
 export interface StableOptions extends WaitOptions {
-  /** Wait until the group has exactly so many members. Default: at least one. */
+  /** Wait until the group has exactly this many members. Default: at least one. */
   readonly members?: number
 }
 
-/** What a look at the cluster found: the result, or a sentence on what is still missing. */
+/** The outcome of one poll: the result, or a description of what is still missing. */
 type Look<T> = { readonly result: T } | { readonly missing: string }
 
 const POLL_INTERVAL_MS = 10
 const SHOWN_CHARACTERS = 200
 
-/** Waits for states of a cluster. An error after the timeout says what was seen last. */
+/** Waits for cluster states. A timeout error reports the last observed state. */
 export class ClusterStates {
   private readonly client: Client
   private readonly timeoutMs: number
@@ -76,7 +76,7 @@ export class ClusterStates {
       const found = this.partitions(topic)?.[partition]
       if (found === undefined) return { missing: `There is no ${topic}-${partition}.` }
       if (found.leader >= 0 && this.isRunning(found.leader)) return { result: found.leader }
-      const why = found.leader < 0 ? 'It has no leader' : `Its leader, node ${found.leader}, does not run`
+      const why = found.leader < 0 ? 'It has no leader' : `Its leader, node ${found.leader}, is not running`
       return { missing: `${why}. In sync: ${list(found.isr)}.` }
     })
   }
@@ -152,10 +152,10 @@ export class ClusterStates {
     return records.sort((a, b) => a.partition - b.partition || a.offset - b.offset)
   }
 
-  /** Looks until there is a result. An error of the cluster, such as an unknown topic, can pass, so it only counts as what was seen. */
+  /** Polls until there is a result. A cluster error, such as an unknown topic, may be transient, so it is only recorded as the last observation. */
   private async until<T>(what: string, options: WaitOptions, look: () => Look<T> | Promise<Look<T>>): Promise<T> {
     const timeoutMs = options.timeoutMs ?? this.timeoutMs
-    let missing = 'The cluster did not answer.'
+    let missing = 'The cluster did not respond.'
     let timer: NodeJS.Timeout | undefined
     const over = new Promise<null>((resolve) => (timer = setTimeout(resolve, timerMs(timeoutMs), null)))
     try {
@@ -174,7 +174,7 @@ export class ClusterStates {
 
 function timedOut(message: string): MillraceError {
   return new MillraceError('TIMED_OUT', message, {
-    fix: 'If the cluster only needs more time, set timeoutMs, and a higher limit in the test runner.',
+    fix: 'If the cluster only needs more time, increase timeoutMs and the timeout of the test runner.',
   })
 }
 
@@ -202,7 +202,7 @@ async function decode(record: ConsumedRecord, part: 'key' | 'value', format: For
   }
 }
 
-/** Says how many records there are, and shows the last one. */
+/** Reports how many records there are, and shows the last one. */
 function shortage(records: readonly ConsumedRecord[]): string {
   const last = records.at(-1)
   if (last === undefined) return 'There are none.'

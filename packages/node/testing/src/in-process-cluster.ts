@@ -220,7 +220,7 @@ export class InProcessCluster implements TestCluster {
   }
 
   async close(): Promise<void> {
-    // The clients say goodbye to the nodes, and would wait for one that a test left disturbed.
+    // Clients close gracefully, and would wait for a node on which a test left a fault.
     for (const node of this.nodes) node.undisturb()
     await this.heal().catch(() => undefined)
     const timeoutMs = CLIENT_CLOSE_TIMEOUT_MS
@@ -259,7 +259,7 @@ export class InProcessCluster implements TestCluster {
 
   private anyNode(): Node {
     const node = this.active()[0]?.node ?? null
-    if (node === null) throw new MillraceError('UNREACHABLE', 'No node of the cluster runs.')
+    if (node === null) throw new MillraceError('UNREACHABLE', 'No node of the cluster is running.')
     return node
   }
 
@@ -268,7 +268,7 @@ export class InProcessCluster implements TestCluster {
     return this.nodes.filter(({ node, isPaused }) => node !== null && !isPaused)
   }
 
-  /** The metadata of the active controller. Of two that believe to be active the newer one counts. */
+  /** The metadata of the active controller. If two claim to be active, the newer one is used. */
   private image(): ClusterImage | null {
     const images = this.active().flatMap(({ node }) =>
       node?.controller?.active === true ? [node.controller.image] : [],

@@ -3,7 +3,7 @@ import { type NodeConfig, readNodeConfig } from '@millrace/server'
 
 /**
  * The name of a node on the network between nodes. With secured listeners it is an address of this machine, where connections between nodes need
- * no encryption.
+ * no TLS.
  */
 function nameOf(id: number, isSecured: boolean): string {
   return isSecured ? `127.0.1.${id}` : `node${id}`

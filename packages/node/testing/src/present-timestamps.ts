@@ -80,7 +80,7 @@ class Requests implements ByteHandler {
       this.needed = START_BYTES
       if (at + START_BYTES > bytes.length) return at
       const size = 4 + readInt32(bytes, at)
-      // The node refuses such a request and closes the connection.
+      // The node rejects such a request and closes the connection.
       if (size < START_BYTES) return Number.POSITIVE_INFINITY
       if (readInt16(bytes, at + 4) === PRODUCE && this.clock.aheadMs > 0) {
         this.needed = size
@@ -115,7 +115,7 @@ class Requests implements ByteHandler {
 
 const BASE_TIMESTAMP_AT = 27
 
-/** The record batches of a produce request, as views. Empty if it cannot be decoded: the node then refuses it. */
+/** The record batches of a produce request, as views. Empty if it cannot be decoded: the node then rejects it. */
 function recordsOf(frame: Uint8Array): readonly Uint8Array[] {
   try {
     const { value } = decodeRequest(frame)

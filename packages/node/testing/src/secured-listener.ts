@@ -3,9 +3,9 @@ import { type Authority, createAuthority } from '@millrace/certificates'
 import type { ClientOptions } from '@millrace/client'
 import { randomBytes } from 'node:crypto'
 
-/** How the listeners of a test cluster protect themselves, and what clients need. */
+/** The security settings of the listeners of a test cluster, and those that clients need. */
 export interface ListenerAccess {
-  /** The certificate that clients trust. */
+  /** The CA certificate that clients trust. */
   readonly authority: string
   /** Settings of every node. */
   readonly properties: Readonly<Record<string, string>>
@@ -13,7 +13,7 @@ export interface ListenerAccess {
   readonly client: Pick<ClientOptions, 'tls' | 'sasl'>
 }
 
-/** The user as whom the cluster's own clients log in. */
+/** The user that the cluster's own clients authenticate as. */
 const OWN_USER = 'test-cluster'
 const MODULE = 'org.apache.kafka.common.security.plain.PlainLoginModule'
 const AUTHORIZER = 'authorizer.class.name'
@@ -21,7 +21,7 @@ const AUTHORIZER = 'authorizer.class.name'
 /** One for all clusters of the process, because a new key takes long. */
 let shared: { readonly authority: Authority; readonly keystore: Readonly<Record<string, string>> } | null = null
 
-/** Lets the users log in with PLAIN. `properties` are those that the test gives. */
+/** Enables SASL/PLAIN authentication for the users. `properties` are those that the test gives. */
 export function securedListener(
   users: Readonly<Record<string, string>>,
   properties: Readonly<Record<string, string>>,
@@ -31,7 +31,7 @@ export function securedListener(
   const passwords = Object.entries({ ...users, [OWN_USER]: password }).map(
     ([name, secret]) => `user_${name}="${secret.replaceAll(/["\\]/g, String.raw`\$&`)}"`,
   )
-  // With access rules the functions of the cluster must go on working.
+  // The cluster's own methods must keep working when ACLs are enabled.
   const superUsers = [properties['super.users'] ?? '', `User:${OWN_USER}`].filter((one) => one !== '').join(';')
   return {
     authority: authority.certificate,

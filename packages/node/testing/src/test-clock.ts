@@ -54,7 +54,7 @@ interface Waiting {
   timer: Timer
 }
 
-/** Timers that run out at once when the clock is moved past their end, in the order in which they are due. */
+/** Timers that fire immediately when the clock is advanced past their deadline, in the order in which they are due. */
 export class TestTimers implements Timers {
   readonly end: () => void
   private readonly clock: TestClock

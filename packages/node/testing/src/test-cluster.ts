@@ -20,25 +20,25 @@ export interface TestClusterOptions {
   readonly properties?: Readonly<Record<string, string>>
   /** Whether every node has an HTTP endpoint, with /metrics and /groups. */
   readonly http?: boolean
-  /** Whether the cluster has a schema registry, with the API of Confluent's. */
+  /** Whether the cluster has a schema registry, with the Confluent REST API. */
   readonly registry?: boolean
-  /** Whether the cluster has a console, in which you can look at it with a browser while a test waits. */
+  /** Whether to start the web console, for inspecting the cluster while a test waits. */
   readonly console?: boolean
-  /** Passwords of users. Clients then need TLS, which trusts `cluster.authority`, and must log in as one of them with PLAIN or SCRAM. */
+  /** Passwords by user name. Clients must then use TLS, trust the CA in `cluster.authority`, and authenticate with SASL PLAIN or SCRAM. */
   readonly users?: Readonly<Record<string, string>>
   /** Creates the logger of a node. By default, log messages are kept in memory. */
   readonly log?: (node: number) => Logger
   /**
-   * How long `records`, `leader`, `inSync`, `stable` and `caughtUp` wait. Default 4 s: less than the 5 s after which vitest and jest end a test, so
-   * that you see what was missing.
+   * The timeout of `records`, `leader`, `inSync`, `stable` and `caughtUp`. Default 4 s: below the 5 s test timeout of vitest and jest, so
+   * that the error shows what was missing.
    */
   readonly timeoutMs?: number
 }
 
-/** One end of a connection: a node, or all clients. */
+/** One endpoint of a connection: a node, or all clients. */
 export type End = number | 'clients'
 
-/** How long everything that reaches a node is late. */
+/** The latency injected into a node. */
 export interface Delays {
   /** For messages of clients and other nodes. */
   readonly networkMs?: number
@@ -50,16 +50,16 @@ export interface Delays {
 export interface TestCluster extends AsyncDisposable {
   /** `host:port` of every node, for any Kafka client. */
   readonly bootstrap: string[]
-  /** The certificate authority of the nodes, as PEM text for the option `tls.ca`; null without `users`. */
+  /** The CA certificate of the nodes, in PEM format, for the option `tls.ca`; null without `users`. */
   readonly authority: string | null
   /** `http://host:port` of every node's HTTP endpoint, or `https://…` with `users`; empty without the option `http`. */
   readonly http: readonly string[]
   /**
-   * `http://host:port` of the schema registry, whose schemas are in the topic `_schemas`; empty without the option `registry`. It goes on when nodes are killed, as
-   * long as the others can serve that topic. It asks for no login, also with `users`.
+   * `http://host:port` of the schema registry, whose schemas are in the topic `_schemas`; empty without the option `registry`. It stays up when nodes are killed, as
+   * long as the others can serve that topic. It requires no authentication, even with `users`.
    */
   readonly registry: string
-  /** `http://host:port` of the console; empty without the option `console`. It goes on when nodes are killed, and asks for no login, also with `users`. */
+  /** `http://host:port` of the console; empty without the option `console`. It stays up when nodes are killed, and requires no authentication, even with `users`. */
   readonly console: string
   /** A client of the cluster, closed together with it. */
   readonly client: Client
@@ -75,20 +75,20 @@ export interface TestCluster extends AsyncDisposable {
     records: readonly TestRecord<NoInfer<V> | null, NoInfer<K>>[],
     formats?: RecordFormats<K, V>,
   ): Promise<void>
-  /** All records of a topic, sorted by partition and offset. With `count` it waits until there are at least so many. */
+  /** All records of a topic, sorted by partition and offset. With `count` it waits until there are at least that many. */
   records<K = string, V = string>(topic: string, options?: ReadOptions<K, V>): Promise<ConsumedRecord<K, V>[]>
-  /** The node that leads a partition (default 0). Waits until one that runs is elected. */
+  /** The node that leads a partition (default 0). Waits until a running node is elected. */
   leader(topic: string, partition?: number, options?: WaitOptions): Promise<number>
   /** Waits until all replicas of a topic are in sync, or those of all topics. */
   inSync(topic?: string, options?: WaitOptions): Promise<void>
-  /** Waits until a consumer group has finished its rebalance, with so many `members`. */
+  /** Waits until a consumer group has finished its rebalance, optionally with the given number of `members`. */
   stable(group: string, options?: StableOptions): Promise<GroupDescription>
-  /** Waits until a group has committed the end of all its partitions. */
+  /** Waits until a group has committed the end offsets of all its partitions. */
   caughtUp(group: string, options?: WaitOptions): Promise<void>
 
   /** Kills a node, like SIGKILL: only the data that it had written remains. */
   kill(id: number): void
-  /** Shuts a node down cleanly. It first hands over its leaderships. */
+  /** Shuts a node down cleanly. It first transfers leadership of its partitions. */
   stop(id: number): Promise<void>
   /**
    * Starts a killed or stopped node with its existing data, or with an empty disk if `wipe` is set. Resolves when
@@ -97,33 +97,33 @@ export interface TestCluster extends AsyncDisposable {
    */
   start(id: number, how?: { readonly wipe?: boolean }): Promise<void>
   /**
-   * Makes a node stand still, like SIGSTOP or a long garbage collection: its connections stay open, but it does nothing. Other nodes replace it
+   * Pauses a node, like SIGSTOP or a long GC pause: its connections stay open, but it does nothing. Other nodes replace it
    * after `broker.session.timeout.ms` (9 s).
    */
   pause(id: number): void
-  /** Lets a paused node go on. It then gets everything that was sent to it. */
+  /** Resumes a paused node. It then receives everything that was sent to it. */
   resume(id: number): void
   /**
-   * Interrupts the connection between two nodes, or between a node and all clients. `silent`, the default: connections stay open, but nothing
+   * Creates a network partition between two nodes, or between a node and all clients. `silent`, the default: connections stay open, but nothing
    * arrives. `broken`: they are closed, and new ones are refused.
    */
   cut(one: End, other: End, how?: Cut): void
-  /** Restores a connection, or all of them. What was sent in silence then arrives. */
+  /** Restores one connection, or all of them. Data sent during a `silent` partition is then delivered. */
   heal(one?: End, other?: End): Promise<void>
   /**
-   * Delays what reaches a node from now on, instead of the delays before: `slow(1, 200)` everything from the network, `slow(1, { diskMs: 50 })` what
-   * its disk has done. `slow(1, 0)` ends it.
+   * Injects latency into a node, replacing any previous delays: `slow(1, 200)` delays incoming network traffic, `slow(1, { diskMs: 50 })` disk
+   * operations. `slow(1, 0)` removes the delays.
    */
   slow(id: number, delay: number | Delays): void
-  /** Makes all reads and writes in a folder of a node's disk fail, for example in one of several `log.dirs`. */
+  /** Makes all reads and writes in a directory of a node's disk fail, for example in one of several `log.dirs`. */
   breakFolder(id: number, path: string): void
-  /** Ends the failure of a folder; its content is unchanged. A node uses a failed log directory again only after a restart. */
+  /** Restores a failed directory; its content is unchanged. A node uses a failed log directory again only after a restart. */
   mendFolder(id: number, path: string): void
 
   /**
-   * Moves the clocks and timers of all nodes forward, for example by `7d`. Resolves when they have done what is due, such as deleting old records.
-   * Clients keep the real time: records that they stamp with the present get that of the nodes, and a group member whose session timeout is
-   * shorter was silent for too long, so it joins again by itself.
+   * Advances the clocks and timers of all nodes, for example by `7d`. Resolves when the work that became due, such as retention, is complete.
+   * Clients stay on real time: records that they stamp with the current time get the time of the nodes, and a group member whose session timeout is
+   * shorter than the jump times out and rejoins automatically.
    */
   advance(by: Duration): Promise<void>
   /** The time of the nodes, in milliseconds since 1970. */

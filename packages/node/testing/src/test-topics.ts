@@ -6,7 +6,7 @@ export interface TestRecord<V = unknown, K = Data> {
   readonly key?: K | null
   readonly value: V
   readonly headers?: ProducerHeaders
-  /** Default: chosen by the key, as all clients do it; records without a key go to the partitions in turn. */
+  /** Default: chosen by the key, as all clients do it; records without a key are distributed round-robin. */
   readonly partition?: number
   /** Milliseconds since 1970. Default: now. */
   readonly timestamp?: number

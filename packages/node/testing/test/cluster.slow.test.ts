@@ -232,7 +232,7 @@ describe('a cluster of one node', () => {
 
   it('reports invalid and unknown options', async () => {
     await expect(createTestCluster({ nodes: '3' as never })).rejects.toThrow(
-      'createTestCluster: nodes must be a whole number of at least 1, not "3"',
+      'createTestCluster: nodes must be an integer of at least 1, not "3"',
     )
     const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
     const options = { node: 3, properties: { 'num.partitions': 2 as never } }

@@ -75,7 +75,7 @@ describe('a wrong argument', () => {
       () => client.consumer(loose({ assign: [{ topic: TOPIC, from: new Date() }] })),
     ],
     [
-      'client.consumer: assign[0].from.offset must be a whole number of at least 0, not -5',
+      'client.consumer: assign[0].from.offset must be an integer of at least 0, not -5',
       () => client.consumer({ assign: [{ topic: TOPIC, from: { offset: -5 } }] }),
     ],
     ['Do not create this class with "new": use createClient({ bootstrap }).', () => new Client(loose(BOOTSTRAP))],
@@ -95,54 +95,54 @@ describe('a wrong argument', () => {
       () => admin.createTopic(loose(TOPIC)),
     ],
     [
-      'admin.createTopic: topic.name is missing; it must be text. topic.topic has no effect: use name.',
+      'admin.createTopic: topic.name is missing; it must be a string. topic.topic has no effect: use name.',
       () => admin.createTopic(loose({ topic: TOPIC })),
     ],
     [
-      'admin.createTopic: topic.configs."retention.ms" must be text, not 5',
+      'admin.createTopic: topic.configs."retention.ms" must be a string, not 5',
       () => admin.createTopic(loose({ name: TOPIC, configs: { 'retention.ms': 5 } })),
     ],
     [
       'admin.deleteTopic: topic is missing; it must be the name of a topic, or { topicId }',
       () => admin.deleteTopic(loose(undefined)),
     ],
-    ['admin.createPartitions: total must be a whole number, not "6"', () => admin.createPartitions(TOPIC, loose('6'))],
+    ['admin.createPartitions: total must be an integer, not "6"', () => admin.createPartitions(TOPIC, loose('6'))],
     [
-      'admin.reassign: moves[0].replicas[0] must be a whole number, not "1"',
+      'admin.reassign: moves[0].replicas[0] must be an integer, not "1"',
       () => admin.reassign(TOPIC, loose([{ partition: 0, replicas: ['1'] }])),
     ],
-    ['admin.reassignments: topic must be text, not 5', () => admin.reassignments(loose(5))],
+    ['admin.reassignments: topic must be a string, not 5', () => admin.reassignments(loose(5))],
     [
       'admin.describeTopic: topic must be the name of a topic, or { topicId }, not a list',
       () => admin.describeTopic(loose([TOPIC])),
     ],
-    ['admin.topicConfigs: name must be text, not an object', () => admin.topicConfigs(loose({}))],
-    ['admin.brokerConfigs: id must be a whole number, not "1"', () => admin.brokerConfigs(loose('1'))],
+    ['admin.topicConfigs: name must be a string, not an object', () => admin.topicConfigs(loose({}))],
+    ['admin.brokerConfigs: id must be an integer, not "1"', () => admin.brokerConfigs(loose('1'))],
     [
       'admin.alterTopicConfigs: changes must be an object of settings, not an empty list',
       () => admin.alterTopicConfigs(TOPIC, loose([])),
     ],
     ['admin.waitForBrokers: count must be a number of at least 0, not "3"', () => admin.waitForBrokers(loose('3'))],
-    ['admin.offsets: partition is missing; it must be a whole number', () => admin.offsets(TOPIC, loose(undefined))],
+    ['admin.offsets: partition is missing; it must be an integer', () => admin.offsets(TOPIC, loose(undefined))],
     [
       'admin.partitionOffsets: at must be "earliest", "latest", "last-stable", "log-end", "max-timestamp", "earliest-local", "latest-tiered" or { timestamp }, not "first"',
       () => admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], loose('first')),
     ],
     [
-      'admin.offsetsAt: timestamp must be a whole number of at least 0, not an object of class Date',
+      'admin.offsetsAt: timestamp must be an integer of at least 0, not an object of class Date',
       () => admin.offsetsAt(TOPIC, loose(new Date())),
     ],
     [
-      'admin.deleteRecords: before is missing; it must be a whole number',
+      'admin.deleteRecords: before is missing; it must be an integer',
       () => admin.deleteRecords(TOPIC, 0, loose(undefined)),
     ],
     [
       'admin.groups.describe: groupIds must be a list of group ids, not "billing"',
       () => admin.groups.describe(loose('billing')),
     ],
-    ['admin.groups.offsets: groupId must be text, not null', () => admin.groups.offsets(loose(null))],
+    ['admin.groups.offsets: groupId must be a string, not null', () => admin.groups.offsets(loose(null))],
     [
-      'admin.groups.alterOffsets: offsets[0].offset must be a whole number of at least 0, not -1',
+      'admin.groups.alterOffsets: offsets[0].offset must be an integer of at least 0, not -1',
       () => admin.groups.alterOffsets('billing', [{ topic: TOPIC, partition: 0, offset: -1 }]),
     ],
     [
@@ -157,7 +157,7 @@ describe('a wrong argument', () => {
       'admin.listTopics: options.timeoutMs must be a number of at least 0, not "5"',
       () => admin.listTopics({ timeoutMs: loose('5') }),
     ],
-    ['admin.groups.delete: groupId must be text, not a list', () => admin.groups.delete(loose(['billing']))],
+    ['admin.groups.delete: groupId must be a string, not a list', () => admin.groups.delete(loose(['billing']))],
     [
       'producer.sendAll needs a list of records, not an object',
       () => client.producer().sendAll(loose({ topic: TOPIC, value: 'x' })),

@@ -219,7 +219,7 @@ test('an address that is no registry, and wrong options, are errors that say wha
   expect(() => schemaRegistry({} as never)).toThrow('schemaRegistry: url is missing')
   const url = 'http://127.0.0.1:1'
   expect(() => schemaRegistry({ url }).protobuf({ schema: {} })).toThrow(
-    'registry.protobuf: schema must be text, not an object',
+    'registry.protobuf: schema must be a string, not an object',
   )
   expect(() => schemaRegistry({ url }).avro<object>({ references: [{}] } as never)).toThrow(
     'references[0].name is missing',

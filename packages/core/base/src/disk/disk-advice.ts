@@ -10,7 +10,7 @@ export function adviceOnDisk({ code }: IoError): string {
     case 'ENOSPC':
       return 'its disk is full; free space and restart the node'
     case 'EMFILE':
-      return 'this process or the machine has no file handles left; raise LimitNOFILE or "ulimit -n", and restart the node'
+      return 'this process or the machine is out of file descriptors; raise LimitNOFILE or "ulimit -n", and restart the node'
     case 'ENOMEM':
     case 'EAGAIN':
       return 'the machine has too little memory; free some, and restart the node'

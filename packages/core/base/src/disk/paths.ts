@@ -1,9 +1,9 @@
-// Nodes join names with slashes, which Windows takes, too. But the folders in their settings are written as the user's system writes them.
+// Nodes join names with slashes, which Windows takes, too. But the directories in their settings are written as the user's system writes them.
 
 /** `C:\`, `C:/` or `\\server\share\`. In other paths a backslash may be part of a name. */
 const WINDOWS_ROOT = /^(?:[a-z]:[\\/]|\\\\[^\\/]+[\\/][^\\/]+(?:[\\/]|$))/i
 
-/** The parent folder of a path. A root, and `.`, are their own parents. */
+/** The parent directory of a path. A root, and `.`, are their own parents. */
 export function parentOf(path: string): string {
   const { root, rest, last } = parts(path)
   return root + rest.slice(0, Math.max(last, 0)) || '.'

@@ -22,7 +22,7 @@ export function readSmallFile(disk: Disk, path: string, done: Done<Uint8Array | 
 
 /**
  * Replaces a small file atomically: readers find the old or the new content, also after a crash, and the new one after `done` was called
- * without an error. A crash or an error may leave `NAME.tmp` in the folder, which the next call overwrites.
+ * without an error. A crash or an error may leave `NAME.tmp` in the directory, which the next call overwrites.
  */
 export function replaceSmallFile(
   disk: Disk,
@@ -42,7 +42,7 @@ export function replaceSmallFile(
   }
 }
 
-/** Syncs an open file, closes it, and renames it to its final name in the same folder. Content and name are on disk when `done` is called. */
+/** Syncs an open file, closes it, and renames it to its final name in the same directory. Content and name are on disk when `done` is called. */
 export function publishFile(disk: Disk, file: File, path: string, done: Done<void>): void {
   file.sync((unsynced) => {
     if (unsynced !== null) return closeWith(file, unsynced, done)

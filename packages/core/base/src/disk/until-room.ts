@@ -5,7 +5,7 @@ import type { Done, Timers } from '../world/world.ts'
 const RETRY_US = 1_000_000
 
 /**
- * Repeats a call every second while it fails with an error for which `goesOn` returns true. It must be possible to repeat the call after such an error.
+ * Retries a call every second while it fails with an error for which `goesOn` returns true. The call must be safe to retry after such an error.
  */
 export function repeated<T>(
   timers: Timers,
@@ -22,7 +22,7 @@ export function repeated<T>(
   }
 }
 
-/** Repeats a call every second while the disk is full (ENOSPC) and `goesOn` returns true. */
+/** Retries a call every second while the disk is full (ENOSPC) and `goesOn` returns true. */
 export function untilRoom<T>(
   timers: Timers,
   goesOn: () => boolean,

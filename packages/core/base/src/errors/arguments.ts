@@ -3,14 +3,14 @@ import { nearestName } from '../text/nearest-name.ts'
 
 /** A rule for an argument or a part of it. */
 export interface Kind {
-  /** The description that follows "must be", such as `a list of texts`. */
+  /** The description that follows "must be", such as `a list of strings`. */
   readonly expected: string
   readonly fits: (value: unknown) => boolean
   /** Checks the parts of a valid value. */
   readonly parts?: (value: object, at: Place) => void
   /** Whether `undefined` is allowed. */
   readonly optional?: boolean
-  /** Whether messages may tell only the type of a wrong value. */
+  /** Whether messages may reveal only the type of a wrong value. */
   readonly secret?: boolean
 }
 
@@ -40,7 +40,7 @@ export function warn(process: Warner, message: string): void {
 
 /**
  * Returns a function that checks the arguments of public functions. A wrong value is an error. An unknown property
- * only causes one warning, because a program that always had it should continue to work.
+ * only causes one warning, because an application that has always passed it should continue to work.
  */
 export function checker(process: Warner): Check {
   const warned = new Set<string>()
@@ -86,10 +86,10 @@ export function shown(value: unknown): string {
   return name === 'Object' ? 'an object' : `an object of class ${name}`
 }
 
-export const text: Kind = { expected: 'text', fits: (value) => typeof value === 'string' }
+export const text: Kind = { expected: 'a string', fits: (value) => typeof value === 'string' }
 /** A password or another text that must not appear in a message. */
 export const secret: Kind = {
-  expected: 'text that is not empty',
+  expected: 'a non-empty string',
   fits: (value) => typeof value === 'string' && value !== '',
   secret: true,
 }
@@ -97,7 +97,7 @@ export const flag: Kind = { expected: 'true or false', fits: (value) => typeof v
 
 /** The types of a setting's value. */
 export const simple: Kind = {
-  expected: 'text, a number or true or false',
+  expected: 'a string, a number or a boolean',
   fits: (value) => ['string', 'number', 'boolean'].includes(typeof value),
 }
 
@@ -107,11 +107,11 @@ export function numberFrom(least: number): Kind {
 }
 
 /** For numbers whose range is checked elsewhere. */
-export const whole: Kind = { expected: 'a whole number', fits: (value) => Number.isSafeInteger(value) }
+export const whole: Kind = { expected: 'an integer', fits: (value) => Number.isSafeInteger(value) }
 
 export function wholeFrom(least: number): Kind {
   return {
-    expected: `a whole number of at least ${least}`,
+    expected: `an integer of at least ${least}`,
     fits: (value) => Number.isSafeInteger(value) && (value as number) >= least,
   }
 }
@@ -169,9 +169,9 @@ export interface Refusal {
 export interface UnknownNames {
   /** Hints for names of other clients, such as `use bootstrap`. */
   readonly instead?: Readonly<Record<string, string>>
-  /** Returns an error for a property that must not be ignored, because the program relies on it; otherwise null. */
+  /** Returns an error for a property that must not be ignored, because the application relies on it; otherwise null. */
   readonly refusal?: (name: string, value: unknown) => Refusal | null
-  /** Programs may add their own properties to such objects. There is a warning only for names that are similar to a known one. */
+  /** Applications may add their own properties to such objects. There is a warning only for names that are similar to a known one. */
   readonly open?: boolean
 }
 
@@ -202,7 +202,7 @@ export function objectOf<T extends object>(
   }
 }
 
-/** The hint for an unknown property; null if it may be the program's own. */
+/** The hint for an unknown property; null if it may be the application's own. */
 function hintFor(name: string, missing: readonly string[], { instead = {}, open }: UnknownNames): string | null {
   if (Object.hasOwn(instead, name)) return `${instead[name]}.`
   const near = nearestName(name, missing)

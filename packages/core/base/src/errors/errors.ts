@@ -1,4 +1,4 @@
-/** The kind of a {@link MillraceError}, for decisions of the caller. */
+/** The error code of a {@link MillraceError}, for handling errors programmatically. */
 export type MillraceErrorCode =
   | 'CONFIG_INVALID'
   | 'DIRECTORY_FOREIGN'
@@ -14,11 +14,11 @@ export type MillraceErrorCode =
 export interface MillraceErrorDetails {
   readonly retriable?: boolean
   readonly cause?: unknown
-  /** What the user can do, as a sentence. */
+  /** The suggested fix, as a sentence. */
   readonly fix?: string
 }
 
-/** An error that a user or operator can handle, for example a wrong setting or a failed disk. A bug is a `BrokenInvariant`. */
+/** An operational error that a user or operator can handle, such as an invalid setting or a failed disk. Bugs throw `BrokenInvariant` instead. */
 export class MillraceError extends Error {
   override readonly name = 'MillraceError'
   readonly code: MillraceErrorCode
@@ -33,7 +33,7 @@ export class MillraceError extends Error {
   }
 }
 
-/** Whether the same call may succeed later. Errors say so themselves, also those of plugins. */
+/** Whether an error is retriable: the same call may succeed later. Errors declare this themselves, including those of plugins. */
 export function isRetriable(error: unknown): boolean {
   return (error as { readonly retriable?: unknown } | null | undefined)?.retriable === true
 }
@@ -57,8 +57,8 @@ export type IoErrorCode =
   | 'EOTHER'
 
 /**
- * Whether the system lacked a resource, so that the same call may succeed later: disk space, file handles, memory, or a file that is in use. This says nothing about a sync: one
- * that failed is never repeated.
+ * Whether the error is a transient lack of a resource (disk space, file descriptors, memory, or a file in use), so that the call can be retried.
+ * This does not apply to fsync: a failed fsync is never retried.
  */
 export function isShortage({ code }: { readonly code: IoErrorCode }): boolean {
   return code === 'ENOSPC' || code === 'EMFILE' || code === 'ENOMEM' || code === 'EAGAIN' || code === 'EBUSY'
@@ -70,7 +70,7 @@ function withPlace(message: string, code: IoErrorCode, path: string): string {
   return coded.includes(path) ? coded : `${coded} ${path}`
 }
 
-/** A failed call to a disk or a socket. */
+/** A failed disk or socket operation. */
 export class IoError extends Error {
   override readonly name = 'IoError'
   readonly code: IoErrorCode

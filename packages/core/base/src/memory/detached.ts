@@ -1,4 +1,4 @@
-// A view keeps its whole buffer in memory, and a part of a text the whole text. So whoever keeps a part of a message or a file detaches it first.
+// A view retains its whole buffer, and a substring its whole string. So detach a part of a message or file before retaining it.
 
 /** What an object with detached bytes takes in memory besides the bytes themselves. A limit for many small ones must count it. */
 export const DETACHED_OVERHEAD_BYTES = 256
@@ -8,7 +8,7 @@ export function detachedBytes(bytes: Uint8Array): Uint8Array {
   return bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
 }
 
-/** The same text without a reference to the one from which it was cut. */
+/** A copy of a substring that does not retain its parent string. */
 export function detachedText(text: string): string {
   // V8 copies both parts of a concatenation when it is sliced.
   return ` ${text}`.slice(1)

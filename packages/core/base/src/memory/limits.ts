@@ -8,7 +8,7 @@ const SECOND_US = 1_000_000
 export interface Limit {
   /** The value in production. */
   readonly value: number
-  /** The least value at which a node still works, however slowly. */
+  /** The minimum value at which a node still works, however slowly. */
   readonly least: number
 }
 
@@ -26,13 +26,13 @@ export const LIMIT_TABLE = {
   indexCacheBytes: limit(16 * MIB, 64),
   /** The segment files that a log directory keeps open. */
   openFiles: limit(1024, 1),
-  /** The most bytes of one read of a log, whatever a client asks for. */
+  /** The maximum bytes of one read of a log, whatever a client asks for. */
   readBytes: limit(8 * MIB, 128),
-  /** The least bytes read at once, so that small limits do not cause many small reads. */
+  /** The minimum bytes read at once, so that small limits do not cause many small reads. */
   readAheadBytes: limit(16 * KIB, 64),
-  /** The most bytes that are read at once only to find an offset. With a large `index.interval.bytes` that takes several reads. */
+  /** The maximum bytes that are read at once only to find an offset. With a large `index.interval.bytes` that takes several reads. */
   offsetScanBytes: limit(MIB, 64),
-  /** Reading this many bytes in vain costs more than a look into the index. */
+  /** Scanning this many bytes costs more than an index lookup. */
   wastedReadBytes: limit(64 * KIB, 1),
   /** Bytes that are read at once to check, copy or salvage a segment. */
   segmentChunkBytes: limit(MIB, 512),
@@ -50,17 +50,17 @@ export const LIMIT_TABLE = {
   delayedBytesPerLog: limit(256 * KIB, 1),
   /** The same for all logs of a directory. They stay in the tail cache, and should be a small part of it. */
   delayedBytes: limit(4 * MIB, 1),
-  /** The longest time that such a write is delayed. */
+  /** The maximum time that such a write is delayed. */
   delayedWriteUs: limit(SECOND_US, 1000),
   /** A journal file grows in steps of this size, because a write that extends a file costs several times more than one that does not. */
   journalGrowthBytes: limit(MIB, 4 * KIB),
-  /** The most unused journal files that are kept for reuse. */
+  /** The maximum number of unused journal files that are kept for reuse. */
   journalFreeFiles: limit(6, 0),
   /** Appends should wait while the journal has more than this to write. */
   journalBacklogBytes: limit(32 * MIB, 512),
-  /** The most bytes of one write to the journal, so that no append waits for a very large one. */
+  /** The maximum bytes of one write to the journal, so that no append waits for a very large one. */
   journalGroupBytes: limit(4 * MIB, 1),
-  /** The most entries of one write to the journal. */
+  /** The maximum number of entries of one write to the journal. */
   journalGroupEntries: limit(1024, 1),
   /** A large append is split into journal entries of about this size, because a replay reads one entry at a time. */
   journalEntryBytes: limit(MIB, 1),
@@ -70,7 +70,7 @@ export const LIMIT_TABLE = {
   parallelAppendSyncs: limit(4, 1),
   /** The journal's next checkpoint begins after this many bytes of large appends, because a start after a crash reads them. */
   largeAppendCheckpointBytes: limit(256 * MIB, KIB),
-  /** The longest time between a change and the journal's next checkpoint, so that a start replays little. */
+  /** The maximum time between a change and the journal's next checkpoint, so that a start replays little. */
   journalCheckpointUs: limit(60 * SECOND_US, SECOND_US),
   /** Without further changes the checkpoint comes after one or two of these intervals, so that a start of an idle node replays nothing. */
   journalQuietUs: limit(5 * SECOND_US, SECOND_US / 4),
@@ -84,13 +84,13 @@ export const LIMIT_TABLE = {
   producerSnapshotIntervalBytes: limit(3 * MIB, 256),
   /** A state up to this size is always written whole. Of a larger one most snapshots have only the changes. */
   wholeProducerStateBytes: limit(32 * KIB, 0),
-  /** The most such increments after one whole snapshot. A start reads them all. */
+  /** The maximum number of such increments after one whole snapshot. A start reads them all. */
   producerIncrements: limit(256, 1),
   /** The producers or aborted transactions that one turn encodes, loads or examines for expiry: some milliseconds. */
   producerStepEntries: limit(8192, 1),
   /** The bytes of a snapshot that one turn writes. */
   producerSnapshotWriteBytes: limit(MIB, 1),
-  /** The needless snapshots of a log that one turn removes. */
+  /** The obsolete snapshots of a log that one turn removes. */
   producerSnapshotRemovals: limit(128, 1),
 
   // Storage: background work.
@@ -104,13 +104,13 @@ export const LIMIT_TABLE = {
   backgroundInflateBytes: limit(MIB, 0),
   /** The segments of a log whose files are renamed in one turn, to remove them. */
   removedSegments: limit(64, 1),
-  /** The folder of a deleted log is removed file by file if it has more than this many. */
+  /** The directory of a deleted log is removed file by file if it has more than this many. */
   removedFolderFiles: limit(256, 0),
   /** Bytes that are read at once to look at the records of a segment. */
   recordChunkBytes: limit(512 * KIB, 512),
   /** Bytes that compaction collects before it writes them. */
   compactionWriteBytes: limit(512 * KIB, 1),
-  /** The most segments that compaction merges. Their files are renamed in one turn, which must be short. */
+  /** The maximum number of segments that compaction merges. Their files are renamed in one turn, which must be short. */
   mergedSegments: limit(64, 2),
 
   // Replication.
@@ -118,7 +118,7 @@ export const LIMIT_TABLE = {
   replicationWindowBytes: limit(8 * MIB, 512),
   /** Bytes of batches in one frame to a follower. */
   replicationFrameBytes: limit(MIB, 256),
-  /** The transport refuses frames of more than 16 MiB, so a batch larger than this is sent in pieces. */
+  /** The transport rejects frames of more than 16 MiB, so a batch larger than this is sent in pieces. */
   replicationPieceBytes: limit(4 * MIB, 64),
   /** Messages of each kind in one frame to a leader. A broker that starts follows all of its partitions at once. */
   followerFrameMessages: limit(20_000, 1),
@@ -126,7 +126,7 @@ export const LIMIT_TABLE = {
   // The broker and its coordinators.
   /** Partitions in one request that changes ISRs. */
   isrChangesPerRequest: limit(2000, 1),
-  /** What may be on its way in each direction of a client's connection through another node. All nodes must have the same value. */
+  /** The bytes in flight in each direction of a client connection that is proxied through another node. Must be the same on all nodes. */
   nodeStreamWindowBytes: limit(MIB, 256),
   /** How often a broker writes its checkpoint files. */
   checkpointIntervalUs: limit(5 * SECOND_US, SECOND_US / 4),
@@ -144,13 +144,13 @@ export const LIMIT_TABLE = {
   offsetExpiryChanges: limit(1000, 1),
   /** The committed offsets whose lag is computed in one turn. They take much less than a millisecond. */
   lagOffsetsPerTurn: limit(500, 1),
-  /** The reads from disk with which one survey of lag looks for the records behind committed offsets. */
+  /** The disk reads per lag computation for finding the records at committed offsets. */
   lagSearchReads: limit(1000, 1),
-  /** What each of them takes at most, except for the first batch. */
+  /** The maximum size of each such read, except for its first batch. */
   lagSearchBytes: limit(256 * KIB, 1),
-  /** The committed offsets for which the first record is remembered. */
+  /** The committed offsets for which the first record is cached. */
   lagSearches: limit(100_000, 1),
-  /** After this time such a record is looked for again, because compaction may have removed it. */
+  /** The expiry of that cache, because compaction may have removed the record. */
   lagSearchAgainUs: limit(600 * SECOND_US, SECOND_US),
 
   // The controller and Raft.
@@ -158,7 +158,7 @@ export const LIMIT_TABLE = {
   raftTailBytes: limit(8 * MIB, 1),
   /** The entries in one message to a Raft follower. */
   raftAppendBytes: limit(256 * KIB, 1),
-  /** Such messages that may be on their way to one follower. */
+  /** The maximum number of such messages in flight to one follower. */
   raftInflightAppends: limit(16, 1),
   /** The entries that are read from the Raft store at once. */
   raftReadBytes: limit(MIB, 1),
@@ -178,15 +178,15 @@ export const LIMIT_TABLE = {
   preferredElections: limit(1000, 1),
 
   // Streams between brokers.
-  /** How long a stream may take to open before other brokers are asked to pass it on. */
+  /** How long a stream may take to open before other brokers are asked to relay it. */
   relayAfterUs: limit(SECOND_US, 1),
 
   // The listener.
-  /** A connection that holds no more than this goes on reading while the budget for requests is exhausted. */
+  /** A connection that buffers no more than this continues reading while the request budget is exhausted. */
   exemptRequestBytes: limit(32 * KIB, 64),
   /** The responses of all connections. */
   responseBudgetBytes: limit(512 * MIB, 1024),
-  /** What one response may have while their budget is exhausted: enough to make progress. */
+  /** The maximum size of a response while the response budget is exhausted: enough to make progress. */
   reducedResponseBytes: limit(MIB, 256),
   /** The requests of one connection that are in progress. */
   pendingRequests: limit(64, 1),
@@ -208,7 +208,7 @@ export const LIMIT_TABLE = {
   syncDecompressedBytes: limit(256 * KIB, 64),
   /** How often a struct of a message is read or written before functions are generated for it. Generating them would slow down a start. */
   interpretedStructUses: limit(32, 0),
-  /** The clients whose traffic is counted apart. They choose their ids, so there can be any number of them. */
+  /** The clients whose traffic is metered separately. They choose their ids, so there can be any number of them. */
   trafficClients: limit(500, 1),
 } as const satisfies Record<string, Limit>
 
@@ -225,7 +225,7 @@ export const LIMITS = current as { readonly [Name in keyof typeof LIMIT_TABLE]: 
 
 /**
  * Changes limits for the whole process until the result is disposed. For the simulator, tests and `limitMemory`: call it before
- * nodes are created. Throws for an unknown name, and for a value below the least one.
+ * nodes are created. Throws for an unknown name, and for a value below the minimum.
  */
 export function overrideLimits(values: LimitValues): Disposable {
   for (const [name, value] of Object.entries(values)) {

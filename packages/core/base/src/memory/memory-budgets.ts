@@ -71,13 +71,13 @@ const POOLS = {
 /** The size of each pool in bytes. */
 export type MemoryPools = Readonly<Record<keyof typeof POOLS, number>>
 
-/** The bounds that clients and people can notice, unlike those of `LIMITS`. A setting for the same thing wins. */
+/** Limits that clients and users can observe, unlike those of `LIMITS`. An explicit setting takes precedence. */
 export interface Budgets {
   /** The requests of a listener, and as much again for those that wait for others. */
   readonly requestBytes: number
   /** The keys of the log that a directory compacts. */
   readonly compactionKeyBytes: number
-  /** The decisions that an authorizer keeps. */
+  /** The decisions that an authorizer caches. */
   readonly decisionBytes: number
   /** The subscriptions and assignments of all members of groups. */
   readonly groupMemberBytes: number
@@ -85,7 +85,7 @@ export interface Budgets {
   readonly lateChangeBytes: number
   /** The texts of all schemas of a registry. */
   readonly schemaCharacters: number
-  /** The texts of the schemas whose parsed form a registry keeps. */
+  /** The texts of the schemas whose parsed form a registry caches. */
   readonly parsedSchemaCharacters: number
   /** The queries of a console that have a process at the same time. */
   readonly parallelQueries: number

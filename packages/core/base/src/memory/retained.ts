@@ -7,7 +7,7 @@ export interface Retained {
   readonly spareBuffers: number
 }
 
-/** Learns of each part that is created, and can ask it at any time between two events. */
+/** Is notified of each new component, and can query it at any time between two events. */
 export type RetainedWatcher = (part: string, retained: () => Retained) => void
 
 let watcher: RetainedWatcher | null = null

@@ -1,10 +1,10 @@
-/** What a client gives in the header `Authorization`. */
+/** The credentials in an `Authorization` header. */
 export type HttpLogin =
   | { readonly scheme: 'basic'; readonly user: string; readonly password: string }
   | { readonly scheme: 'bearer'; readonly token: string }
   | { readonly scheme: 'other'; readonly name: string }
 
-/** The header `WWW-Authenticate` of an answer to a client that has not logged in. */
+/** The `WWW-Authenticate` header of a response to an unauthenticated client. */
 export const HTTP_CHALLENGE = 'Basic realm="millrace", charset="UTF-8"'
 
 /** Reads the header `Authorization`; null if it is missing or has no credentials. `fromBase64` decodes text in UTF-8. */

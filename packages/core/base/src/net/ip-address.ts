@@ -1,11 +1,11 @@
-/** Rules and quotas are compared again and again, and reading an address takes some microseconds. */
+/** ACLs and quotas compare the same addresses repeatedly, and parsing one takes some microseconds. */
 const KNOWN = new Map<string, string>()
 const MAX_KNOWN = 10_000
-/** Longer text is no address, also with a zone. */
+/** The maximum length of an address, including a zone. */
 const LONGEST = 100
 
 /**
- * An IP address as the system writes those of connections: `::1` for `0:0:0:0:0:0:0:1`, which is how Java writes it, and `10.0.0.7` for
+ * The canonical form of an IP address, as sockets report it: `::1` for `0:0:0:0:0:0:0:1`, which is how Java writes it, and `10.0.0.7` for
  * `::ffff:10.0.0.7`. Other text is returned as it is.
  */
 export function plainAddress(text: string): string {
@@ -43,7 +43,7 @@ export function sameAddress(a: string, b: string): boolean {
   return a === b || plainAddress(a) === plainAddress(b)
 }
 
-/** The eight numbers of an IPv6 address, without brackets and zone; null if it is none. */
+/** The eight numbers of an IPv6 address, without brackets and zone; null if it is invalid. */
 function groupsOf(text: string): readonly number[] | null {
   const address = text
     .replace(/^\[(.*)\]$/, '$1')
@@ -59,7 +59,7 @@ function groupsOf(text: string): readonly number[] | null {
   return groups.every((one) => /^[0-9a-f]{1,4}$/.test(one)) ? groups.map((one) => Number.parseInt(one, 16)) : null
 }
 
-/** Whether only programs on this machine can be at the other end. The host may be that of a URL. */
+/** Whether the host is a loopback address. It may be the host of a URL. */
 export function isLoopback(host: string): boolean {
   return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(plainAddress(host))
 }

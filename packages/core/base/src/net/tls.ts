@@ -4,7 +4,7 @@ export interface NamedValue {
   readonly value: string
 }
 
-/** A file with keys or certificates, or their text. */
+/** A keystore or truststore, as a file or inline. */
 export interface TlsStore {
   readonly type: 'PEM' | 'PKCS12' | 'JKS'
   /** The file. Null if the settings have the text itself, which is always PEM. */
@@ -19,12 +19,12 @@ export interface TlsStore {
 
 export type TlsVersion = 'TLSv1.2' | 'TLSv1.3'
 
-/** How a listener encrypts its connections, and whether clients must have a certificate. */
+/** The TLS options of a listener, including client authentication. */
 export interface TlsSettings {
   /** For messages. */
   readonly listener: string
   readonly keystore: TlsStore
-  /** The certificate authorities of the other side. Null if its certificates are not checked. */
+  /** The trusted CAs. Null if peer certificates are not verified. */
   readonly truststore: TlsStore | null
   /** `requested`: a client without a certificate is accepted, one with an invalid certificate is not. */
   readonly clientAuth: 'none' | 'requested' | 'required'
@@ -33,7 +33,7 @@ export interface TlsSettings {
   readonly cipherSuites: NamedValue | null
 }
 
-/** How nodes recognise each other. */
+/** How nodes authenticate each other. */
 export interface NodeCertificates {
   /** Whether the subject of a valid certificate is that of a node. */
   isNode(subject: string): boolean
@@ -41,9 +41,9 @@ export interface NodeCertificates {
   readonly checkHost: boolean
 }
 
-/** What a listener shows to the other side. */
+/** The certificate that a listener presents. */
 export interface ListenerCertificate {
   readonly listener: string
-  /** When the first one of the certificate and those of its issuers that are sent with it ends, in milliseconds since 1970. */
+  /** The earliest expiry in the certificate chain, in milliseconds since the epoch. */
   readonly endMs: number
 }

@@ -1,4 +1,4 @@
-/** What a terminal would obey instead of showing it. */
+/** Control characters, which a terminal would interpret. */
 const CONTROL = String.raw`\p{Cc}\p{Bidi_Control}\u2028\u2029`
 const HAS_CONTROL = new RegExp(`[${CONTROL}]`, 'u')
 const ESCAPED = new RegExp(String.raw`[\\'${CONTROL}]`, 'gu')

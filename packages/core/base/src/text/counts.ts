@@ -1,4 +1,4 @@
-/** A whole number with separators: `48,211,906`. */
+/** An integer with separators: `48,211,906`. */
 export function countText(count: number): string {
   return count.toLocaleString('en-US')
 }

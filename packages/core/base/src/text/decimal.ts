@@ -3,7 +3,7 @@ export const MAX_SCALE = 16_383
 /** How many zeros a decimal may have that its bytes do not. A record can have very many decimals. */
 const MAX_ZEROS = 2_000
 
-/** Says why decimals cannot have this scale; null if they can. Their text has all its zeros, so that a few bytes with a scale of millions would become megabytes. */
+/** Returns why decimals cannot have this scale; null if they can. Their text has all its zeros, so that a few bytes with a scale of millions would become megabytes. */
 export function scaleProblem(scale: number): string | null {
   if (Math.abs(scale) <= MAX_SCALE) return null
   return `a decimal has the scale ${scale}; it can be ${MAX_SCALE} at most, as in PostgreSQL`

@@ -13,7 +13,7 @@ export function utf16Of(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   return UTF_16.find(([, first, second]) => start[0] === first && start[1] === second)?.[0] ?? null
 }
 
-/** The same for a file that can only be text. Without the byte order mark, the zero bytes of its first two characters tell the encoding. */
+/** The same for a file that can only be text. Without the byte order mark, the zero bytes of its first two characters indicate the encoding. */
 export function utf16OfText(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   const zeros = [...start.subarray(0, 4)].map((byte) => (byte === 0 ? 0 : 1)).join('')
   return utf16Of(start) ?? (zeros === '1010' ? 'utf-16le' : zeros === '0101' ? 'utf-16be' : null)
@@ -33,18 +33,18 @@ export function decodeText(bytes: Uint8Array): string {
   }
 }
 
-/** The beginning of a text that others have sent, to be kept. A character that does not fit completely is left out. */
+/** Truncates an untrusted string for retention, without splitting a character. */
 export function beginningOf(text: string, length: number): string {
   if (text.length <= length) return text
   const units = text.slice(0, length)
   return detachedText(/[\uD800-\uDBFF]$/.test(units) ? units.slice(0, -1) : units)
 }
 
-/** What a terminal would obey instead of showing it, such as colours, a new title or another direction of writing. */
+/** Control characters that a terminal would interpret, for example to change colors, the title or the text direction. */
 const CONTROL = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
 const ESCAPES: Readonly<Record<string, string>> = { '\n': String.raw`\n`, '\r': String.raw`\r`, '\t': String.raw`\t` }
 
-/** Makes text from others safe to print on a terminal: control characters and line breaks are shown as `\n` or `\u001b`, except for those in `kept`. */
+/** Makes untrusted text safe to print on a terminal: control characters and line breaks are shown as `\n` or `\u001b`, except for those in `kept`. */
 export function terminalText(text: string, kept = ''): string {
   return text.replace(CONTROL, (character) =>
     kept.includes(character)

@@ -1,4 +1,4 @@
-/** Text of a page that needs no more escaping. */
+/** HTML that is already escaped. */
 export class Markup {
   readonly text: string
 

@@ -49,7 +49,7 @@ function plain(name: string): string {
   return name.toLowerCase().replaceAll(/[^a-z0-9]/g, '')
 }
 
-/** The number of insertions, deletions, changes and swaps of neighbours between two texts, at most `limit`. */
+/** The edit distance (insertions, deletions, substitutions and transpositions) between two strings, capped at `limit`. */
 function editDistance(a: string, b: string, limit: number): number {
   if (Math.abs(a.length - b.length) >= limit) return limit
   let before: number[] = []

@@ -9,7 +9,7 @@ const BYTES = /\.bytes(\.|$)|\.buffer\.size$/
 /**
  * The value of a setting as Kafka writes it: 259200000 for `retention.ms` and `3d`. Kafka has the unit in the name of the setting, and people have it in the value.
  * Other values are returned as they are. A quantity that the setting cannot have, such as half an hour for `log.retention.hours`, returns the unit of which it must
- * be a whole number.
+ * be an integer.
  */
 export function settingValue(key: string, text: string): string | { readonly unit: string } {
   if (!/[a-z]/i.test(text)) return text

@@ -69,7 +69,7 @@ const TIME_OF_DAY = /^\s*\d{1,2}:\d{2}(?::\d{2}(?:\.\d+)?)?\s*$/
 
 /** Reads a time as people type it: like `timeIn`, a time of today such as `14:00`, or a distance such as `2 h ago`. NaN for any other text. */
 export function momentIn(text: string, nowMs: number): number {
-  // Nobody types more, and to look for a distance in a long text takes long.
+  // Real input is never longer, and matching a relative time in a long string is slow.
   if (text.length > MAX_CHARACTERS) return Number.NaN
   const distance = durationIn(text.replace(/\s+ago\s*$/i, ''))
   if (!Number.isNaN(distance)) return isTime(nowMs - distance) ? nowMs - distance : Number.NaN
@@ -77,7 +77,7 @@ export function momentIn(text: string, nowMs: number): number {
   return timeIn(`${dateText(nowMs)} ${text.trim().replace(/^(\d):/, '0$1:')}`)
 }
 
-/** A moment as programs write it; null for one that no calendar has, which a record can have all the same. */
+/** A timestamp in ISO 8601; null if it is outside the range of dates, which a record timestamp can be. */
 export function isoTime(ms: number): string | null {
   return ms >= 0 && isTime(ms) ? new Date(ms).toISOString() : null
 }

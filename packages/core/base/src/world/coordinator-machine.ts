@@ -11,7 +11,7 @@ export interface CoordinatorRecord {
   readonly headers?: readonly CoordinatorHeader[]
 }
 
-/** A fact that has no place in the format of a value. */
+/** Data that the format of the value has no field for. */
 export interface CoordinatorHeader {
   readonly key: string
   readonly value: Uint8Array | null
@@ -19,7 +19,7 @@ export interface CoordinatorHeader {
 
 /**
  * A response to send once all earlier records of `id` are committed. `reply` can also be a function of the coordinator itself, which then acts on
- * committed records, for example to send transaction markers. It is not called if the commit takes too long, so `tick` must repeat it.
+ * committed records, for example to send transaction markers. It is not called if the commit takes too long, so `tick` must retry it.
  */
 export interface CoordinatorResponse<R = never> {
   /** The group id or transactional id that the request was about. */
@@ -41,7 +41,7 @@ export interface TransactionalRecords {
  */
 export interface Decision {
   readonly records: readonly CoordinatorRecord[]
-  /** Further records, which are part of a client's transaction and count once that is committed. */
+  /** Further records, which are part of a client's transaction and take effect when it commits. */
   readonly transactional?: TransactionalRecords | null
   readonly responses: readonly CoordinatorResponse[]
 }
@@ -50,7 +50,7 @@ export interface Decision {
  * The state of a coordinator (of groups, transactions, …) for one partition of its internal topic. It has no clock and no I/O: the runtime in
  * the broker loads it from the log, passes requests and the time to it, appends its records and sends its responses.
  *
- * `nowMs` runs evenly and is for timeouts. It can differ from the date for long when the clock of the machine was wrong at the start. Times that are
+ * `nowMs` is monotonic and is for timeouts. It can differ from the date for long when the clock of the machine was wrong at the start. Times that are
  * written to the log, or compared with such times, are `wallMs`, the wall clock, which can jump; `nowMs` if it is missing.
  */
 export interface CoordinatorMachine<Request> {

@@ -8,7 +8,7 @@ export class Draw {
     this.random = random
   }
 
-  /** A whole number from `least` to `most`. */
+  /** An integer from `least` to `most`. */
   between(least: number, most: number): number {
     return least + this.random.below(most - least + 1)
   }

@@ -1,4 +1,4 @@
-/** Long work that pauses at each `yield`, after a few milliseconds at most. Its caller decides when it goes on. */
+/** Long work that pauses at each `yield`, after a few milliseconds at most. Its caller decides when it resumes. */
 export type Steps<T = void> = Generator<void, T, void>
 
 /** Does all steps now, and returns their result. */

@@ -19,7 +19,7 @@ export interface World {
   readonly disk: Disk
   readonly peers: Peers
   readonly streams: ByteStreams
-  /** Missing where connections cannot be encrypted. A node whose settings ask for it does not start there. */
+  /** Absent where TLS is unavailable. A node that is configured for TLS does not start there. */
   readonly tls?: Tls
   readonly raftStore: RaftStoreFactory
   readonly compute: Compute
@@ -31,16 +31,16 @@ export interface World {
 export type FatalCode = 'broken-invariant' | 'disk-failed' | 'store-failed'
 
 export interface Clock {
-  /** Microseconds of a clock that never goes back. Its values differ between nodes. */
+  /** Microseconds of a monotonic clock. Its values differ between nodes. */
   monotonicUs(): number
   /** Milliseconds since 1970, by the clock of the node. */
   wallMs(): number
 }
 
-/** The longest delay of `setTimeout`, about 25 days. Node ends longer ones, such as `Infinity`, after a millisecond. */
+/** The longest delay of `setTimeout`, about 25 days. Node fires longer ones, such as `Infinity`, after a millisecond. */
 export const LONGEST_TIMER_MS = 2 ** 31 - 1
 
-/** A time that a program gave, as whole milliseconds for a timer of Node. */
+/** Converts a duration from an application to integer milliseconds for a Node timer. */
 export function timerMs(ms: number): number {
   return Math.min(Math.ceil(ms), LONGEST_TIMER_MS)
 }
@@ -74,18 +74,18 @@ export interface Disk {
   open(path: string, how: OpenHow, done: Done<File>): void
   /** The same synchronously, for an append that needs a new file at once. Throws `IoError`. */
   openNow(path: string, how: OpenHow): File
-  /** A large folder takes long. `progressed` may be called meanwhile, whenever the disk has answered for a part of it. */
+  /** A large directory takes long. `progressed` may be called meanwhile, whenever the disk has returned a part of it. */
   list(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void): void
-  /** Creates the folder and its parents. Succeeds if it exists. */
+  /** Creates the directory and its parents. Succeeds if it exists. */
   mkdir(path: string, done: Done<void>): void
   /**
-   * Replaces an existing file at `to`. Lost in a power cut until `syncDir` of the folder. May fail with EBUSY, and then changes nothing, while the file at
-   * `to` or a file in the folder `from` is open.
+   * Replaces an existing file at `to`. Lost in a power failure until `syncDir` of the directory. May fail with EBUSY, and then changes nothing, while the file at
+   * `to` or a file in the directory `from` is open.
    */
   rename(from: string, to: string, done: Done<void>): void
   /** The same synchronously. Throws `IoError`. */
   renameNow(from: string, to: string): void
-  /** Deletes a file, or a folder with its content. Undone by a power cut until `syncDir` of the folder. */
+  /** Deletes a file, or a directory with its content. Undone by a power failure until `syncDir` of the directory. */
   remove(path: string, done: Done<void>): void
   syncDir(path: string, done: Done<void>): void
   /** The file system that has this path. */
@@ -96,7 +96,7 @@ export interface Disk {
 
 /** The space of a file system. */
 export interface Volume {
-  /** What this program can still use. */
+  /** The bytes available to this process. */
   readonly freeBytes: number
   readonly totalBytes: number
 }
@@ -127,7 +127,7 @@ export interface File {
   read(at: number, into: Uint8Array, done: Done<number>): void
   /** The same synchronously, for a few bytes that are needed at once. Throws `IoError`. */
   readNow(at: number, into: Uint8Array): number
-  /** Undone by a power cut until `sync`. Throws `IoError`. */
+  /** Undone by a power failure until `sync`. Throws `IoError`. */
   truncateNow(size: number): void
   /** Writes everything that was appended or truncated before to the disk. After an error every later sync fails too. */
   sync(done: Done<void>): void
@@ -145,19 +145,19 @@ export interface Listener {
 /** The kinds of streams between nodes. They are separate, so that large amounts of data do not delay heartbeats. */
 export type Lane = 'control' | 'replication' | 'bulk'
 
-/** Refuses a stream. The opener receives the text as `closed('refused', text)`. */
+/** Rejects a stream. The opener receives the text as `closed('refused', text)`. */
 export interface Refusal {
   readonly refused: string
 }
 
-/** Accepts or refuses a stream by the hello of the node that opens it. */
+/** Accepts or rejects a stream by the hello of the node that opens it. */
 export type AcceptPeer = (hello: Uint8Array, lane: Lane, stream: PeerStream) => Accepted | Refusal
 
 /** Streams of messages (frames) between nodes. Frames of a stream arrive in order. There is no automatic reconnect; the node opens a new stream. */
 export interface Peers {
   /**
    * `accept` is called with the hello of every node that opens a stream. It returns the handler of the stream
-   * and this node's hello, which the opener receives as `opened(hello)`, or a refusal.
+   * and this node's hello, which the opener receives as `opened(hello)`, or a rejection.
    */
   listen(at: Address, accept: AcceptPeer, done: Done<Listener>): void
   open(to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream
@@ -247,7 +247,7 @@ export interface Damage {
 }
 
 /**
- * The file that an operator creates in the folder of a damaged Raft store. The next `open` removes it, and goes on with the damaged log if
+ * The file that an operator creates in the directory of a damaged Raft store. The next `open` removes it, and continues with the damaged log if
  * that can be read, although it may lack writes.
  */
 export const ACCEPT_DAMAGED_LOG = 'accept-damaged-log'
@@ -263,7 +263,7 @@ export interface RaftStoreState {
 
 /** Raft's log and hard state. Writes complete in order. Each one is atomic, and on disk when `done` is called. */
 export interface RaftStore {
-  /** Disk space, file handles or memory are missing, and writes wait for them. They do not fail. */
+  /** Disk space, file descriptors or memory are missing, and writes wait for them. They do not fail. */
   readonly waitsForRoom: boolean
   load(done: Done<RaftStoreState>): void
   write(change: RaftWrite, done: Done<void>): void
@@ -303,14 +303,14 @@ export interface Logger {
 export type LogFields = Readonly<Record<string, unknown>>
 
 /**
- * Encrypts connections. Keys and certificates are read at once, and again when their files change; open connections stay as they are. Both methods
+ * Provides TLS. Keys and certificates are read at once, and again when their files change; open connections stay as they are. Both methods
  * reject with a `MillraceError` CONFIG_INVALID that names the setting if a file cannot be used.
  */
 export interface Tls {
   /** Streams of which `listen` accepts only connections with TLS. */
   streams(settings: TlsSettings): Promise<Pick<ByteStreams, 'listen'>>
-  /** Connections between nodes for which both sides must have the certificate of a node. */
+  /** Connections between nodes with mutual TLS: both sides must present a node certificate. */
   peers(settings: TlsSettings, nodes: NodeCertificates): Promise<Peers>
-  /** The present certificates of all listeners that accept connections. */
+  /** The current certificates of all listeners that accept connections. */
   certificates(): readonly ListenerCertificate[]
 }

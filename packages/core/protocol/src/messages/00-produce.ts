@@ -30,7 +30,7 @@ export const ProduceRequest = message({
   flexible: 9,
   fields: {
     transactionalId: nullableString,
-    /** 0: no answer; 1: the leader; -1: all in-sync replicas. */
+    /** 0: no response; 1: the leader; -1: all in-sync replicas. */
     acks: int16,
     timeoutMs: int32,
     topicData: array(
@@ -78,5 +78,5 @@ export const ProduceResponse = message({
 })
 export type ProduceResponse = TypeOf<typeof ProduceResponse>
 
-/** Advertised from version 0, because librdkafka up to 2.11.0 does not compress otherwise (KAFKA-18659). Requests in versions 0 to 2 are refused. */
+/** Advertised from version 0, because librdkafka up to 2.11.0 does not compress otherwise (KAFKA-18659). Requests in versions 0 to 2 are rejected. */
 export const ProduceApi = api(ProduceRequest, ProduceResponse, [0, 13])

@@ -63,7 +63,7 @@ export function inflateLz4(bytes: Uint8Array, limit: number): Uint8Array {
 }
 
 interface Frame {
-  /** The most that one block may hold. */
+  /** The maximum block size. */
   readonly blockBytes: number
   readonly blocks: readonly Block[]
 }

@@ -4,14 +4,14 @@ type Part = string | null | undefined
 /** The limit of one client, and who shares it. */
 export interface ClientLimit {
   readonly value: number
-  /** Null: the limit counts all users together. */
+  /** Null: the limit is shared by all users. */
   readonly user: string | null
-  /** Null: the limit counts all client ids together. */
+  /** Null: the limit is shared by all client ids. */
   readonly clientId: string | null
 }
 
 /**
- * One kind of quota for users, client ids and pairs of both. The most specific entry counts, in Kafka's order: the user
+ * One kind of quota for users, client ids and pairs of both. The most specific entry applies, in Kafka's order: the user
  * with the client id, the user with the default client id, the user; then the same for the default user; then the
  * client id and the default client id for all users together.
  */

@@ -16,7 +16,7 @@ export interface ClientMeter<Usage> {
   readonly usage: Usage
   limit: number
   lastUseMs: number
-  /** For how long clients were told to wait, all waits together. */
+  /** The total throttle time imposed on clients. */
   throttledMs: number
 }
 
@@ -55,7 +55,7 @@ export class ClientMeters<Usage> {
     for (const [key, meter] of this.meters) if (!this.limits.has(meter)) this.remove(key)
   }
 
-  /** The meter that counts for a client; null if the client has no limit. */
+  /** The meter that applies to a client; null if the client has no limit. */
   find(user: string, clientId: string, nowMs: number): ClientMeter<Usage> | null {
     const limit = this.limits.find(user, clientId)
     if (limit === null) return null

@@ -28,7 +28,7 @@ export class ClientNetwork implements ByteStreams {
     this.over(this.inner).listen(at, accept, done)
   }
 
-  /** The same network for connections that are accepted in another way, such as encrypted ones. */
+  /** The same network for connections that are accepted in another way, such as over TLS. */
   over(inner: Acceptor): ByteStreams {
     return {
       connect: (to, handler) => this.connect(to, handler),
@@ -78,7 +78,7 @@ export class ClientNetwork implements ByteStreams {
       entry.inner.listen(entry.at, this.linked(entry.accept), (error, listener) => {
         if (error !== null) return reject(error)
         entry.listener = listener
-        // The node may have ended, or the network may have been cut again.
+        // The node may have stopped, or the network may have been partitioned again.
         if (!this.listening.has(entry) || this.state === 'broken') stopListening(entry)
         resolve()
       }),

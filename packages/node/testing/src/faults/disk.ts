@@ -1,6 +1,6 @@
 import { type Disk, type Done, type File, IoError } from '@millrace/base'
 
-/** A disk with folders that can fail: all operations in a failed folder then return an I/O error, as on a broken device. Delays are in `mortalWorld`. */
+/** A disk with directories that can fail: all operations in a failed directory then return an I/O error, as on a broken device. Delays are in `mortalWorld`. */
 export class BreakableDisk {
   readonly disk: Disk
   private readonly broken = new Set<string>()
@@ -20,7 +20,7 @@ export class BreakableDisk {
   private failure(path: string): IoError | null {
     for (const folder of this.broken)
       if (path === folder || path.startsWith(`${folder}/`))
-        return new IoError('EIO', path, 'the folder was set to fail')
+        return new IoError('EIO', path, 'the directory was set to fail')
     return null
   }
 
@@ -29,7 +29,7 @@ export class BreakableDisk {
     if (failure !== null) throw failure
   }
 
-  /** Replaces the result of an operation by an error if the folder has failed when the operation completes. */
+  /** Replaces the result of an operation by an error if the directory has failed when the operation completes. */
   private done<T>(path: string, done: Done<T>): Done<T> {
     return (error, value) => done(this.failure(path) ?? error, value)
   }

@@ -298,7 +298,7 @@ describe('the admin', () => {
     expect((await failureOf(admin.offsets(TOPIC, 7))).message).toContain('partitions 0 to 2')
     expect((await failureOf(admin.offsetsAt('nowhere', 5))).message).toContain('the topic does not exist')
     expect((await failureOf(admin.offsetsAt(TOPIC, Number.NaN))).message).toContain(
-      'timestamp must be a whole number of at least 0, not NaN',
+      'timestamp must be an integer of at least 0, not NaN',
     )
   })
 

@@ -436,7 +436,7 @@ describe('the group admin', () => {
     expect(left.message).toContain('omitted it')
     expect(cluster.count(OffsetCommitApi)).toBe(4)
     await expect(groups.alterOffsets(GROUP, [{ ...OFFSET, offset: -1 }])).rejects.toThrow(
-      'offsets[0].offset must be a whole number of at least 0, not -1',
+      'offsets[0].offset must be an integer of at least 0, not -1',
     )
   })
 

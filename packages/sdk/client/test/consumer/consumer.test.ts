@@ -202,7 +202,7 @@ describe('a consumer', () => {
       ]),
     ).toThrow('assigned twice')
     expect(() => consumer([{ topic: TOPIC, partition: -1 }])).toThrow(
-      'assign[0].partition must be a whole number of at least 0, not -1',
+      'assign[0].partition must be an integer of at least 0, not -1',
     )
     expect(() => consumer([{ topic: TOPIC, from: { offset: -5 } }])).toThrow('assign[0].from.offset must be')
     expect(() => client.consumer({ assign: [], maxWaitMs: -1 })).toThrow(
