@@ -126,7 +126,7 @@ export class ChangeEvents {
   failed(error: unknown, position: SourcePosition): void {
     const mode = this.options.config['event.processing.failure.handling.mode']
     if (mode === 'fail') throw error
-    if (mode === 'warn') this.options.log.warn({ error, position: position.sourceOffset }, 'a change was left out')
+    if (mode === 'warn') this.options.log.warn({ error, position: position.sourceOffset }, 'skipped a change event that cannot be converted')
   }
 }
 
@@ -155,7 +155,7 @@ export function eventProblems(config: EventConfig, properties: Properties): read
     if (config[included].length > 0 && config[excluded].length > 0)
       problems.push({
         key: excluded,
-        message: `${excluded} and ${included} exclude each other. Leave one of them out.`,
+        message: `${excluded} and ${included} are mutually exclusive. Set only one of them.`,
       })
   }
   check('message.key.columns', () => keyColumns(config['message.key.columns']))
@@ -163,7 +163,7 @@ export function eventProblems(config: EventConfig, properties: Properties): read
   for (const [key, list] of Object.entries(properties))
     if (key.startsWith('column.')) check(key, () => new ColumnRules(config, { [key]: list }))
   for (const key of REFUSED)
-    if (config[key]) problems.push({ key, message: `${key} needs Java classes. Use transformations instead.` })
+    if (config[key]) problems.push({ key, message: `${key} requires Java classes. Use transforms instead.` })
   return problems
 }
 

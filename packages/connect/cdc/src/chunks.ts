@@ -47,11 +47,11 @@ export async function readNextChunk(
   } catch (error) {
     if (isRetriable(error)) throw error
     if (error instanceof TableLocked) {
-      log.info({ table }, 'the incremental snapshot waits for a table that is locked')
+      log.info({ table }, 'the incremental snapshot is waiting for a locked table')
       snapshot.notBefore = performance.now() + LOCKED_MS
       return
     }
-    log.warn({ table, reason: (error as Error).message }, 'the incremental snapshot leaves out a table')
+    log.warn({ table, reason: (error as Error).message }, 'the incremental snapshot skips a table')
     snapshot.skip()
   }
 }
@@ -86,8 +86,8 @@ export function chunkColumns(
   const order = surrogateKey === null ? table.key : [surrogateKey]
   const identity = table.key.length > 0 ? table.key : order
   if (order.length === 0)
-    throw new Error(`${name} has no primary key. Name a column with unique values as surrogate-key of the signal.`)
+    throw new Error(`${name} has no primary key. Set the signal's surrogate-key to a column with unique values.`)
   const missing = [...order, ...identity].find((one) => !columns.has(one))
-  if (missing !== undefined) throw new Error(`the connector does not read the column ${missing} of ${name}`)
+  if (missing !== undefined) throw new Error(`the connector does not capture the column ${missing} of ${name}`)
   return { order, identity }
 }

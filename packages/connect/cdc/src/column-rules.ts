@@ -125,7 +125,7 @@ function hashed(algorithm: string, salt: string, isSerialized: boolean): Rule['a
 function requireText(name: string, schema: Schema): void {
   if (isText(schema)) return
   throw new Error(
-    `The column ${name} has the type ${schema.type} and cannot be masked. Leave it out with column.exclude.list, or narrow the pattern of the mask.`,
+    `The column ${name} has the type ${schema.type} and cannot be masked. Exclude it with column.exclude.list, or narrow the mask's pattern.`,
   )
 }
 

@@ -46,6 +46,6 @@ export async function runHeartbeatQuery(
     await run(query)
   } catch (error) {
     if (isRetriable(error)) throw error
-    log.warn({ error }, 'heartbeat.action.query has failed')
+    log.warn({ error }, 'heartbeat.action.query failed')
   }
 }

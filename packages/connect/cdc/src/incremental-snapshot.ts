@@ -141,7 +141,7 @@ export class IncrementalSnapshot {
     this.notBefore = performance.now() + NO_WATERMARKS_MS
     this.log.warn(
       { table: this.table },
-      'the incremental snapshot waits, because the log lacks its watermarks; the signal table has to be published, and needs a key with insert_delete',
+      'the incremental snapshot is waiting because its watermarks are missing from the log; the signaling table must be published, and needs a key with insert_delete',
     )
   }
 
@@ -269,11 +269,11 @@ export class IncrementalSnapshot {
     const { tables } = this.state
     const { tables: wanted, missing } = wantedTables(signal, known)
     if (missing.length > 0)
-      this.log.warn({ signal: signal.id, missing }, 'a signal names tables that the connector does not read')
+      this.log.warn({ signal: signal.id, missing }, 'a signal names tables that the connector does not capture')
     // After a restart a signal may come again.
     const added = wanted.filter(({ name }) => !tables.some((one) => one.name === name && one.signal === signal.id))
     this.state = { ...this.state, tables: [...tables, ...added] }
-    this.log.info({ signal: signal.id, tables: added.map(({ name }) => name) }, 'an incremental snapshot was ordered')
+    this.log.info({ signal: signal.id, tables: added.map(({ name }) => name) }, 'an incremental snapshot was requested')
   }
 
   private stop(signal: Signal): void {

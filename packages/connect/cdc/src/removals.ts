@@ -57,15 +57,15 @@ export class Removals {
     if (type === WATCH_KEYS) {
       if (typeof order.table !== 'string' || !Array.isArray(order.columns)) throw new Error('it names no table and key')
       // Connectors may share the table for signals.
-      if (!known.includes(order.table)) throw new Error(`the connector does not read ${order.table}`)
+      if (!known.includes(order.table)) throw new Error(`the connector does not capture ${order.table}`)
       this.watch = { id, table: order.table, columns: order.columns, changed: new Set(), described: null }
     }
     const watch = this.watch?.id === order.watch ? this.watch : null
     if (type === END_WATCH && watch !== null) this.watch = null
     if (type !== REMOVE_KEYS) return null
-    if (watch === null || watch.described === null) throw new Error('the task does not watch the keys any more')
+    if (watch === null || watch.described === null) throw new Error('the task no longer watches the keys')
     const columns = watch.described.events.keyColumns
-    if (columns.map(({ name }) => name).join() !== watch.columns.join()) throw new Error('the table has another key')
+    if (columns.map(({ name }) => name).join() !== watch.columns.join()) throw new Error('the table has a different key')
     const rows = order.keys.map((values) =>
       Object.fromEntries(columns.map(({ name, schema }, at) => [name, decodeValue(schema, values[at])])),
     )

@@ -38,7 +38,7 @@ export class SignalTable {
     // PostgreSQL's users may write the database before it.
     const [first, second] = parts.slice(-2)
     if (name !== null && (parts.length < 2 || parts.includes('')))
-      throw new Error(`"${name}" is not the name of a table, such as public.signals`)
+      throw new Error(`"${name}" is not a valid table name, such as public.signals`)
     this.path = first === undefined || second === undefined ? null : [first, second]
     this.endsByDeletion = config['incremental.snapshot.watermarking.strategy'] === 'insert_delete'
   }
@@ -83,11 +83,11 @@ function snapshotDataOf({ data }: Signal): SnapshotData {
   const value = JSON.parse(data || '{}') as SnapshotData
   const { type = 'incremental', 'data-collections': tables = [], 'additional-conditions': conditions = [] } = value
   if (type.toLowerCase() !== 'incremental')
-    throw new Error(`the type ${type} is unknown: only incremental snapshots can be ordered`)
+    throw new Error(`the type ${type} is unknown: only incremental snapshots are supported`)
   if (!isTextList(tables)) throw new Error('data-collections is not a list of names')
   for (const condition of conditions)
     if (typeof condition['data-collection'] !== 'string' || typeof condition.filter !== 'string')
-      throw new Error('an additional condition needs the texts data-collection and filter')
+      throw new Error('an additional condition requires the string fields data-collection and filter')
   return value
 }
 

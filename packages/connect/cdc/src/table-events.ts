@@ -95,7 +95,7 @@ export class TableEvents {
 
   private lacksKey(column: string): Error {
     return new Error(
-      `A change of ${this.name} lacks the old value of ${column}, which is part of the key of its records. Let the database log whole rows (REPLICA IDENTITY FULL, binlog_row_image=FULL), or change message.key.columns.`,
+      `A change of ${this.name} lacks the old value of ${column}, which is part of the record key. Configure the database to log full rows (REPLICA IDENTITY FULL, binlog_row_image=FULL), or change message.key.columns.`,
     )
   }
 

@@ -143,14 +143,14 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     })
     this.queries = database
     if (this.position === null) yield* this.begin(database)
-    if (config['snapshot.mode'] === 'initial_only') return this.context.status('the snapshot is done')
+    if (config['snapshot.mode'] === 'initial_only') return this.context.status('the snapshot is complete')
     for (;;)
       try {
         yield* this.changes(database, charsets)
       } catch (error) {
         if (!(error instanceof MissingChanges)) throw error
         if (config['snapshot.mode'] !== 'when_needed') throw lost(error)
-        log.warn({ reason: error.message }, 'the next changes are missing: a new snapshot begins')
+        log.warn({ reason: error.message }, 'the next changes are missing: starting a new snapshot')
         yield* this.snapshot({ withRows: true })
       }
   }
@@ -324,7 +324,7 @@ function lost(error: MissingChanges): Error {
       { cause: error },
     )
   return new Error(
-    `The server no longer has the next changes: ${error.message} Reset the offsets of the connector, so that it takes a new snapshot, or set snapshot.mode=when_needed. Keep the binlog longer: binlog_expire_logs_seconds.`,
+    `The server no longer has the next changes: ${error.message} Reset the offsets of the connector, so that it takes a new snapshot, or set snapshot.mode=when_needed. To retain the binlog longer, raise binlog_expire_logs_seconds.`,
     { cause: error },
   )
 }

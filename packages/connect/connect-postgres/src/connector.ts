@@ -52,7 +52,7 @@ function ownProblems(config: PostgresConfig): readonly ConfigProblem[] {
   if (!/^[a-z0-9_]{1,63}$/.test(config['slot.name']))
     problems.push({
       key: 'slot.name',
-      message: 'The name of a slot has up to 63 lower case letters, digits and underscores.',
+      message: 'A slot name consists of up to 63 lowercase letters, digits and underscores.',
     })
   return problems
 }
@@ -70,11 +70,11 @@ async function databaseProblems(config: PostgresConfig): Promise<readonly Config
     const [row] = rows
     const problems: ConfigProblem[] = []
     if (row !== undefined && row.version < 120_000)
-      problems.push({ key: 'database.hostname', message: 'The connector needs PostgreSQL 12 or later.' })
+      problems.push({ key: 'database.hostname', message: 'The connector requires PostgreSQL 12 or later.' })
     if (row?.level !== 'logical')
       problems.push({
         key: 'database.hostname',
-        message: 'Set wal_level = logical in postgresql.conf, and start PostgreSQL again.',
+        message: 'Set wal_level = logical in postgresql.conf, and restart PostgreSQL.',
       })
     return problems
   } finally {

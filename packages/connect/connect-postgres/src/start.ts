@@ -141,7 +141,7 @@ function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Posit
   if (done !== 0)
     log.warn(
       { transaction, lsn: lsnText(committed) },
-      'an earlier version has moved the slot behind a logical message, and may have skipped the rest of a transaction; read its tables again with a signal',
+      'an earlier version advanced the slot past a logical decoding message, and may have skipped the rest of a transaction; read its tables again with a signal',
     )
   return position
 }
@@ -159,9 +159,9 @@ async function usablePosition(
   if (gap === null) return position
   if (mode !== 'when_needed' && (mode !== 'always' || parts.last !== null))
     throw new Error(
-      `Changes are missing: ${gap}. Read all rows again with snapshot.mode=when_needed, or reset the offsets of the connector.`,
+      `Changes are missing: ${gap}. Take a new snapshot with snapshot.mode=when_needed, or reset the offsets of the connector.`,
     )
-  log.warn({ gap }, 'changes are missing, all rows are read again')
+  log.warn({ gap }, 'changes are missing: starting a new snapshot')
   return null
 }
 

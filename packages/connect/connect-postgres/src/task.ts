@@ -188,7 +188,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   /** Connects to the slot. After a crash the server may still hold it for the old connection: then this waits until it is free. */
   private async beginLog(): Promise<readonly SourceItem[]> {
     const { context, events, oldTables, overlap, partition, position, publications, warnings } = this
-    if (position === null || oldTables === null) throw new Error('The log has no position to begin at.')
+    if (position === null || oldTables === null) throw new Error('There is no WAL position to start streaming from.')
     const sql = this.sql as Client
     this.replication = await this.openSlot(sql, position)
     if (this.replication === null) return []
@@ -257,7 +257,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const { rowCount } = await sql.query(quick('SELECT 1 FROM pg_stat_activity WHERE pid = $1', [replication.pid]))
     if (rowCount === 0)
       throw new LostConnection(
-        `PostgreSQL has ended the replication without an error message. Its last message came ${seconds} s ago.`,
+        `PostgreSQL ended the replication stream without an error message. Its last message arrived ${seconds} s ago.`,
       )
     this.context.status(`no message from PostgreSQL for ${seconds} s`)
     this.lastIdleMs = Date.now()
@@ -287,7 +287,7 @@ function withRepair(error: unknown, config: PostgresConfig): unknown {
     error instanceof DatabaseError && error.code === UNDEFINED_OBJECT && error.message.startsWith('publication')
   if (!isMissing) return error
   return new Error(
-    `PostgreSQL cannot send the next changes: ${error.message} at their place in the log. If it was created since, run SELECT pg_drop_replication_slot('${config['slot.name']}'), and read all rows again with snapshot.mode=when_needed.`,
+    `PostgreSQL cannot send the next changes: ${error.message} at their WAL position. If it was created since, run SELECT pg_drop_replication_slot('${config['slot.name']}'), and take a new snapshot with snapshot.mode=when_needed.`,
     { cause: error },
   )
 }

@@ -39,7 +39,7 @@ const NO_PLACE = { sourcePartition: {}, sourceOffset: {}, previousOffset: {} } a
 /** Why a source cannot repair its topics; null if it can. */
 export function repairProblemOf({ signals }: ChangeEvents): string | null {
   if (signals.path !== null) return null
-  return 'Nothing was repaired: the connector has no signal table. Create one, and name it in signal.data.collection.'
+  return 'Nothing was repaired: the connector has no signaling table. Create one, and set signal.data.collection.'
 }
 
 /** A table that is read and repaired as the incremental snapshot does it. */
@@ -136,7 +136,7 @@ class VerifiedTable implements OpenSourceTable {
   private recordOf(events: TableEvents, after: Row): SourceRecord {
     const change: Change = { operation: 'r', before: null, after, source: this.source, ...NO_PLACE }
     const [record] = events.records(change)
-    if (record === undefined) throw new Error('skipped.operations leaves out the rows of snapshots')
+    if (record === undefined) throw new Error('skipped.operations skips snapshot rows')
     Object.assign(record.value.value as object, { ts_ms: 0, ts_us: 0, ts_ns: 0 })
     return record
   }

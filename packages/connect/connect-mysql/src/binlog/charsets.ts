@@ -75,7 +75,7 @@ export class Charsets {
 
   decoding(charset: string): TextDecoding {
     const decoding = this.decodings.get(charset)
-    if (decoding === undefined) throw new Error(`Text in the character set ${charset} cannot be read.`)
+    if (decoding === undefined) throw new Error(`Text in the character set ${charset} cannot be decoded.`)
     return decoding
   }
 }

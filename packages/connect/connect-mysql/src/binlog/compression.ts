@@ -54,7 +54,7 @@ const ZLIB = 8
 export function uncompressed(value: Buffer): Buffer {
   const [head] = value
   if (head === undefined || head === 0) return value.subarray(1)
-  if (head >> 4 !== ZLIB) throw new Error(`A column is compressed in a way that is not known (${head >> 4}).`)
+  if (head >> 4 !== ZLIB) throw new Error(`A column uses an unknown compression method (${head >> 4}).`)
   const stream = value.subarray(1 + (head & 7))
   return (head & 8) === 0 ? inflateSync(stream) : inflateRawSync(stream)
 }

@@ -49,7 +49,7 @@ export async function* dump(
     const socket = database.takeSocket()
     socket.write(commandPacket(commandOf(database, start, options)))
     for await (const batch of packets(socket, 3 * options.heartbeatMs)) yield* unpacked(batch, decoder)
-    throw new LostConnection(new Error('the server has closed the connection'))
+    throw new LostConnection(new Error('the server closed the connection'))
   } finally {
     database.destroy()
   }
@@ -122,14 +122,14 @@ function commandOf({ isMariaDb }: Database, { file, position, gtids }: DumpStart
 
 function eventOf(packet: Buffer, decoder: EventDecoder): BinlogEvent {
   if (packet[0] === OK) return decoder.read(packet.subarray(1))
-  if (packet[0] !== ERROR) throw new LostConnection(new Error('the server has ended the binary log'))
+  if (packet[0] !== ERROR) throw new LostConnection(new Error('the server ended the binlog stream'))
   const code = packet.readUInt16LE(1)
   const message = packet.toString('utf8', 9)
   if (ENDED.includes(code)) throw new LostConnection(new Error(message))
-  if (code !== DUMP_ERROR) throw new Error(`The server does not send its binlog: ${message}`)
+  if (code !== DUMP_ERROR) throw new Error(`The server rejected the binlog request: ${message}`)
   if (MISSING.test(message)) throw new MissingChanges(message)
   if (!message.includes('same server_uuid/server_id')) throw new Error(`The server cannot read its binlog: ${message}`)
   throw new Error(
-    `Another replica of the server has the same id. Give each connector a database.server.id of its own. The server says: ${message}`,
+    `Another replica of the server has the same server ID. Give each connector a unique database.server.id. The server reported: ${message}`,
   )
 }

@@ -81,7 +81,7 @@ export class EventDecoder {
     if (!this.hasChecksums) return { header, data: this.readData(header, reader) }
     const end = bytes.length - CHECKSUM_BYTES
     if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end))
-      throw new Error(`The checksum of the binlog event before position ${header.end} is wrong.`)
+      throw new Error(`The checksum of the binlog event before position ${header.end} is invalid.`)
     return { header, data: this.readData(header, new ByteReader(bytes, HEADER_BYTES, end)) }
   }
 

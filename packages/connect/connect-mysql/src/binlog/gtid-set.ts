@@ -9,7 +9,7 @@ export interface GtidSet {
 function partsOf(text: string, form: RegExp): readonly string[] {
   const parts = text.replace(/\s/g, '').toLowerCase().split(',')
   const wrong = parts.find((part) => part !== '' && !form.test(part))
-  if (wrong !== undefined) throw new Error(`"${wrong}" is no GTID, nor a range of them.`)
+  if (wrong !== undefined) throw new Error(`"${wrong}" is not a valid GTID or GTID range.`)
   return parts.filter((part) => part !== '')
 }
 

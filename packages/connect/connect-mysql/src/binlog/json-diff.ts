@@ -58,7 +58,7 @@ function childOf(place: JsonNode, step: Step): JsonNode {
 }
 
 function unfit(path: readonly Step[]): Error {
-  return new Error(`A partial update of a JSON value does not fit the value before it, at ${path.join('.')}.`)
+  return new Error(`A partial update of a JSON value does not apply to the previous value, at ${path.join('.')}.`)
 }
 
 /** MySQL keeps keys by length, then by their bytes. */

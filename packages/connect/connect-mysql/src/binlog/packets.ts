@@ -28,7 +28,7 @@ export async function* packets(socket: Duplex, silenceMs: number): AsyncGenerato
 
 async function inTime<T>(next: Promise<T>, socket: Duplex, silenceMs: number): Promise<T> {
   const timer = setTimeout(() => {
-    const message = `nothing came from the database for ${silenceMs / 1000} s, not even a heartbeat`
+    const message = `nothing was received from the database for ${silenceMs / 1000} s, not even a heartbeat`
     socket.destroy(Object.assign(new Error(message), { code: 'ETIMEDOUT' }))
   }, timerMs(silenceMs))
   try {

@@ -115,7 +115,7 @@ function timeReader(type: number, meta: number): ValueReader {
       }
     default:
       throw new Error(
-        `Columns of the type ${type} of the binlog cannot be read. Leave the table out with table.exclude.list.`,
+        `The binlog column type ${type} is not supported. Exclude the table with table.exclude.list.`,
       )
   }
 }

@@ -93,7 +93,7 @@ export class ReplacedTables {
       rereads.order(path)
       return
     }
-    await tell(`reading ${path.join('.')}, because a statement has replaced its rows`)
+    await tell(`reading ${path.join('.')}, because a statement replaced its rows`)
     // Only rows without a key need the exact position, which MySQL does not tell without a lock.
     const isLocked = !catalog.isMariaDb && withRows && isKeyless
     await using view = await openView(this.parts, { tables: (database) => readTables(database, path), isLocked })

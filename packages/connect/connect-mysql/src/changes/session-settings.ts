@@ -34,7 +34,7 @@ export class SessionSettings {
   checkRows(event: RowsEvent, { table, reader }: KnownTable, place: string): void {
     if (isWhole(event, reader.columns.length)) return
     throw new UnreadableChanges(
-      `A change of ${table.path.join('.')} before ${place} lacks columns: a session has written it with another binlog_row_image than FULL. End the sessions that are older than the server's setting, and remove the setting from programs.`,
+      `A change of ${table.path.join('.')} before ${place} lacks columns: a session wrote it with a binlog_row_image other than FULL. Close the sessions that predate the server's setting, and remove the setting from applications.`,
     )
   }
 
@@ -53,7 +53,7 @@ export class SessionSettings {
       return
     const what = table === 'unknown' ? 'some tables' : table.join('.')
     throw new UnreadableChanges(
-      `The rows that a statement has changed in ${what} before ${place} are not in the binlog: its session has binlog_format=STATEMENT or MIXED. End the sessions that are older than the server's setting, and remove the setting from programs.`,
+      `The rows that a statement has changed in ${what} before ${place} are not in the binlog: its session has binlog_format=STATEMENT or MIXED. Close the sessions that predate the server's setting, and remove the setting from applications.`,
     )
   }
 }

@@ -3,12 +3,12 @@ import type { Path } from '../statements/statement.ts'
 
 const WARNINGS = {
   former:
-    'a table was replaced, and rows of the former table stay in the topic, because skipped.operations leaves out truncations',
+    'a table was replaced, and rows of the former table stay in the topic, because skipped.operations skips truncate events',
   partition:
-    'a partition was dropped or emptied, and its rows stay in the topic, because skipped.operations leaves out truncations',
-  unread: 'a table has other rows now, which are not read, because snapshot.include.collection.list leaves it out',
+    'a partition was dropped or emptied, and its rows stay in the topic, because skipped.operations skips truncate events',
+  unread: 'the rows of a replaced table are not read, because snapshot.include.collection.list excludes it',
   merged:
-    'changes of a new table were left out up to a read of its rows, because their columns are unknown without binlog_row_metadata=FULL',
+    'changes of a new table were skipped up to a snapshot of its rows, because their columns are unknown without binlog_row_metadata=FULL',
 }
 
 /** So many tables are named for each warning: the last ones. */

@@ -116,7 +116,7 @@ export class Database implements AsyncDisposable {
 
   async one<Row = Record<string, Value>>(sql: string, values: readonly Value[] = []): Promise<Row> {
     const [row] = await this.rows<Row>(sql, values)
-    if (row === undefined) throw new Error(`The server has no answer to ${sql}.`)
+    if (row === undefined) throw new Error(`The server returned no rows for ${sql}.`)
     return row
   }
 

@@ -61,14 +61,14 @@ async function logStatus(database: Database): Promise<LogStatus> {
     return database.rows<LogStatus>('SHOW MASTER STATUS')
   })
   const [status] = rows
-  if (status === undefined) throw new Error('The server writes no binlog. Start it with --log-bin.')
+  if (status === undefined) throw new Error('Binary logging is disabled. Start the server with --log-bin.')
   return status
 }
 
 /** The oldest position that the server still has. */
 export async function firstPosition(database: Database): Promise<BinlogPosition> {
   const [oldest] = await database.rows<{ readonly Log_name: string }>('SHOW BINARY LOGS')
-  if (oldest === undefined) throw new Error('The server writes no binlog. Start it with --log-bin.')
+  if (oldest === undefined) throw new Error('Binary logging is disabled. Start the server with --log-bin.')
   const { purged } = database.isMariaDb
     ? { purged: '' }
     : await database.one<{ purged: string }>('SELECT @@GLOBAL.gtid_purged AS purged')

@@ -37,7 +37,7 @@ export class SnapshotLock {
         return await this.lockTables(await tables())
       } catch (error) {
         if (!REPEATED.includes(codeOf(error))) throw error
-        this.log.info({ seconds, reason: (error as Error).message }, 'the snapshot gets no locks and tries again')
+        this.log.info({ seconds, reason: (error as Error).message }, 'the snapshot could not acquire its locks and will retry')
       }
       await pause(PAUSES * seconds * 1000, { signal })
       signal.throwIfAborted()
@@ -65,7 +65,7 @@ export class SnapshotLock {
     } catch (error) {
       if (!DENIED.includes(codeOf(error))) throw error
       throw new Error(
-        `The user ${this.config['database.user']} may neither lock all tables (RELOAD) nor single ones (LOCK TABLES). Grant one of these rights, or set snapshot.locking.mode=none.`,
+        `The user ${this.config['database.user']} can take neither a global read lock (RELOAD) nor table locks (LOCK TABLES). Grant one of these privileges, or set snapshot.locking.mode=none.`,
         { cause: error },
       )
     }

@@ -63,7 +63,7 @@ export class Snapshot {
   /** Without rows it only stores how the tables look. */
   async *read({ withRows }: { readonly withRows: boolean }): Items {
     const { context, events, versions, partition } = this.parts
-    context.status('waiting for the locks of the snapshot')
+    context.status('waiting for the snapshot locks')
     await using view = await openView(this.parts, { tables: (database) => this.included(database), isLocked: true })
     const { database, tables } = view
     this.seen = view.position
@@ -138,7 +138,7 @@ export class Snapshot {
     if (isReached(await firstPosition(database), since)) return since
     context.log.warn(
       { since },
-      'the server no longer has the changes since the last snapshot, and deletions among them',
+      'the server no longer has the changes since the last snapshot, including deletes',
     )
     return this.seen
   }

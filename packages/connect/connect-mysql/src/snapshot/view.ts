@@ -31,7 +31,7 @@ export interface View extends AsyncDisposable {
 const MAX_ATTEMPTS = 5
 
 const PREPARED =
-  'XA transactions are prepared and not committed, so the rows that are read now lack their changes: verify the connector when they have ended'
+  'XA transactions are prepared and not committed, so the rows that are read now lack their changes: verify the connector when they have completed'
 
 export async function openView({ context, connect }: ViewParts, options: ViewOptions): Promise<View> {
   const mode = context.config['snapshot.locking.mode']

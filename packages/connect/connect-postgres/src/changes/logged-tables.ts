@@ -73,7 +73,7 @@ export class LoggedTables {
   /** The table of a change in a transaction that ends at a place in the log; null if the change is left out. */
   of(id: number, commitLsn: number): KnownTable | null {
     const description = this.tables.get(id)
-    if (description === undefined) throw new Error('The log has a change of a table that it has not described.')
+    if (description === undefined) throw new Error('The WAL stream has a change without a preceding Relation message.')
     const { table, name } = description
     const { overlap } = this.parts
     const isRepeated = commitLsn < overlap.lsn

@@ -176,7 +176,7 @@ export async function findOwnPublications(
 /** Says what to do if the user of the connector may not publish something. */
 export function withAdvice(error: unknown): unknown {
   if (!(error instanceof DatabaseError) || error.code !== INSUFFICIENT_PRIVILEGE) return error
-  const advice = 'Let the user of the connector own the tables that it reads, or create the publication yourself.'
+  const advice = 'Make the database user the owner of the captured tables, or create the publication yourself.'
   return new Error(`The tables cannot be published: ${error.message}. ${advice}`, { cause: error })
 }
 

@@ -28,7 +28,7 @@ export async function preparePublications(
   if (tables.length > 0)
     log.warn(
       { publication: name, tables },
-      'PostgreSQL refuses to update and delete rows of these tables, because they are published and have no key; ALTER TABLE … REPLICA IDENTITY FULL allows it',
+      'PostgreSQL rejects updates and deletes on these tables, because they are published and have no key; ALTER TABLE … REPLICA IDENTITY FULL allows it',
     )
   return { names: [name], own: null, isNew, since: await creationOf(sql, name) }
 }
@@ -45,7 +45,7 @@ async function ensurePublication(
   const exists = comment !== undefined
   if (mode === 'all_tables' && isOwnComment(comment))
     throw new Error(
-      `The publication ${name} has single tables, because the connector began without publication.autocreate.mode. Leave it out, or set another slot.name and publication.name to begin anew.`,
+      `The publication ${name} lists individual tables, because the connector was first started without publication.autocreate.mode. Remove that setting, or set another slot.name and publication.name to start over.`,
     )
   if (exists && mode !== 'filtered') return false
   if (mode === 'disabled')
@@ -55,7 +55,7 @@ async function ensurePublication(
   const tables = mode === 'filtered' ? await includedTables(sql, includes) : []
   if (mode === 'filtered' && tables.length === 0)
     throw new Error(
-      `The database has no table that the lists of schemas and tables let through${await missingTables(config).search(namesIn(sql))}.`,
+      `The database has no table that passes the include and exclude lists${await missingTables(config).search(namesIn(sql))}.`,
     )
   if (exists) {
     await setTables(sql, name, tables)

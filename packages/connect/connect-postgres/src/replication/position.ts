@@ -77,7 +77,7 @@ export function positionOf(offset: SourceMap): Position {
   // After a snapshot of Debezium, the slot alone knows where the log goes on.
   const committed = number('lsn_commit') ?? (offset['snapshot'] === undefined ? change : 0)
   if (committed === null || change === null)
-    throw new Error('An offset of this connector has the fields lsn, lsn_proc and lsn_commit, with numbers.')
+    throw new Error('An offset of this connector has the numeric fields lsn, lsn_proc and lsn_commit.')
   const { system_id: systemId, timeline } = offset
   const keys = offset[KEYS]
   const tables = tablesIn(offset)

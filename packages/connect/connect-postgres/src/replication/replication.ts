@@ -67,7 +67,7 @@ export class Replication {
   /** What has come; an empty array after `timeoutMs` without anything. */
   async next(timeoutMs: number): Promise<readonly Chunk[]> {
     const chunks = await this.reader.next(timeoutMs)
-    if (chunks === null) throw new LostConnection('PostgreSQL has ended the replication.')
+    if (chunks === null) throw new LostConnection('PostgreSQL ended the replication stream.')
     return chunks
   }
 

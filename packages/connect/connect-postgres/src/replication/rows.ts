@@ -82,7 +82,7 @@ export class RowReader {
   private unavailable({ name, unavailable }: RowColumn): unknown {
     if (unavailable !== undefined) return unavailable
     throw new Error(
-      `An update of ${this.table} has left ${name} as it was, and the log does not have the value. Run ALTER TABLE ${this.table} REPLICA IDENTITY FULL.`,
+      `An update of ${this.table} left ${name} unchanged, and the WAL omits its TOAST value. Run ALTER TABLE ${this.table} REPLICA IDENTITY FULL.`,
     )
   }
 }

@@ -41,7 +41,7 @@ export class SlotWatch {
       this.hasWarned = true
       this.context.log.warn(
         { slot: this.context.config['slot.name'], safeBytes, maxSlotWalKeepSize: limit },
-        'the slot has used half of max_slot_wal_keep_size; PostgreSQL deletes changes when all of it is used',
+        'the slot has used half of max_slot_wal_keep_size; PostgreSQL removes required WAL when the limit is reached',
       )
     }
   }

@@ -69,7 +69,7 @@ export async function identify(replication: Client): Promise<Server> {
     'IDENTIFY_SYSTEM',
   )
   const [row] = rows
-  if (row === undefined) throw new Error('PostgreSQL did not answer IDENTIFY_SYSTEM.')
+  if (row === undefined) throw new Error('PostgreSQL returned no row for IDENTIFY_SYSTEM.')
   return { systemId: row.systemid, timeline: Number(row.timeline), end: lsnOf(row.xlogpos), isStandby }
 }
 
@@ -114,9 +114,9 @@ export async function gapAfter(
   { server, replication }: ServerLink,
 ): Promise<string | null> {
   const at = lsnText(position.committed)
-  if (slot === null) return `its replication slot does not exist any more, and with it the changes after ${at}`
+  if (slot === null) return `its replication slot no longer exists, so the changes after ${at} are lost`
   if (slot.isLost)
-    return `PostgreSQL has deleted changes after ${at}, because the slot ${slot.limit === IDLE_LIMIT ? 'was not read for longer' : 'kept more'} than ${slot.limit}`
+    return `PostgreSQL has deleted changes after ${at}, because the slot ${slot.limit === IDLE_LIMIT ? 'was idle for longer' : 'retained more WAL'} than ${slot.limit}`
   const { identity } = position
   if (identity === null) return null
   if (identity.systemId !== server.systemId)
@@ -125,11 +125,11 @@ export async function gapAfter(
   if (server.end < position.committed && server.isStandby)
     throw new LostConnection(`The standby is at ${lsnText(server.end)}, and has not reached the offset ${at} yet.`)
   if (server.end < position.committed)
-    return `the log of the database ends at ${lsnText(server.end)}, before the offset ${at}`
+    return `the WAL ends at ${lsnText(server.end)}, before the offset ${at}`
   if (identity.timeline !== server.timeline && (await hasLeft(position, identity, { server, replication })))
     return `the database was restored to a time before the offset ${at}`
   if (slot.confirmed <= position.committed) return null
-  return `the slot begins at ${lsnText(slot.confirmed)}, after the offset ${at}: it was created again, or another program has read it`
+  return `the slot begins at ${lsnText(slot.confirmed)}, after the offset ${at}: it was recreated, or another client has consumed it`
 }
 
 interface ServerLink {

@@ -19,7 +19,7 @@ export function asLostConnection(error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof LostConnection) return error
   if (error instanceof DatabaseError) {
     if (CONFLICT.test(error.code ?? ''))
-      return new LostConnection(`PostgreSQL has canceled a statement: ${error.message}`, { cause: error })
+      return new LostConnection(`PostgreSQL canceled a statement: ${error.message}`, { cause: error })
     if (!PASSING.test(error.code ?? '')) return error
   } else if (!isOfNetwork(error)) return error
   return new LostConnection(`PostgreSQL cannot be reached: ${error.message || String(error)}`, {

@@ -53,6 +53,6 @@ export async function untilVisible(sql: Client, transaction: number, table: numb
     await sleep(POLL_MS)
   }
   throw new LostConnection(
-    `The transaction ${transaction} has altered a table and is in the log, but is not visible yet. Check whether it waits for a synchronous standby.`,
+    `The transaction ${transaction} has altered a table and is in the WAL, but is not visible yet. Check whether it waits for a synchronous standby.`,
   )
 }

@@ -110,7 +110,7 @@ export class LaterTables {
     const locked = delays.filter(({ reason }) => reason === null).map(({ table }) => table)
     return (
       refused.join('') +
-      (locked.length === 0 ? '' : `; waiting for the transactions that write into ${locked.join(', ')}`)
+      (locked.length === 0 ? '' : `; waiting for the transactions that write to ${locked.join(', ')}`)
     )
   }
 
@@ -198,16 +198,16 @@ export class LaterTables {
       if (await place()) return void this.delays.delete(id)
       const attempts = (before?.attempts ?? 0) + 1
       this.delays.set(id, { table, attempts, notBeforeMs: Date.now() + LOCKED_MS, reason: null })
-      if (attempts === 1) log.info({ table }, 'a new table is locked, and read later')
+      if (attempts === 1) log.info({ table }, 'a new table is locked, and will be read later')
       if (lockMs(attempts) === LONGEST_LOCK_MS)
-        log.warn({ table, attempts }, 'a new table is not read yet, because transactions that write into it do not end')
+        log.warn({ table, attempts }, 'a new table is not read yet, because transactions that write to it are still open')
     } catch (error) {
       if (!(error instanceof DatabaseError) || !REFUSED.test(error.code ?? '')) throw error
       if (GONE.test(error.code ?? '')) return
       const reason = error.message
       this.delays.set(id, { table, attempts: 0, notBeforeMs: Date.now() + REFUSED_MS, reason })
       if (before?.reason !== reason)
-        log.warn({ table, reason }, 'a new table cannot be published or read, and is left out until it can')
+        log.warn({ table, reason }, 'a new table cannot be published or read, and is skipped until it can')
     }
   }
 

@@ -78,7 +78,7 @@ interface OpenTable {
 /** Reads all rows as they were at one moment, table by table. What is in memory is limited by `bufferBytes`. */
 export class Snapshot {
   /** What it reads, for people. */
-  status = 'beginning the snapshot'
+  status = 'starting the snapshot'
   /** All rows were returned. */
   isComplete = false
   /** Where the log goes on. */
@@ -186,14 +186,14 @@ export class Snapshot {
     const { config, events, sql, present, bufferBytes, log } = this.parts
     const published = await this.locked(chosen)
     if (published === null) {
-      log.warn({ table: chosen.path.join('.') }, 'the snapshot leaves out a table that was dropped since it began')
+      log.warn({ table: chosen.path.join('.') }, 'the snapshot skips a table that was dropped since it began')
       return null
     }
     // The statement of the user names the table, and would read another one now, or none.
     if (nameOf(published) !== nameOf(chosen) && overriddenRows(this.parts.properties, chosen.path) !== null) {
       log.warn(
         { table: chosen.path.join('.') },
-        'the snapshot leaves out a table with its own SELECT that was renamed since it began',
+        'the snapshot skips a table with a custom SELECT that was renamed since it began',
       )
       return null
     }

@@ -58,7 +58,7 @@ export class TableWarnings {
   }
 
   private stay(names: readonly string[], table: string, what: string): readonly string[] {
-    this.log.warn({ table }, `${what}; with skipped.operations=none the topic gets a truncation in such a case`)
+    this.log.warn({ table }, `${what}; with skipped.operations=none the topic gets a truncate event in this case`)
     return [table, ...names.filter((one) => one !== table).slice(0, MAX_NAMES)]
   }
 }

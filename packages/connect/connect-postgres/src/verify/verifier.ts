@@ -70,7 +70,7 @@ export class PostgresVerifier implements SourceVerifier {
     return async () => {
       const now = new Set((await writers()).map(({ id }) => id))
       open = open.filter(({ id }) => now.has(id))
-      return open[0] === undefined ? null : `the transaction of pid ${open[0].pid} has not ended`
+      return open[0] === undefined ? null : `the transaction of pid ${open[0].pid} is still open`
     }
   }
 
