@@ -20,9 +20,9 @@ import type { Column, Row, Table } from './types.ts'
 
 export interface EventOptions {
   readonly config: EventConfig
-  /** The configuration as text, for keys such as `column.mask.with.8.chars`. */
+  /** The raw configuration, for dynamic keys such as `column.mask.with.8.chars`. */
   readonly properties: Properties
-  /** The schema of the field `source`, from `sourceSchema`. */
+  /** The schema of the `source` field, from `sourceSchema`. */
   readonly source: Schema
   readonly log: Logger
 }
@@ -40,7 +40,7 @@ export interface EventSettings {
   readonly clock: Clock
 }
 
-/** Turns changes of a database into the records that Debezium writes. One object serves one task. */
+/** Converts database changes to Debezium change events. Each task has one instance. */
 export class ChangeEvents {
   readonly signals: SignalTable
   private readonly options: EventOptions
@@ -48,7 +48,7 @@ export class ChangeEvents {
   private readonly includesTable: Pattern
   private readonly heartbeats: Heartbeats
 
-  /** Throws if a setting is invalid; `eventProblems` tells which one. */
+  /** Throws if a setting is invalid; `eventProblems` reports which one. */
   constructor(options: EventOptions) {
     const { config, properties, source } = options
     const prefix = config['topic.prefix']
@@ -71,26 +71,26 @@ export class ChangeEvents {
     }
   }
 
-  /** Whether `table.include.list` and `table.exclude.list` let the changes of a table through. Those of the table for signals always come. */
+  /** Whether `table.include.list` and `table.exclude.list` capture a table. The signaling table is always captured. */
   includes(path: Table['path']): boolean {
     return this.signals.has(path) || this.includesTable(path.join('.'))
   }
 
-  /** Makes the schemas of a table. Keep the result as long as the table stays as it is. */
+  /** Builds the schemas of a table. Cache the result until the table's structure changes. */
   table(table: Table): TableEvents {
     return new TableEvents(table, this.settings)
   }
 
   /**
-   * Tells that a transaction begins. Tell also of those changes that were delivered before a restart, because `provide.transaction.metadata` numbers them.
-   * Returns the record for its topic, if there is one.
+   * Starts a transaction. Also pass in the changes that were delivered before a restart, because `provide.transaction.metadata` numbers them.
+   * Returns the record for the transaction topic, if any.
    */
   begin(start: TransactionStart): readonly SourceRecord[] {
     const { transactions } = this.settings
     return transactions === null ? [] : [transactions.begin(start)]
   }
 
-  /** What a record that is not of a table tells about its transaction. */
+  /** The `transaction` block of a record that belongs to no table. */
   partOfTransaction(name: string): Row | null {
     return this.settings.transactions?.next(name) ?? null
   }
@@ -105,7 +105,7 @@ export class ChangeEvents {
     return this.heartbeats.next(position)
   }
 
-  /** The records of the rows that an incremental snapshot has read, at the end of their window. */
+  /** The records of the rows that an incremental snapshot has read, emitted when their window closes. */
   *windowRecords(
     { events, rows, isRemoval = false }: ClosedWindow,
     { source, sourcePartition, offsetWith }: WindowPlace,
@@ -122,24 +122,28 @@ export class ChangeEvents {
     }
   }
 
-  /** Called with the error of a change that could not be converted. Throws it, unless `event.processing.failure.handling.mode` leaves the change out. */
+  /** Called with the error of a change that could not be converted. Throws it, unless `event.processing.failure.handling.mode` skips the change. */
   failed(error: unknown, position: SourcePosition): void {
     const mode = this.options.config['event.processing.failure.handling.mode']
     if (mode === 'fail') throw error
-    if (mode === 'warn') this.options.log.warn({ error, position: position.sourceOffset }, 'skipped a change event that cannot be converted')
+    if (mode === 'warn')
+      this.options.log.warn(
+        { error, position: position.sourceOffset },
+        'skipped a change event that cannot be converted',
+      )
   }
 }
 
-/** Where in the log of the database a window ends. */
+/** The log position at which a snapshot window closes. */
 export interface WindowPlace {
-  /** The field `source` of the records. */
+  /** The `source` field of the records. */
   readonly source: Row
   readonly sourcePartition: SourceMap
   /** The offset of a row, with the progress of the snapshot after it. */
   readonly offsetWith: (progress: SourceMap) => SourceMap
 }
 
-/** Checks what `ChangeEvents` reads besides the types of the values. */
+/** Validates the settings of `ChangeEvents`, beyond the types of their values. */
 export function eventProblems(config: EventConfig, properties: Properties): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = []
   const check = (key: string, read: () => unknown): void => {
@@ -167,7 +171,7 @@ export function eventProblems(config: EventConfig, properties: Properties): read
   return problems
 }
 
-/** Whether a key whose name is not fixed has an effect. */
+/** Whether a dynamic configuration key is recognized. */
 export function hasEventKey(key: string): boolean {
   return isRule(key) || key.startsWith(SELECT_OVERRIDES)
 }
@@ -180,7 +184,7 @@ const EXCLUSIVE = [
 
 const KEY_COLUMNS = /^([^:]+):([^:,]+(?:,[^:,]+)*)$/
 
-/** Reads `TABLE:COLUMN,COLUMN;TABLE:COLUMN`, where all names are regular expressions. */
+/** Parses `TABLE:COLUMN,COLUMN;TABLE:COLUMN`, where all names are regular expressions. */
 function keyColumns(text: string | null): EventSettings['keyOf'] {
   const own = (table: Table): readonly Column[] =>
     table.key.flatMap((name) => table.columns.find((column) => column.name === name) ?? [])
@@ -203,7 +207,7 @@ interface Time {
   readonly ts_ns: bigint
 }
 
-/** The time at which records are made. Those of one millisecond share it. */
+/** The processing timestamp of records. Those of the same millisecond share it. */
 class Clock {
   private last: Time = { ts_ms: 0, ts_us: 0, ts_ns: 0n }
 

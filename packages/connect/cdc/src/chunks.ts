@@ -9,18 +9,18 @@ import { type Signal, type WantedTable, WINDOW_CLOSE, WINDOW_OPEN } from './sign
 import type { TableEvents } from './table-events.ts'
 import type { Table } from './types.ts'
 
-/** What a database does for incremental snapshots. An error whose `retriable` is true ends the connection; after another one the table is left out. */
+/** The database's part of incremental snapshots. A `retriable` error closes the connection; any other error skips the table. */
 export interface ChunkSource {
-  /** Writes a row into the table for signals, in a transaction of its own. */
+  /** Inserts a row into the signaling table, in its own transaction. */
   insertSignal(signal: Signal): Promise<void>
   deleteSignal(id: string): Promise<void>
-  /** A table as it is now. */
+  /** The current structure of a table. */
   describe(name: string): Promise<DescribedTable>
-  /** The next rows as they are now; null if there are none. Rejects with `TableLocked` instead of waiting for long. */
+  /** The next rows in their current state; null if there are none. Rejects with `TableLocked` instead of blocking for long. */
   readChunk(request: ChunkRequest): Promise<Chunk | null>
 }
 
-/** The table is locked. It is read later, because all changes of the database would have to wait for it. */
+/** The table is locked. It is retried later, because waiting for it would block streaming. */
 export class TableLocked extends Error {}
 
 export interface ChunkOptions {
@@ -28,11 +28,11 @@ export interface ChunkOptions {
   readonly log: Logger
 }
 
-/** How long to wait until a chunk is read again that lacked changes. */
+/** The backoff before a chunk that missed changes is read again. */
 const TOO_EARLY_MS = 50
 const LOCKED_MS = 5_000
 
-/** Reads the next chunk of a snapshot, if it is time for one, between two watermarks. The log of the database must not be read meanwhile. */
+/** Reads the next chunk between two watermarks, if one is due. The log must not be read meanwhile. */
 export async function readNextChunk(
   snapshot: IncrementalSnapshot,
   source: ChunkSource,
@@ -60,7 +60,7 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
   const id = randomUUID()
   const window = { openWindowTimestamp: new Date().toISOString() }
   await source.insertSignal({ id: `${id}-open`, type: WINDOW_OPEN, data: JSON.stringify(window) })
-  // Tables without rows share the window of the next table that has some.
+  // Empty tables share the window of the next non-empty table.
   try {
     for (let next = snapshot.request; next !== null; next = snapshot.request) {
       const chunk = await source.readChunk(next)
@@ -68,7 +68,7 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
       else snapshot.fill(id, chunk)
     }
   } catch (error) {
-    // This only keeps the table for signals small, and the user may lack the right. The next statement notices a lost connection.
+    // This only keeps the signaling table small, and the user may lack the privilege. The next statement detects a lost connection.
     if (error instanceof TableLocked) await source.deleteSignal(`${id}-open`).catch(() => undefined)
     throw error
   }
@@ -77,7 +77,7 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
   await source.insertSignal({ id: `${id}-close`, type: WINDOW_CLOSE, data: JSON.stringify(closed) })
 }
 
-/** The columns that order the rows of a table, and those by which its changes name a row. Throws an error with the reason if there are none. */
+/** The columns to sort the chunks by, and those that identify a row in change events. Throws with the reason if there are none. */
 export function chunkColumns(
   table: Table,
   { columns }: TableEvents,

@@ -4,25 +4,25 @@ import type { EventConfig } from './config.ts'
 import { patternOf } from './names.ts'
 import type { Column } from './types.ts'
 
-/** What becomes of the values of a column that is masked or truncated. */
+/** Masks or truncates the values of a column. */
 export type ValueChange = (value: unknown) => unknown
 
 export interface RuledColumn {
   readonly schema: Schema
-  /** Missing: the value stays as it is. */
+  /** If absent, the value is unchanged. */
   readonly change?: ValueChange
 }
 
 interface Rule {
-  /** Whether the rule is for a column: `name` is SCHEMA.TABLE.COLUMN. */
+  /** Whether the rule applies to a column: `name` is SCHEMA.TABLE.COLUMN. */
   readonly fits: (name: string, column: Column) => boolean
   readonly apply: (column: Column) => RuledColumn
 }
 
-/** The first rule that fits a column counts: truncation, masks, the type of the source, hashes, as in Debezium. */
+/** The first matching rule applies, in Debezium's order: truncation, masks, source type propagation, hashes. */
 export class ColumnRules {
   private readonly rules: readonly Rule[]
-  /** What the source writes for a value that the database has not told. */
+  /** The placeholder for a value that the database did not send. */
   private readonly placeholder: string | undefined
 
   constructor(config: EventConfig, properties: Properties) {
@@ -52,13 +52,13 @@ export class ColumnRules {
       : { schema, change: (value) => (this.isTold(value) ? change(value) : value) }
   }
 
-  /** A part or a hash of the placeholder would look like a value, and sinks would store it. */
+  /** A truncated or hashed placeholder would look like a real value, and sinks would store it. */
   private isTold(value: unknown): boolean {
     return value !== this.placeholder && !isUnavailable(value)
   }
 }
 
-/** MySQL's users write DATABASE.TYPE for a type, PostgreSQL's also SCHEMA.TABLE.TYPE. */
+/** A type is written as DATABASE.TYPE for MySQL, and also as SCHEMA.TABLE.TYPE for PostgreSQL. */
 function typePath(column: string, type: string): string {
   return [...column.split('.').slice(0, -2), type].join('.')
 }
@@ -67,7 +67,7 @@ const TRUNCATED = /^column\.truncate\.to\.(\d+)\.chars$/
 const MASKED = /^column\.mask\.with\.(\d+)\.chars$/
 const HASHED = /^column\.mask\.hash\.(v2\.)?([^.]+)\.with\.salt\.(.+)$/
 
-/** Whether a key of the configuration has such a rule. */
+/** Whether a configuration key defines a column rule. */
 export function isRule(key: string): boolean {
   return [TRUNCATED, MASKED, HASHED].some((pattern) => pattern.test(key))
 }
@@ -91,14 +91,14 @@ function truncated(most: number): Rule['apply'] {
   }
 }
 
-/** The first characters, as databases count them: an emoji is one, not two. */
+/** The first code points, as databases count characters: an emoji is one, not two. */
 function firstOf(text: string, most: number): string {
   let end = 0
   for (let count = 0; count < most && end < text.length; count++) end += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1
   return text.slice(0, end)
 }
 
-/** The mask also hides whether there is a value. */
+/** The mask also hides whether the value is null. */
 function masked(mask: string): Rule['apply'] {
   return ({ name, schema }) => {
     requireText(name, schema)
@@ -121,7 +121,7 @@ function hashed(algorithm: string, salt: string, isSerialized: boolean): Rule['a
   }
 }
 
-/** Debezium leaves such columns readable, so that users learn only from the topic that their mask has no effect. */
+/** Debezium leaves such columns unmasked, so users find out only from the topic that the mask has no effect. */
 function requireText(name: string, schema: Schema): void {
   if (isText(schema)) return
   throw new Error(
@@ -149,7 +149,7 @@ function withParameters(schema: Schema, parameters: Readonly<Record<string, stri
 
 const UTF16_LIMIT = 0x1_00_00
 
-/** The first version of Debezium's hashes is that of the text as `ObjectOutputStream` writes it: a header, the length, and CESU-8 with two bytes for zero. */
+/** Debezium's v1 hashes digest the string as `ObjectOutputStream` serializes it: a header, the length, and CESU-8 with two bytes for NUL. */
 function javaSerialized(text: string): Buffer {
   const units = Array.from({ length: text.length }, (_, at) => text.charCodeAt(at))
   const bytes = Buffer.from(units.flatMap(bytesOfUnit))

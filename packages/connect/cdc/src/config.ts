@@ -1,10 +1,10 @@
 import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 
-/** A key of Debezium without effect. One warning names those that are set. */
+/** A Debezium setting that has no effect. A single warning lists those that are set. */
 export const ignored = (doc: string) =>
   ({ type: 'STRING', default: null, ignored: true, importance: 'LOW', doc }) as const
 
-/** The keys of Debezium that decide which changes become records, and what the records look like. A connector spreads them into its own. */
+/** The Debezium settings that control which changes are captured and the format of their records. A connector spreads them into its own. */
 export const EVENT_KEYS = {
   'topic.prefix': {
     type: 'STRING',
@@ -179,7 +179,7 @@ export const EVENT_KEYS = {
 
 export type EventConfig = ConfigOf<typeof EVENT_KEYS>
 
-/** Reads `database.initial.statements`: they are separated by semicolons, and two semicolons are one within a statement. */
+/** Parses `database.initial.statements`: semicolons separate the statements, and two semicolons are a literal one. */
 export function initialStatements(text: string | null): readonly string[] {
   return (text ?? '')
     .split(/(?<!;);(?!;)/)

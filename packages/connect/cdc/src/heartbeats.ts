@@ -4,7 +4,7 @@ import type { EventConfig } from './config.ts'
 import { isOver } from './pauses.ts'
 import { HEARTBEAT_KEY, HEARTBEAT_VALUE } from './schemas.ts'
 
-/** Records that move the offset and show that the connector is alive while nothing changes. */
+/** Records that advance the offset and show that the connector is alive while nothing changes. */
 export class Heartbeats {
   private readonly topic: string
   private readonly serverName: string
@@ -35,7 +35,7 @@ export interface HeartbeatQuery {
   readonly log: Logger
 }
 
-/** Runs the statement that belongs to each heartbeat. Rejects only with errors whose `retriable` is true, which end the connection. */
+/** Runs `heartbeat.action.query`. Rejects only with `retriable` errors, which close the connection. */
 export async function runHeartbeatQuery(
   { config, log }: HeartbeatQuery,
   run: (query: string) => Promise<unknown>,

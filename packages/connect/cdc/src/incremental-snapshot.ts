@@ -4,42 +4,42 @@ import { type Signal, stoppedTables, type WantedTable, wantedTables, WINDOW_CLOS
 import type { TableEvents } from './table-events.ts'
 import type { Operation, Row, Table } from './types.ts'
 
-/** The columns that order the rows of a table, as text that the database writes and reads. Only the database compares them. */
+/** The values of a row's sort columns, in the database's text format. Only the database compares them. */
 export type RowKey = readonly string[]
 
-/** The rows of a table that come next in the order of their keys. */
+/** The next rows of a table, in key order. */
 export interface Chunk {
   readonly path: Table['path']
   readonly events: TableEvents
-  /** The columns by which changes name a row. */
+  /** The columns that identify a row in change events. */
   readonly identity: readonly string[]
   readonly rows: readonly { readonly key: RowKey; readonly row: Row }[]
-  /** The highest key of the table when its first chunk was read. Rows that come later are changes. */
+  /** The maximum key of the table when its first chunk was read. Later rows arrive as changes. */
   readonly until: RowKey
-  /** Describes the columns that order the rows. If the request had another order, the chunk is the first one of its table again. */
+  /** Describes the sort columns. If the request had a different order, the table starts over with this chunk. */
   readonly order?: string
   /** No rows are left after these. */
   readonly isLast: boolean
-  /** Whether the rows may lack the changes of a transaction that is in the log. Not needed if a database shows transactions in the order of its log. */
+  /** Whether the rows may miss the changes of a logged transaction. Not needed if transactions become visible in log order. */
   readonly mayLack?: (transaction: number) => boolean
 }
 
-/** What is to be read next: the first rows of a table after a key, up to another one. */
+/** The chunk to read next: the first rows of a table after one key, up to another. */
 export interface ChunkRequest {
   readonly table: WantedTable
   readonly after: RowKey | null
   readonly until: RowKey | null
-  /** That of the chunk which `after` and `until` are from. They mean nothing in another one. */
+  /** The sort order of the chunk that `after` and `until` come from. They are meaningless in any other order. */
   readonly order?: string
-  /** How many rows, instead of `incremental.snapshot.chunk.size`. */
+  /** The number of rows, overriding `incremental.snapshot.chunk.size`. */
   readonly size?: number
 }
 
-/** The rows of a window that has closed, without those that were changed in it. */
+/** The rows of a closed window, without those that changed while it was open. */
 export interface ClosedWindow extends Pick<Chunk, 'path' | 'events'> {
-  /** The rows are keys that the table does not have. */
+  /** The rows are keys that the table does not contain. */
   readonly isRemoval?: boolean
-  /** `progress` is that of the offset of the row. */
+  /** `progress` belongs in the row's offset. */
   readonly rows: readonly { readonly row: Row; readonly progress: SourceMap }[]
 }
 
@@ -47,7 +47,7 @@ export interface ClosedWindow extends Pick<Chunk, 'path' | 'events'> {
 interface ChangedRow {
   readonly before: Row | null
   readonly after: Row | null
-  /** The columns that the log has left out of a row, because the update has not changed them. */
+  /** The columns that the log omits because the update did not change them. */
   readonly unavailableIn?: (row: Row) => readonly string[]
   /** The change has no record, because a setting skips it. */
   readonly isSkipped?: boolean
@@ -65,54 +65,54 @@ interface State {
 interface Window {
   readonly id: string
   readonly chunk: Chunk
-  /** By the values that identify a row in its changes. */
+  /** Keyed by the values that identify a row in change events. */
   readonly rows: Map<string, Chunk['rows'][number]>
   isOpen: boolean
 }
 
 const IDLE: State = { tables: [], after: null, until: null, isPaused: false }
 const NOTHING: SourceMap = Object.freeze({})
-/** How many of the last transactions are checked. Fewer can be in the log and still be invisible to other sessions. */
+/** How many recent transactions are checked. Fewer than that can be logged and still invisible to other sessions. */
 const RECENT_TRANSACTIONS = 10_000
 const NO_WATERMARKS_MS = 5_000
 
 /**
- * Reads rows of tables while their changes go on, as signals order it. The rows come in chunks. A chunk is read between two signals that the connector itself
- * writes, the watermarks. When they come back in the log of the database, the rows that were changed between them are known, and left out: their changes are
- * newer. The others follow at the second watermark.
+ * Reads tables in chunks while streaming continues, as requested by signals. Each chunk is read between two watermarks, which the connector writes to the
+ * signaling table. When the watermarks arrive in the log, the rows that changed between them are known and are dropped from the chunk, because their change
+ * events are newer. The remaining rows are emitted at the high watermark.
  *
  * | event | what happens |
  * |---|---|
- * | `execute-snapshot` | its tables are read after those that are wanted already |
+ * | `execute-snapshot` | its tables are queued after those already requested |
  * | the next chunk was read (`fill`) | it waits for its watermarks |
- * | the first watermark | rows that change from now on are left out. If the chunk lacks changes that came before, it is read again |
- * | the second watermark | the other rows become records, and the next chunk can be read |
+ * | the low watermark | rows that change from now on are dropped. If the chunk misses earlier changes, it is read again |
+ * | the high watermark | the remaining rows are emitted, and the next chunk can be read |
  * | the log lacks a watermark | the chunk is read again |
  * | `pause-snapshot`, `resume-snapshot` | no chunk is read in between |
- * | `stop-snapshot`, or the table cannot be read | the table is left out |
+ * | `stop-snapshot`, or the table cannot be read | the table is skipped |
  */
 export class IncrementalSnapshot {
   readonly removals: Removals
   private readonly log: Logger
   private state: State
   private window: Window | null = null
-  /** The last transactions in the log, in a ring. */
+  /** A ring buffer of the most recent transactions in the log. */
   private readonly transactions: number[] = []
   private transactionCount = 0
-  /** The last chunk was read before all transactions of the log could be seen. The next one should wait for a moment. */
+  /** The last chunk was read before all logged transactions were visible. The next one should back off briefly. */
   wasTooEarly = false
   /** When the next chunk may be read, in milliseconds of `performance.now()`. */
   notBefore = 0
   private told: { readonly state: State; readonly fields: SourceMap } = { state: IDLE, fields: NOTHING }
 
-  /** Goes on where an offset says: one of this connector, or of Debezium, whose present table begins anew. */
+  /** Resumes from an offset of this connector, or from one of Debezium, in which case the current table starts over. */
   constructor(offset: SourceMap, log: Logger) {
     this.state = stateOf(offset)
     this.log = log
     this.removals = new Removals(log)
   }
 
-  /** The fields that offsets have now, so that a restart goes on here; none if nothing is to be read. */
+  /** The current offset fields, from which a restart resumes; none if there is nothing to read. */
   get progress(): SourceMap {
     if (this.told.state !== this.state) this.told = { state: this.state, fields: fieldsOf(this.state) }
     return this.told.fields
@@ -135,7 +135,7 @@ export class IncrementalSnapshot {
     return this.window?.id ?? null
   }
 
-  /** The log has gone on without the watermarks of the chunk. It is read again later. */
+  /** The log has advanced without the chunk's watermarks. The chunk is retried later. */
   missWatermarks(): void {
     this.window = null
     this.notBefore = performance.now() + NO_WATERMARKS_MS
@@ -145,22 +145,22 @@ export class IncrementalSnapshot {
     )
   }
 
-  /** The tables that are left, the present one first. */
+  /** The remaining tables, the current one first. */
   get tables(): readonly string[] {
     return this.state.tables.map(({ name }) => name)
   }
 
-  /** Reads a table after the others, without a signal. */
+  /** Queues a table, without a signal. */
   want(table: WantedTable): void {
     this.state = { ...this.state, tables: [...this.state.tables, table] }
   }
 
-  /** Leaves a table out, without a signal. */
+  /** Skips a table, without a signal. */
   cancel(name: string): void {
     this.leaveOut((one) => one === name)
   }
 
-  /** Takes a chunk that has all changes so far, without watermarks. Rows that change until `closeWindow` are left out. */
+  /** Accepts a chunk that includes all changes so far, without watermarks. Rows that change before `closeWindow` are dropped. */
   openWindow(chunk: Chunk): void {
     this.fill('', chunk)
     this.open(this.window as Window)
@@ -171,7 +171,7 @@ export class IncrementalSnapshot {
     return this.window === null ? null : this.close(this.window)
   }
 
-  /** Follows a signal. `known` are the tables that the connector reads: only `execute-snapshot` needs them. Returns the rows to write before it, if it closes their window. */
+  /** Handles a signal. `known` are the captured tables, which only `execute-snapshot` needs. If it closes a window, returns the rows to write before it. */
   signal(signal: Signal, known: readonly string[]): ClosedWindow | null {
     try {
       return Removals.follows(signal) ? this.remove(signal, known) : this.follow(signal, known)
@@ -190,7 +190,7 @@ export class IncrementalSnapshot {
     this.state = { ...this.state, after, until, ...(order !== undefined && { order }) }
   }
 
-  /** The present table has no more rows, or cannot be read. */
+  /** The current table has no more rows, or cannot be read. */
   skip(): void {
     this.window = null
     const { tables, isPaused } = this.state
@@ -202,12 +202,12 @@ export class IncrementalSnapshot {
     this.transactions[this.transactionCount++ % RECENT_TRANSACTIONS] = transaction
   }
 
-  /** A row was changed, or its table emptied. */
+  /** A row was changed, or its table truncated. */
   change(path: Table['path'], operation: Operation, { before, after, unavailableIn, isSkipped }: ChangedRow): void {
     this.removals.written(path, after)
     const { window } = this
     if (window === null || !window.isOpen || !isSame(window.chunk.path, path)) return
-    // Without a record, the change cannot stand for its row.
+    // A change without a record cannot supersede the snapshot row.
     if (isSkipped === true && after !== null) return
     if (operation === 't') window.rows.clear()
     const [former, name] = [before, after].map((row) => (row === null ? null : nameOf(row, window.chunk.identity)))
@@ -221,13 +221,13 @@ export class IncrementalSnapshot {
     window.rows.set(name, { key: read.key, row: { ...after, ...kept } })
   }
 
-  /** A table may have other columns from now on. Rows that were read before are read again. */
+  /** A table's columns may have changed. Rows that were read before are read again. */
   altered(path: Table['path']): void {
     this.removals.altered(path)
     if (this.window !== null && isSame(this.window.chunk.path, path)) this.window = null
   }
 
-  /** A table may have other columns and other rows from now on. */
+  /** Both the columns and the rows of a table may have changed. */
   replaced(path: Table['path']): void {
     this.removals.replaced(path)
     this.altered(path)
@@ -270,7 +270,7 @@ export class IncrementalSnapshot {
     const { tables: wanted, missing } = wantedTables(signal, known)
     if (missing.length > 0)
       this.log.warn({ signal: signal.id, missing }, 'a signal names tables that the connector does not capture')
-    // After a restart a signal may come again.
+    // A signal may be replayed after a restart.
     const added = wanted.filter(({ name }) => !tables.some((one) => one.name === name && one.signal === signal.id))
     this.state = { ...this.state, tables: [...tables, ...added] }
     this.log.info({ signal: signal.id, tables: added.map(({ name }) => name) }, 'an incremental snapshot was requested')
@@ -316,14 +316,14 @@ function isSame(one: Table['path'], other: Table['path']): boolean {
   return one[0] === other[0] && one[1] === other[1]
 }
 
-/** What identifies a row; null if the change does not tell. */
+/** The identity of a row; null if the change does not contain it. */
 function nameOf(row: Row, identity: readonly string[]): string | null {
   const values = identity.map((name) => row[name])
   if (values.length === 0 || values.includes(undefined)) return null
   return JSON.stringify(values, (_name, value: unknown) => (typeof value === 'bigint' ? String(value) : value))
 }
 
-/** The names that Debezium has, and those of the keys, which it stores as Java objects. */
+/** Debezium's field names, plus our own for the keys, which it stores as serialized Java objects. */
 const TABLES = 'incremental_snapshot_collections'
 const AFTER = 'incremental_snapshot_after'
 const UNTIL = 'incremental_snapshot_until'

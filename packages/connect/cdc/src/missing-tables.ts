@@ -2,23 +2,23 @@ import { missingNames } from '@millrace/connect'
 import { unmatchedEntries } from './names.ts'
 
 const MIN_PAUSE_MS = 10_000
-/** A pause is so many times as long as the search before it, because a database with very many tables needs long to list them. */
+/** The backoff as a multiple of the last search's duration, because listing very many tables is slow. */
 const PAUSE_FACTOR = 100
-/** With more names there is no search, because it would keep the worker busy for seconds. */
+/** Above this number of names the search is skipped, because it would block the worker for seconds. */
 const MAX_NAMES = 100_000
 
-/** Returns all names of a kind in the database, and may end after `most`. */
+/** Returns all names of a kind in the database, and may stop after `max`. */
 export type NamesOf<Kind extends string> = (kind: Kind, most: number) => Promise<readonly string[]>
 
 interface MissingTablesParts<Kind extends string> {
   readonly config: Readonly<Record<string, unknown>>
   /** The settings with regular expressions, by the kind of names that they match. */
   readonly lists: Readonly<Record<Kind | 'table', readonly string[]>>
-  /** The whole name of the table for signals. Without this table, signals are not followed. */
+  /** The fully qualified name of the signaling table. Without this table, no signals are processed. */
   readonly signals: string | null
 }
 
-/** Says which entries of the lists of a connector match nothing. It searches again while there are some, because tables may come later. */
+/** Reports the include and exclude list entries that match nothing. It keeps searching while there are any, because tables may be created later. */
 export class MissingTables<Kind extends string> {
   private readonly parts: MissingTablesParts<Kind>
   private text = ''
@@ -28,12 +28,12 @@ export class MissingTables<Kind extends string> {
     this.parts = parts
   }
 
-  /** Whether `status` may have another answer now. */
+  /** Whether `status` may return a different result now. */
   get isDue(): boolean {
     return Date.now() >= this.nextMs
   }
 
-  /** The end of a status; empty if all entries match. */
+  /** A suffix for the task status; empty if all entries match. */
   async status(namesOf: NamesOf<Kind | 'table'>): Promise<string> {
     if (!this.isDue) return this.text
     const startMs = Date.now()
@@ -48,7 +48,7 @@ export class MissingTables<Kind extends string> {
     return this.text
   }
 
-  /** The same without regard to earlier searches. */
+  /** Like `status`, but ignores the cached result. */
   async search(namesOf: NamesOf<Kind | 'table'>): Promise<string> {
     const { config, lists, signals } = this.parts
     let text = ''

@@ -1,22 +1,22 @@
 import { missingNames } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
 
-/** Whether one of the regular expressions matches the whole text, in upper or lower case, as Debezium compares names. */
+/** Whether one of the regular expressions matches the entire text, ignoring case, as in Debezium. */
 export type Pattern = (name: string) => boolean
 
-/** Reads a list of regular expressions. A comma within one of them is written as `\,`. Throws if one is invalid. */
+/** Parses a list of regular expressions. A comma within one is escaped as `\,`. Throws if one is invalid. */
 export function patternOf(list: string | readonly string[]): Pattern {
   const expressions = expressionsOf(list)
   return (name) => expressions.some((one) => one.test(name))
 }
 
-/** The place in a list of regular expressions of the first one that matches a name; -1 if none does. */
+/** The index of the first regular expression in a list that matches a name; -1 if none does. */
 export function placeIn(list: readonly string[]): (name: string) => number {
   const expressions = expressionsOf(list)
   return (name) => expressions.findIndex((one) => one.test(name))
 }
 
-/** What a status says about the regular expressions of a setting that match none of the names; empty if all do. */
+/** The status text for a setting's regular expressions that match none of the names; empty if all match. */
 export function unmatchedEntries(key: string, list: readonly string[], names: readonly string[]): string {
   if (list.length === 0) return ''
   const missing = entriesOf(list).filter((entry) => {
@@ -46,14 +46,14 @@ function expressionOf(text: string): RegExp {
   }
 }
 
-/** What passes an include list, if there is one, and an exclude list. */
+/** A filter made of an optional include list and an exclude list. */
 export function filterOf(included: readonly string[], excluded: readonly string[]): Pattern {
   if (included.length > 0) return patternOf(included)
   const isExcluded = patternOf(excluded)
   return (name) => !isExcluded(name)
 }
 
-/** The name as Kafka allows it for topics: other characters become `_`. */
+/** A valid Kafka topic name: illegal characters become `_`. */
 export function topicName(name: string): string {
   return name.replaceAll(/[^\w.-]/g, '_').slice(0, 249)
 }

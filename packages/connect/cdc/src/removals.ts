@@ -10,12 +10,12 @@ export const REMOVE_KEYS = 'remove-keys'
 /** With the data `{ "watch": ID }`. */
 export const END_WATCH = 'end-watch'
 
-/** Whether a signal needs the names of the tables that the connector reads. */
+/** Whether a signal needs the names of the captured tables. */
 export function namesTables({ type }: Signal): boolean {
   return type === 'execute-snapshot' || type === WATCH_KEYS
 }
 
-/** A table as it is now, with what makes its records. */
+/** The current structure of a table, and the converter for its records. */
 export interface DescribedTable {
   readonly table: Table
   readonly events: TableEvents
@@ -29,12 +29,12 @@ interface Watch {
   described: DescribedTable | null
 }
 
-/** A watch that nobody ends must not fill the memory. */
+/** Bounds the memory of a watch that is never closed. */
 const MAX_CHANGED = 200_000
 
 /**
- * Removes keys from a topic that its table does not have, as a repair orders it. A key that has changed since the watch began stays. The watch is in no offset: after
- * a restart, and whenever it is in doubt, nothing is removed, and the repair tries again.
+ * Removes keys from a topic that its table does not contain, as requested by a repair. A key that changed since the watch began is kept. The watch is not stored
+ * in offsets: after a restart, and whenever it is in doubt, nothing is removed and the repair retries.
  */
 export class Removals {
   private readonly log: Logger
@@ -48,7 +48,7 @@ export class Removals {
     return type === WATCH_KEYS || type === REMOVE_KEYS || type === END_WATCH
   }
 
-  /** Returns the keys to remove, as rows. Throws an error with the reason if it cannot. `known` are the tables of the connector. */
+  /** Returns the keys to remove, as rows. Throws with the reason if it cannot. `known` are the captured tables. */
   signal(
     { id, type, data }: Signal,
     known: readonly string[],
@@ -56,7 +56,7 @@ export class Removals {
     const order = parseExactly(data ?? '') as Pick<Watch, 'table' | 'columns'> & { watch: string; keys: unknown[][] }
     if (type === WATCH_KEYS) {
       if (typeof order.table !== 'string' || !Array.isArray(order.columns)) throw new Error('it names no table and key')
-      // Connectors may share the table for signals.
+      // Connectors may share the signaling table.
       if (!known.includes(order.table)) throw new Error(`the connector does not capture ${order.table}`)
       this.watch = { id, table: order.table, columns: order.columns, changed: new Set(), described: null }
     }
@@ -65,14 +65,15 @@ export class Removals {
     if (type !== REMOVE_KEYS) return null
     if (watch === null || watch.described === null) throw new Error('the task no longer watches the keys')
     const columns = watch.described.events.keyColumns
-    if (columns.map(({ name }) => name).join() !== watch.columns.join()) throw new Error('the table has a different key')
+    if (columns.map(({ name }) => name).join() !== watch.columns.join())
+      throw new Error('the table has a different key')
     const rows = order.keys.map((values) =>
       Object.fromEntries(columns.map(({ name, schema }, at) => [name, decodeValue(schema, values[at])])),
     )
     return { ...watch.described, rows: rows.filter((row) => !watch.changed.has(nameOf(row, watch.columns))) }
   }
 
-  /** Gets the description of the watched table, which the log may never have had. */
+  /** Fetches the structure of the watched table, which the log may never have described. */
   async prepare(describe: (table: string) => Promise<DescribedTable>): Promise<void> {
     const { watch } = this
     if (watch === null || watch.described !== null) return
@@ -92,18 +93,18 @@ export class Removals {
     if (watch.changed.size > MAX_CHANGED || watch.columns.some((name) => row[name] === undefined)) this.watch = null
   }
 
-  /** The table may have other columns from now on. */
+  /** The table's columns may have changed. */
   altered(path: Table['path']): void {
     if (this.watch?.table === path.join('.')) this.watch.described = null
   }
 
-  /** Another table may have the name now. Its rows are not in the log, so nobody knows which keys it has. */
+  /** The table may have been replaced. The new table's rows are not in the log, so its keys are unknown. */
   replaced(path: Table['path']): void {
     if (this.watch?.table === path.join('.')) this.watch = null
   }
 }
 
-/** Keys that differ may get the same name, which only keeps a key. Equal keys never get different ones. */
+/** Different keys may collide, which only keeps a key. Equal keys always get the same name. */
 function nameOf(row: Row, columns: readonly string[]): string {
   return columns.map((name) => textOf(row[name])).join()
 }

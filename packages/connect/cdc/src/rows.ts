@@ -3,7 +3,7 @@ import { DECIMAL, type Schema, unscaledText } from '@millrace/connect'
 import type { ValueChange } from './column-rules.ts'
 import type { Row } from './types.ts'
 
-/** A column of the rows that become records. */
+/** A captured column. */
 export interface Part {
   readonly column: string
   /** Its name in the record. */
@@ -14,7 +14,7 @@ export interface Part {
   readonly change?: ValueChange
 }
 
-/** Makes rows of a record from rows of the table: without the columns that are left out, with masks and adjusted names. */
+/** Converts table rows to record rows: drops excluded columns, applies masks and adjusts names. */
 export function rowMaker(parts: readonly Part[], columns: number): (row: Row) => Row {
   if (parts.length === columns && parts.every(isPlain))
     return (row) => (isComplete(row, parts) ? row : taken(row, parts))
@@ -25,7 +25,7 @@ function isPlain({ column, field, change }: Part): boolean {
   return column === field && change === undefined
 }
 
-/** Whether the log of the database had all columns. The row before a change may have those of the key only. */
+/** Whether the log had all columns. The before image may have only the key columns. */
 function isComplete(row: Row, parts: readonly Part[]): boolean {
   for (const { column } of parts) if (row[column] === undefined) return false
   return true
@@ -49,7 +49,7 @@ const NEUTRAL_TIMES: Readonly<Record<string, string>> = {
   'io.debezium.time.IsoTimestamp': '1970-01-01T00:00:00Z',
 }
 
-/** What stands for a value that the log does not have in a column that is never null: the default of the column, else 0, empty or false, as in Debezium. */
+/** The fallback for a NOT NULL value that the log omits: the column's default, else 0, empty or false, as in Debezium. */
 export function neutralValue(schema: Schema, scale?: number): unknown {
   if (schema.optional === true) return null
   if (schema.default !== undefined) return schema.default

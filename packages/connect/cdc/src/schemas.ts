@@ -17,7 +17,7 @@ const SNAPSHOT: Schema = Object.freeze({
   default: 'false',
 })
 
-/** The schema of the field `source`: what all connectors tell about the origin of a change, and the fields of one connector. */
+/** The schema of the `source` field: the origin fields common to all connectors, plus the connector's own. */
 export function sourceSchema(connector: string, fields: readonly Field[]): Schema {
   const common: readonly Field[] = [
     { name: 'version', schema: STRING },
@@ -33,7 +33,7 @@ export function sourceSchema(connector: string, fields: readonly Field[]): Schem
   return struct(`io.debezium.connector.${connector}.Source`, [...common, ...fields], { version: 1 })
 }
 
-/** What a record tells about its transaction. */
+/** The `transaction` block of a record. */
 export const TRANSACTION_BLOCK = struct(
   'event.block',
   [
@@ -44,7 +44,7 @@ export const TRANSACTION_BLOCK = struct(
   { version: 1, optional: true },
 )
 
-/** The schema of the value of a record: what a change event of Debezium has. */
+/** The schema of a record value: Debezium's change event envelope. */
 export function envelopeSchema(name: string, row: Schema, source: Schema): Schema {
   return struct(
     name,

@@ -2,7 +2,7 @@ import type { EventConfig } from './config.ts'
 import { patternOf } from './names.ts'
 import type { Operation, Row, Table } from './types.ts'
 
-/** A row of the table for signals. Its columns count by their places. */
+/** A row of the signaling table. Its columns are identified by position. */
 export interface Signal {
   readonly id: string
   readonly type: string
@@ -13,29 +13,29 @@ export interface Signal {
 export const WINDOW_OPEN = 'snapshot-window-open'
 export const WINDOW_CLOSE = 'snapshot-window-close'
 
-/** A table whose rows a signal wants. */
+/** A table that a signal requests a snapshot of. */
 export interface WantedTable {
   /** Such as `public.orders`. */
   readonly name: string
-  /** A condition in SQL that the rows meet. */
+  /** An SQL condition that filters the rows. */
   readonly filter: string | null
-  /** The column that gives the rows their order, instead of the key of the table. */
+  /** The column to sort the rows by, instead of the table's key. */
   readonly surrogateKey: string | null
   /** The id of the signal. */
   readonly signal: string | null
 }
 
-/** The table for signals, whose new rows are orders to the connector. */
+/** The signaling table, whose new rows are commands to the connector. */
 export class SignalTable {
-  /** Null without signals. */
+  /** Null if signals are disabled. */
   readonly path: Table['path'] | null
   private readonly endsByDeletion: boolean
 
-  /** Throws if the name is not that of a table. */
+  /** Throws if the table name is invalid. */
   constructor(config: EventConfig) {
     const name = config['signal.data.collection']
     const parts = name?.split('.') ?? []
-    // PostgreSQL's users may write the database before it.
+    // For PostgreSQL, the name may be prefixed with the database.
     const [first, second] = parts.slice(-2)
     if (name !== null && (parts.length < 2 || parts.includes('')))
       throw new Error(`"${name}" is not a valid table name, such as public.signals`)
@@ -47,13 +47,13 @@ export class SignalTable {
     return this.path !== null && path[0] === this.path[0] && path[1] === this.path[1]
   }
 
-  /** What a change of the table tells; null if it is no signal. With the strategy `insert_delete` a window closes when the row that opened it is deleted. */
+  /** The signal in a change of the table, or null. With the `insert_delete` strategy, a window closes when the row that opened it is deleted. */
   signalOf(
     operation: Operation,
     { before, after }: { readonly before: Row | null; readonly after: Row | null },
   ): Signal | null {
     const row = Object.values((operation === 'c' ? after : before) ?? {})
-    // Numbers are texts of digits here.
+    // Numbers are strings of digits here.
     const [id, type, data] = row.map((value) => (typeof value === 'number' ? String(value) : value))
     if (row.length !== 3 || typeof id !== 'string') return null
     const isSignal = operation === 'c' && typeof type === 'string'
@@ -78,7 +78,7 @@ function isTextList(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((one) => typeof one === 'string')
 }
 
-/** Reads the data of a signal for a snapshot. Throws an error with the reason if it is invalid. */
+/** Parses the data of a snapshot signal. Throws with the reason if it is invalid. */
 function snapshotDataOf({ data }: Signal): SnapshotData {
   const value = JSON.parse(data || '{}') as SnapshotData
   const { type = 'incremental', 'data-collections': tables = [], 'additional-conditions': conditions = [] } = value
@@ -91,12 +91,12 @@ function snapshotDataOf({ data }: Signal): SnapshotData {
   return value
 }
 
-/** Whether one of the names or regular expressions is that of a table. */
+/** Whether one of the names or regular expressions matches a table. */
 function namesTable(names: readonly string[], table: string): boolean {
   return names.some((name) => name.trim() === table || patternOf(name)(table))
 }
 
-/** The tables that a signal `execute-snapshot` wants, of those that the connector reads, and the names that fit none. Throws an error with the reason if it is invalid. */
+/** The captured tables that an `execute-snapshot` signal requests, and the names that match none. Throws with the reason if it is invalid. */
 export function wantedTables(
   signal: Signal,
   known: readonly string[],
@@ -114,7 +114,7 @@ export function wantedTables(
   return { tables, missing: names.filter((_, at) => found[at]?.length === 0) }
 }
 
-/** Whether a signal `stop-snapshot` is for a table. Throws an error with the reason if it is invalid. */
+/** Whether a `stop-snapshot` signal applies to a table. Throws with the reason if it is invalid. */
 export function stoppedTables(signal: Signal): (table: string) => boolean {
   const { 'data-collections': names = [] } = snapshotDataOf(signal)
   return (table) => names.length === 0 || namesTable(names, table)

@@ -4,10 +4,10 @@ import type { EventConfig } from './config.ts'
 import { filterOf, placeIn } from './names.ts'
 import type { Row, SourceItem, Table } from './types.ts'
 
-/** The statement of one table has this key with the name of the table behind it. */
+/** The override for one table has this key, followed by the table's name. */
 export const SELECT_OVERRIDES = 'snapshot.select.statement.overrides.'
 
-/** What a snapshot selects from instead of the table, as it stands after FROM; null where no setting says so. */
+/** The FROM expression that replaces the table in a snapshot; null without an override. */
 export function overriddenRows(properties: Properties, path: Table['path']): string | null {
   const select = properties[SELECT_OVERRIDES + path.join('.')]
   return select === undefined ? null : `(${select.replace(/;\s*$/, '')}) AS chosen`
@@ -22,7 +22,7 @@ export function snapshotFilter(
   return ({ path }) => isChosen(path.join('.')) && !signals.has(path)
 }
 
-/** Puts tables into the order of `table.include.list`, as Debezium does. Those that one entry matches stay in their order. */
+/** Sorts tables in the order of `table.include.list`, as Debezium does. Tables that match the same entry keep their order. */
 export function inSnapshotOrder<One extends Pick<Table, 'path'>>(
   tables: readonly One[],
   config: EventConfig,
@@ -40,17 +40,17 @@ export function asTransaction(batch: readonly SourceItem[]): readonly SourceItem
 interface HeldRow<From> {
   readonly table: From
   readonly row: Row
-  /** It is the first one of its table. */
+  /** It is the first row of its table. */
   readonly isFirst: boolean
 }
 
-/** A row with its place in the snapshot, for the field `source.snapshot`. */
+/** A row with its snapshot marker, for the `source.snapshot` field. */
 export interface MarkedRow<From> extends Pick<HeldRow<From>, 'table' | 'row'> {
   readonly mark: 'first' | 'first_in_data_collection' | 'true' | 'last_in_data_collection' | 'last'
 }
 
 /**
- * Marks the first and the last row of each table and of the whole snapshot, as Debezium does. Each row is held back until the next one is there, because only then it is
+ * Marks the first and last row of each table and of the whole snapshot, as Debezium does. Each row is held back until the next one arrives, because only then is it
  * known whether it was the last one. `From` identifies a table.
  */
 export class MarkedRows<From> {

@@ -5,12 +5,12 @@ import { isSame, type Part, rowMaker } from './rows.ts'
 import { envelopeSchema, struct } from './schemas.ts'
 import type { Change, Column, Operation, Row, Table } from './types.ts'
 
-/** Turns the changes of one version of a table into records. Its schemas are made once. */
+/** Converts the changes of one table version to records. Its schemas are built once. */
 export class TableEvents {
   readonly topic: string
-  /** The names of the columns whose values records have, and those of the key. A connector need not read the others. */
+  /** The names of the captured columns and the key columns. A connector need not read the others. */
   readonly columns: ReadonlySet<string>
-  /** The columns of the key of its records. */
+  /** The columns of the record key. */
   readonly keyColumns: readonly Column[]
   private readonly settings: EventSettings
   private readonly name: string
@@ -19,7 +19,7 @@ export class TableEvents {
   private envelope!: Schema
   private parts!: readonly Part[]
   private rowOf!: (row: Row) => Row
-  /** Columns that are never null. */
+  /** The NOT NULL columns. */
   private required: readonly string[] = []
   private readonly columnCount: number
 
@@ -66,7 +66,7 @@ export class TableEvents {
     this.required = parts.filter(({ schema }) => schema.optional !== true).map(({ column }) => column)
   }
 
-  /** The catalog may say that a column is never null although it was, when the row was written. */
+  /** The catalog may report a column as NOT NULL although it was null when the row was written. */
   private allowNulls(row: Row | null): void {
     if (row === null) return
     for (const column of this.required)
@@ -99,7 +99,7 @@ export class TableEvents {
     )
   }
 
-  /** A row before the change without the columns of the key had the same key. */
+  /** A before image without the key columns means that the key is unchanged. */
   private hasNewKey(before: Row, after: Row | null): boolean {
     for (const { column } of this.keyParts) {
       const old = before[column]
@@ -118,7 +118,7 @@ export class TableEvents {
     return records.length === 0 ? [] : [...records, this.record(key, NOTHING, change)]
   }
 
-  /** The row has a new key: for readers by key, the old row is gone and there is a new one. Headers name the other key, as in Debezium. */
+  /** A primary key update: for consumers, the old row is deleted and a new one is created. Headers carry the other key, as in Debezium. */
   private move(oldKey: Data, newKey: Data, change: Change): readonly SourceRecord[] {
     const first = { ...change, sourceOffset: change.previousOffset, endsTransaction: false, after: null }
     const withHeader = (key: string, data: Data) => (record: SourceRecord) => {

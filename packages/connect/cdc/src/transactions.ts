@@ -3,9 +3,9 @@ import { TRANSACTION_KEY, TRANSACTION_VALUE } from './schemas.ts'
 import type { Row } from './types.ts'
 
 export interface TransactionStart extends SourcePosition {
-  /** The name of the transaction, such as `571:53195829` in PostgreSQL. */
+  /** The transaction ID, such as `571:53195829` in PostgreSQL. */
   readonly id: string
-  /** When it was committed, in milliseconds since 1970. */
+  /** The commit timestamp, in milliseconds since the epoch. */
   readonly timestampMs: number
 }
 
@@ -27,7 +27,7 @@ export class Transactions {
     return this.record(start, { status: 'BEGIN', event_count: null, data_collections: null })
   }
 
-  /** What the next record of a table tells about its transaction; null outside of transactions, as in a snapshot. */
+  /** The `transaction` block of a table's next record; null outside of transactions, as in a snapshot. */
   next(table: string): Row | null {
     if (this.id === null) return null
     const ofTable = (this.ofTables.get(table) ?? 0) + 1

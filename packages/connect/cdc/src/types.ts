@@ -1,11 +1,11 @@
 import type { Schema, SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
 
-/** What a task returns: records, and positions that have none. */
+/** What a task returns: records, and offsets without a record. */
 export type SourceItem = SourceRecord | SourcePosition
 
-/** A table as it is at one position of the database's log. A connector makes a new object when the table has changed. */
+/** A table's structure at one log position. A connector creates a new object when the structure changes. */
 export interface Table {
-  /** Its place in the database: schema and table in PostgreSQL, database and table in MySQL. The topic has these names after its prefix. */
+  /** Its qualified name: schema and table in PostgreSQL, database and table in MySQL. These follow the prefix in the topic name. */
   readonly path: readonly [string, string]
   readonly columns: readonly Column[]
   /** The names of the columns that identify a row, in the order of the key; empty if there are none. */
@@ -14,7 +14,7 @@ export interface Table {
 
 export interface Column {
   readonly name: string
-  /** What the connector makes of the column's type. It says whether the column may be null, and its default. */
+  /** The Connect schema that the column's type maps to, including its nullability and default. */
   readonly schema: Schema
   /** The type as the database names it. */
   readonly type: ColumnType
@@ -27,10 +27,10 @@ export interface ColumnType {
   readonly scale?: number
 }
 
-/** A row by column, with values as the schemas of the columns say. */
+/** A row by column name, with values that conform to the columns' schemas. */
 export type Row = Readonly<Record<string, unknown>>
 
-/** Debezium's letters: a row was created, updated, deleted or read in a snapshot, or the table was truncated. */
+/** Debezium's operation codes: a row was created, updated, deleted or read in a snapshot, or the table was truncated. */
 export type Operation = 'c' | 'u' | 'd' | 'r' | 't'
 
 /** A change of one row, or of a whole table. */
@@ -41,7 +41,7 @@ export interface Change extends SourcePosition {
   /** Where and when the change happened, by field of the connector's source schema. */
   readonly source: Row
   /**
-   * The offset before this change. A change that becomes several records has it in all but the last one, so that a restart between them repeats the
+   * The offset before this change. A change that produces several records has it in all but the last one, so that a restart between them replays the
    * change instead of losing a part.
    */
   readonly previousOffset: SourceMap

@@ -1,7 +1,7 @@
 import { DATE, DECIMAL, decimalBytes, type Schema, STRING, TIME, TIMESTAMP } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
 
-/** How the values of a type of the database become those of a record. The schema is that of a column that is never null. */
+/** How the values of a database type convert to record values. The schema is that of a NOT NULL column. */
 export interface ValueType<Raw> {
   readonly schema: Schema
   readonly convert: (raw: Raw) => unknown
@@ -24,7 +24,7 @@ const VARIABLE_SCALE: Schema = Object.freeze({
   ],
 } satisfies Schema)
 
-/** Decimal numbers, given as text. Without a scale each value has its own. Throws for `NaN` and infinity in the mode `precise`, which has no place for them. */
+/** Decimals, given as text. Without a column scale, each value has its own. Throws for `NaN` and infinity in `precise` mode, which cannot represent them. */
 export function decimalType(
   mode: EventConfig['decimal.handling.mode'],
   column: { readonly precision?: number; readonly scale?: number },
@@ -69,14 +69,14 @@ type TimeMode = EventConfig['time.precision.mode']
 const DEBEZIUM = 'io.debezium.time'
 const DAY_MS = 86_400_000
 
-/** Dates, given as days since 1970. */
+/** Dates, given as days since the epoch. */
 export function dateType(mode: TimeMode): ValueType<number> {
   if (mode === 'connect') return { schema: logical('int32', DATE), convert: (days) => days }
   if (mode !== 'isostring') return { schema: logical('int32', `${DEBEZIUM}.Date`), convert: (days) => days }
   return { schema: logical('string', `${DEBEZIUM}.IsoDate`), convert: (days) => `${isoDate(days)}Z` }
 }
 
-/** Times of day, given as microseconds. `digits` is how many digits of the second the column has. */
+/** Times of day, given as microseconds. `digits` is the column's fractional seconds precision. */
 export function timeType(mode: TimeMode, digits: number): ValueType<number> {
   if (mode === 'isostring')
     return { schema: logical('string', `${DEBEZIUM}.IsoTime`), convert: (micros) => `${isoTime(micros)}Z` }
@@ -88,7 +88,7 @@ export function timeType(mode: TimeMode, digits: number): ValueType<number> {
   return { schema: logical('int64', `${DEBEZIUM}.MicroTime`), convert: (micros) => micros }
 }
 
-/** Points in time without a zone, given as microseconds since 1970: a `bigint` where a number is not exact. */
+/** Timestamps without a time zone, given as microseconds since the epoch: a `bigint` beyond the safe integers. */
 export function timestampType(mode: TimeMode, digits: number): ValueType<number | bigint> {
   if (mode === 'isostring')
     return { schema: logical('string', `${DEBEZIUM}.IsoTimestamp`), convert: (micros) => `${isoTimestamp(micros)}Z` }
@@ -115,7 +115,7 @@ function exact(value: bigint): number | bigint {
 
 const LONG = 2n ** 63n
 
-/** The nearest number with 64 bits: databases know times that are further from 1970. */
+/** Clamps to 64 bits: databases support timestamps further from the epoch. */
 function withinLong(value: bigint): bigint {
   return value >= LONG ? LONG - 1n : value < -LONG ? -LONG : value
 }
@@ -124,7 +124,7 @@ function floorDivided(value: bigint, by: bigint): bigint {
   return (value - (((value % by) + by) % by)) / by
 }
 
-/** A date by the rules of ISO 8601, which has a year 0. `Date` ends with the year 275760, PostgreSQL later. The calendar repeats every 400 years. */
+/** An ISO 8601 date, where a year 0 exists. `Date` ends at the year 275760, PostgreSQL later. The calendar repeats every 400 years. */
 function isoDate(days: number): string {
   const eras = Math.floor(days / ERA_DAYS)
   const date = new Date((days - eras * ERA_DAYS) * DAY_MS)
@@ -146,7 +146,7 @@ function isoTime(micros: number): string {
   return `${two((seconds / 3600) % 24)}:${two((seconds / 60) % 60)}:${two(seconds % 60)}${fraction && `.${fraction}`}`
 }
 
-/** The text of a point in time, without its zone. */
+/** Formats a timestamp, without its time zone. */
 export function isoTimestamp(micros: number | bigint): string {
   const day = 86_400_000_000n
   const days = floorDivided(BigInt(micros), day)

@@ -203,7 +203,7 @@ describe('an incremental snapshot', () => {
     const snapshot = ordered({ 'data-collections': ['public.items', 'public.orders'] })
     await readNextChunk(snapshot, new Rows({ 'public.orders': [1] }), { config, log })
     expect(snapshot.table).toBe('public.orders')
-    expect(notes).toEqual(['the incremental snapshot leaves out a table'])
+    expect(notes).toEqual(['the incremental snapshot skips a table'])
     for (const [type, data] of [
       ['execute-snapshot', '{'],
       ['execute-snapshot', '{"data-collections": "public.items"}'],

@@ -129,7 +129,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     await sql(...COPY, ...SWAP, 'INSERT INTO t VALUES (3, 0)')
     const { records, status } = await session(offsets, { 'snapshot.include.collection.list': 'shop.u' })
     expect(words(records)).toBe('c3')
-    expect(status).toMatch(/snapshot\.include\.collection\.list leaves it out: shop\.t$/)
+    expect(status).toMatch(/snapshot\.include\.collection\.list excludes it: shop\.t$/)
   })
 
   it('knows after a restart that a database was dropped', async () => {
@@ -178,7 +178,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     await sql(metadata(names), ...SWAP, ...LATER.slice(0, isAltered ? 2 : 1), metadata('DEFAULT'))
     const { changes, offsets, status } = await session(first)
     expect(changes.find(([, row]) => row?.['id'] === 3)).toEqual(last)
-    expect(status?.includes('changes of a new table were left out')).toBe(last[0] === 'r')
+    expect(status?.includes('changes of a new table were skipped')).toBe(last[0] === 'r')
     await sql('INSERT INTO t (id, a, b) VALUES (4, 1, 2)')
     expect((await session(offsets)).changes).toEqual([['c', { id: 4, a: 1, b: 2 }]])
   })
@@ -325,7 +325,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     await run.take(1)
     await sql('INSERT INTO marks VALUES (0)')
     expect(words((await run.take(4_000)).slice(-1))).toBe('r1')
-    await expect.poll(() => run.told.statuses[0]).toBe('the snapshot is done')
+    await expect.poll(() => run.told.statuses[0]).toBe('the snapshot is complete')
   })
 
   it(`gives the table after any migrations and restarts (seed ${SEED})`, async () => {

@@ -1,7 +1,7 @@
 import { EVENT_KEYS, ignored } from '@millrace/cdc'
 import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 
-/** The keys of Debezium's connectors for MySQL and MariaDB. */
+/** The settings of Debezium's connectors for MySQL and MariaDB. */
 export const CONFIG = {
   'database.hostname': { type: 'STRING', importance: 'HIGH', doc: 'The hostname of the database server.' },
   'database.port': { type: 'INT', default: 3306, least: 1, most: 65_535, importance: 'HIGH', doc: 'Its port.' },
@@ -28,7 +28,7 @@ export const CONFIG = {
       'required',
       'verify_ca',
       'verify_identity',
-      // The words of the connector for MariaDB.
+      // The values of the MariaDB connector.
       'disable',
       'trust',
       'verify-ca',
@@ -155,9 +155,7 @@ export const CONFIG = {
     doc: 'The placeholder for an unchanged value that the binlog omits. binlog_row_image=FULL avoids it.',
   },
   'heartbeat.action.query': { type: 'STRING', default: null, doc: 'SQL to run with each heartbeat.' },
-  'gtid.source.filter.dml.events': ignored(
-    'gtid.source.includes and gtid.source.excludes always filter DML events.',
-  ),
+  'gtid.source.filter.dml.events': ignored('gtid.source.includes and gtid.source.excludes always filter DML events.'),
   'gtid.ignore.on.recovery': ignored('The offset also has a binlog file and position.'),
   'schema.history.internal': ignored('The schema history is stored with the offsets.'),
   'schema.history.internal.kafka.topic': ignored('The schema history is stored with the offsets.'),

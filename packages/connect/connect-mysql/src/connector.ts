@@ -8,7 +8,7 @@ import { serverProblems } from './server/server-state.ts'
 import { MySqlTask } from './task.ts'
 import { MySqlVerifier } from './verify/verifier.ts'
 
-/** The changes of MySQL's tables as topics. It answers to the name, the settings and the offsets of Debezium's connector. */
+/** Captures changes from MySQL tables into topics. It accepts the class name, settings and offsets of Debezium's connector. */
 export const mysql = connector('mysql', ['MySqlConnector', 'io.debezium.connector.mysql.MySqlConnector'])
 
 /** The same for MariaDB. */

@@ -44,13 +44,13 @@ interface Reading {
   readonly tell: (activity: string | null) => Promise<void>
 }
 
-/** Random ids below are those of replicas that people have numbered. */
+/** Random server IDs start here, because lower ones are assigned to replicas by hand. */
 const FIRST_RANDOM_ID = 2 ** 30
 
 const WITHOUT_GTIDS =
   'the server has GTIDs but the offset has none, so the connector cannot follow a failover until it reaches a new binlog file: run FLUSH BINARY LOGS when it has caught up'
 
-/** Reads all rows once, then the binlog. After an error it goes on where it was. */
+/** Takes a snapshot, then streams the binlog. After an error it resumes where it was. */
 export class MySqlTask implements SourceTask<MySqlConfig> {
   private readonly connector: ConnectorName
   private context!: Context
@@ -62,12 +62,12 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private charsets!: Charsets
   private queries: Database | null = null
   private versions: TableVersions | null = null
-  /** Where to go on; null for a snapshot. */
+  /** Where to resume; null for a snapshot. */
   private position: BinlogPosition | null = null
-  /** Where the binlog goes on after a snapshot that was interrupted. */
+  /** Where streaming starts after an interrupted snapshot. */
   private since: BinlogPosition | null = null
   private lastSnapshot: Snapshot | null = null
-  /** Of an incremental snapshot, and of replaced tables. */
+  /** The progress of an incremental snapshot, and of replaced tables. */
   private progress: SourceMap = {}
   private items: Items | null = null
   private readonly open = new Set<Database>()
@@ -85,7 +85,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     this.source = new SourceInfo(this.connector, config['topic.prefix'])
     this.includes = tableFilter(config, this.events)
     this.warnings = new TableWarnings(log)
-    // What waits for the server ends with its connection.
+    // Closing a connection aborts its pending operations.
     signal.addEventListener('abort', () => this.close(), { once: true })
   }
 
@@ -170,7 +170,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const [position, versions] = [positionOf(offset), this.versions as TableVersions]
     const tables = async (): Promise<readonly TableNow[]> =>
       (await readTables(database)).filter(({ path }) => this.includes(path))
-    // The versions of the tables are lost or wrong: those of today count from here on.
+    // The schema history is lost or wrong: the current structures apply from here on.
     if (mode === 'recovery' || mode === 'schema_only_recovery')
       for (const { path, shape } of await tables()) versions.add(path, shape, position)
     else await versions.takeOver(async () => (await tables()).map(({ path }) => path), position)
@@ -307,12 +307,12 @@ function dumpOptions(config: MySqlConfig, charsets: Charsets, serverId: number |
   }
 }
 
-/** How long the next chunk that a signal has ordered must wait, as for a locked table; null if none is due. */
+/** How long the next incremental snapshot chunk must wait, as for a locked table; null if none is due. */
 function chunkWaitMs({ snapshot }: ChangeReader): number | null {
   return snapshot.request === null ? null : Math.max(0, snapshot.notBefore - performance.now())
 }
 
-/** The position at the beginning of the transaction that was read in part. */
+/** The position at the start of the partially read transaction. */
 function wholeTransactions({ file, pos, gtids }: BinlogPosition): BinlogPosition {
   return startOf(file, pos, gtids)
 }

@@ -148,5 +148,5 @@ it('understands the offsets of snapshots', () => {
 it('refuses offsets without a position', () => {
   expect(() => positionOf({ pos: 4 })).toThrow(/no file/)
   expect(() => positionOf({ file: 'binlog.000001', pos: 'x' })).toThrow(/no valid pos/)
-  expect(() => positionOf({ file: 'binlog.000001', gtids: "0-1-2'" })).toThrow(/no GTID/)
+  expect(() => positionOf({ file: 'binlog.000001', gtids: "0-1-2'" })).toThrow(/not a valid GTID/)
 })

@@ -122,7 +122,7 @@ it.skipIf(!HAS_SERVERS)('the connector says that another one has read its slot w
   await commitUntil(other, async () => (await confirmed()) !== before)
   await other.stop()
   await sql.query('INSERT INTO t VALUES (3)')
-  await expect(again.take(1)).rejects.toThrow('another program has read it')
+  await expect(again.take(1)).rejects.toThrow('another client has consumed it')
   await again.stop().catch(() => undefined)
 })
 

@@ -178,9 +178,9 @@ it.skipIf(!HAS_SERVERS)(
       await run.stop().catch(() => undefined)
       return message
     }
-    expect(await outcome()).toContain('its replication slot does not exist any more')
+    expect(await outcome()).toContain('its replication slot no longer exists')
     await sql.query("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", [slot])
-    expect(await outcome()).toContain('it was created again, or another program has read it')
+    expect(await outcome()).toContain('it was recreated, or another client has consumed it')
     const with_ = (more: object): typeof offsets =>
       offsets.map((one) => ({ ...one, sourceOffset: { ...one.sourceOffset, ...more } }))
     expect(await outcome(with_({ lsn_commit: 2 ** 50 }))).toContain('before the offset')

@@ -69,7 +69,9 @@ it.skipIf(!HAS_SERVERS)('the status says which tables of the lists are not there
       /schema.include.list .*: pubic \(the nearest name is public\); table.include.list .*: public.order \(.*\), orders \(the nearest name is public.orders\); column.exclude.list .*: public.orders.idd \(.*public.orders.id\)$/,
     )
   const other = await read({ ...lists, 'publication.autocreate.mode': 'filtered', 'slot.name': 'other' })
-  await expect(other.take(1)).rejects.toThrow(/no table that the lists .* \(the nearest name is public.orders\)/)
+  await expect(other.take(1)).rejects.toThrow(
+    /no table that passes the include and exclude lists .* \(the nearest name is public.orders\)/,
+  )
   await other.stop().catch(() => undefined)
   await sql.query('CREATE SCHEMA pubic; CREATE TABLE "order" (id integer PRIMARY KEY)')
   await sql.query('CREATE TABLE pubic.t (id integer PRIMARY KEY)')
@@ -92,7 +94,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
   /** The connector's pause after it has found a table locked. */
   const LOCKED_MS = 5_000
   const isWaiting = ({ told }: SourceRun): boolean =>
-    told.statuses.at(-1)?.endsWith('that write into public.later') === true
+    told.statuses.at(-1)?.endsWith('that write to public.later') === true
 
   it('comes with its first rows, and then with its changes', async () => {
     await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')

@@ -1,7 +1,7 @@
 import { EVENT_KEYS, ignored } from '@millrace/cdc'
 import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 
-/** The keys of Debezium's connector for PostgreSQL. */
+/** The settings of Debezium's connector for PostgreSQL. */
 export const CONFIG = {
   'database.hostname': { type: 'STRING', importance: 'HIGH', doc: 'The hostname of the database server.' },
   'database.port': { type: 'INT', default: 5432, least: 1, most: 65_535, importance: 'HIGH', doc: 'Its port.' },
@@ -35,7 +35,11 @@ export const CONFIG = {
     importance: 'MEDIUM',
     doc: 'The replication slot. It is created if it is missing. Each connector needs its own.',
   },
-  'slot.failover': { type: 'BOOLEAN', default: false, doc: 'Create a failover slot, which is synchronized to standbys (PostgreSQL 17).' },
+  'slot.failover': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Create a failover slot, which is synchronized to standbys (PostgreSQL 17).',
+  },
   'publication.name': {
     type: 'STRING',
     default: 'dbz_publication',

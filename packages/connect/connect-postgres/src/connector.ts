@@ -8,7 +8,7 @@ import { identityRules } from './tables/replica-identity.ts'
 import { PostgresTask } from './task.ts'
 import { PostgresVerifier } from './verify/verifier.ts'
 
-/** Reads the rows of PostgreSQL and their changes into topics, in the format of Debezium. */
+/** Captures the rows and changes of PostgreSQL tables into topics, in Debezium's format. */
 export const postgres: SourceConnector<typeof CONFIG> = {
   kind: 'source',
   name: 'postgres',

@@ -40,23 +40,23 @@ export interface StartParts {
   readonly partition: SourceMap
   readonly publications: Publications
   readonly warnings: TableWarnings
-  /** A connection for questions about the database. */
+  /** A connection for queries about the database. */
   readonly sql: Client
   /** What this task has read before its connection was lost; null at the start. */
   readonly last: Position | null
 }
 
 export interface Start {
-  /** Where to read the log from. */
+  /** Where streaming starts. */
   readonly position: Position
-  /** What to read before; null if the rows are in the topics. */
+  /** The snapshot to read first; null if the rows are in the topics. */
   readonly snapshot: Snapshot | null
   readonly overlap: Overlap
 }
 
 const BLOCKERS_MS = 1_000
 
-/** Decides between a snapshot and the log, and prepares the publication and the slot. */
+/** Decides between a snapshot and streaming, and prepares the publication and the slot. */
 export async function prepareStart(parts: StartParts): Promise<Start> {
   const { config, offset: committedOffset } = parts.context
   const replication = await connect(config, 'replication')
@@ -71,7 +71,7 @@ export async function prepareStart(parts: StartParts): Promise<Start> {
     const before = parts.last ?? knownPosition(offset, slot, parts.context)
     const position = before === null ? null : await usablePosition(before, slot, { parts, server, replication })
     const isWanted = parts.last === null ? isSnapshotWanted(config['snapshot.mode'], position) : position === null
-    // The changes from here on belong to the present timeline, also after a failover.
+    // The changes from here on belong to the current timeline, even after a failover.
     if (position !== null && !isWanted)
       return {
         position: { ...position, identity: identityOf(server), keys: await keysAt(parts, position) },
@@ -98,7 +98,7 @@ function checkSlot(config: PostgresConfig, slot: Slot | null): void {
     throw new Error(`The replication slot ${name} belongs to the database ${slot.database}. Set another slot.name.`)
 }
 
-/** A start that was interrupted has left the creation of the slot behind. The next attempt finds the slot complete, or gone. */
+/** An interrupted start left the slot's creation running. The next attempt finds the slot complete, or gone. */
 async function stillPending({ context, sql }: StartParts, { activePid }: Slot): Promise<Error> {
   const blockers = await blockersOf(sql, activePid ?? 0)
   return new LostConnection(
@@ -106,7 +106,7 @@ async function stillPending({ context, sql }: StartParts, { activePid }: Slot): 
   )
 }
 
-/** The keys of all tables whose changes do not tell them. Keys in the offset count before those in the catalog, because they were valid at its position. */
+/** The keys of all tables whose changes do not identify them. Keys in the offset take precedence over the catalog, because they were valid at its position. */
 async function keysAt({ publications, sql }: StartParts, position: Position | null): Promise<string | null> {
   const keys = new RememberedKeys(position?.keys ?? null)
   const tables = await publishedTables(sql, publications)
@@ -133,7 +133,7 @@ function knownPosition(
   return null
 }
 
-/** Earlier versions stored the end of a logical message plus 1, which skips a commit that begins there. Records begin at multiples of 8. */
+/** Earlier versions stored the end of a logical message plus 1, which skips a commit that begins there. WAL records begin at multiples of 8. */
 function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Position {
   const { committed, done, identity, transaction } = position
   if (identity === null || slot === null || committed % 8 !== 1) return position
@@ -165,9 +165,9 @@ async function usablePosition(
   return null
 }
 
-/** Says that changes after a position were made before the publication; null if not. */
+/** The error text if changes after a position predate the publication; otherwise null. */
 function unpublishedAfter({ committed }: Position, slot: Slot | null, { names, since }: Publications): string | null {
-  // After a snapshot of Debezium, the slot alone knows where the log goes on.
+  // After a Debezium snapshot, only the slot knows where streaming starts.
   const next = Math.max(committed, slot?.confirmed ?? 0)
   if (next >= since) return null
   return `the publication ${names[0]} was created at ${lsnText(since)}, after the offset ${lsnText(next)}, and PostgreSQL cannot send earlier changes through it`
@@ -187,15 +187,15 @@ function isSnapshotWanted(mode: PostgresConfig['snapshot.mode'], position: Posit
 }
 
 interface FreshParts extends StartParts, Link {
-  /** What the last offset says about the tables of the topics. */
+  /** The tables that the topics follow, according to the last offset. */
   readonly tables: string | null
   /** The topics have missed changes, so they may have rows that were deleted. */
   readonly hasGap: boolean
 }
 
 /**
- * A new slot tells where its snapshot was taken, so that the log goes on without a gap. A slot that is there already stays where it is until the snapshot is
- * in the topics; a temporary slot gives the snapshot then. The changes that the old slot has follow the rows, because the topics may have rows of an
+ * A new slot exports a snapshot at a known LSN, so that streaming continues without a gap. An existing slot is not advanced until the snapshot is in the
+ * topics; a temporary slot exports the snapshot in that case. The old slot's changes follow the rows, because the topics may have rows of an
  * interrupted snapshot that were deleted since.
  */
 async function freshStart(
@@ -212,7 +212,7 @@ async function freshStart(
   const isAgain = isWanted && !publications.isNew
   const added = (await publications.own?.placeAll(sql, isAgain)) ?? []
   const keys = await keysAt(parts, last)
-  // The log has changes from before the snapshot, if PostgreSQL can send them: it does not know publications that were made later, perhaps by a start that was interrupted.
+  // The stream has changes from before the snapshot, if PostgreSQL can send them: it cannot use publications created later, perhaps by an interrupted start.
   const isUsable = slot !== null && !slot.isLost
   const hasChanges = isUsable && (last?.committed ?? slot.confirmed) >= publications.since
   if (hasChanges && !isWanted)
@@ -220,7 +220,7 @@ async function freshStart(
   if (slot?.isLost === true) await sql.query('SELECT pg_drop_replication_slot($1)', [config['slot.name']])
   if (isWanted) await pause(config['snapshot.delay.ms'], { signal: context.signal })
   context.signal.throwIfAborted()
-  // Nobody would read the slot of a connector without changes, and PostgreSQL would keep its log for ever.
+  // Nothing would consume the slot of a connector that does not stream, and PostgreSQL would retain its WAL forever.
   const isTemporary = isUsable || config['snapshot.mode'] === 'initial_only'
   const created = await whileWaiting(parts, () => createSlot(replication, config, isTemporary))
   const { rows } = await sql.query<{ next: string }>(
@@ -240,10 +240,10 @@ async function withoutRows(parts: FreshParts, position: Position): Promise<Start
 }
 
 interface SnapshotTopics {
-  /** What offsets say about the tables until the last row, and behind it. */
+  /** The tables in the offsets up to the last row, and after it. */
   readonly during: string
   readonly after: string
-  /** The tables whose topics have rows of others, or have missed deletions. */
+  /** The tables whose topics have rows of others, or have missed deletes. */
   readonly replaced: readonly { readonly id: number; readonly name: string }[]
 }
 
@@ -260,7 +260,7 @@ async function topicsAt(
   topics.compare(published, { filled: new Set(), hasTruncations: true })
   for (const table of published.filter(({ path }) => !topics.hasFormerRows(keyOf(path)))) {
     topics.follow(table)
-    // A truncation is only right if all rows follow it.
+    // A truncate event is only correct if all rows follow it.
     if (hasGap && isRead(table) && overriddenRows(context.properties, table.path) === null)
       topics.release(keyOf(table.path))
   }
@@ -288,7 +288,7 @@ function identityOf({ systemId, timeline }: Server): Identity {
   return { systemId, timeline }
 }
 
-/** Tells people whose transactions the creation of a slot waits for. */
+/** Reports in the status which transactions block the creation of a slot. */
 async function whileWaiting(
   { context, replication, sql }: FreshParts,
   create: () => Promise<CreatedSlot>,

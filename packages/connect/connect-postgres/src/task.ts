@@ -30,12 +30,12 @@ import { TableWarnings } from './tables/table-warnings.ts'
 /** How long `poll` waits for changes, so that heartbeats and the offsets of idle tables go out. */
 const IDLE_MS = 1_000
 const RETRY_MS = 1_000
-/** So many reports without an answer are strange. */
+/** This many status updates without a reply are suspicious. */
 const UNANSWERED = 6
 const OBJECT_IN_USE = '55006'
 const UNDEFINED_OBJECT = '42704'
 
-/** Reads one database: all rows first if that is needed, then the log. A lost connection is opened again, and the log goes on where it ended. */
+/** Captures one database: a snapshot if needed, then the WAL stream. After a lost connection it reconnects and resumes where it was. */
 export class PostgresTask implements SourceTask<PostgresConfig> {
   private context!: SourceContext<PostgresConfig>
   private events!: ChangeEvents
@@ -46,21 +46,21 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private sql: Client | null = null
   private isPrepared = false
   private snapshot: Snapshot | null = null
-  /** Up to here all changes were returned; null before the rows were. */
+  /** All changes up to here were returned; null until the snapshot was. */
   private position: Position | null = null
   private identity: Identity | null = null
-  /** Up to here all changes are in the topics. */
+  /** All changes up to here are in the topics. */
   private safe = 0
   private replication: Replication | null = null
   private log: ChangeReader | null = null
   private chunks: PostgresChunks | null = null
   private publications: Publications = { names: [], own: null, isNew: false, since: 0 }
   private later: LaterTables | null = null
-  /** The tables at the start. It outlasts lost connections, so that every table that is created since comes with its rows. */
+  /** The tables at startup. It survives reconnects, so that every table created since gets a snapshot. */
   private oldTables: ReadonlySet<number> | null = null
   private overlap: Overlap = NO_OVERLAP
   private lastIdleMs = 0
-  /** Where the slot was when the task found another reader there; null if it did not have to wait. */
+  /** Where the slot was when the task found another consumer there; null if it did not have to wait. */
   private waitedAt: number | null = null
 
   start(context: SourceContext<PostgresConfig>): void {
@@ -85,7 +85,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
       await this.disconnect()
       throw asLostConnection(withRepair(error, this.context.config))
     } finally {
-      // A connection may have opened after the end of the task. It would keep the slot from the next one.
+      // A connection may have opened after the task stopped. It would keep the slot from the next task.
       if (this.context.signal.aborted) await this.disconnect()
     }
   }
@@ -93,7 +93,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   committed(positions: readonly SourcePosition[]): void {
     for (const { sourceOffset } of positions) {
       const { lsn_commit: committed, system_id: systemId, timeline } = sourceOffset
-      // After a restored database has taken the place of the old one, old positions say nothing about its log.
+      // After a restored database has replaced the old one, old positions are meaningless in its WAL.
       const isOfServer = systemId === this.identity?.systemId && timeline === this.identity?.timeline
       if (isOfServer && typeof committed === 'number') this.safe = Math.max(this.safe, committed)
     }
@@ -128,7 +128,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     if (slot === null) throw new Error(`The replication slot ${config['slot.name']} was dropped during the snapshot.`)
     if (slot !== undefined) await keepSlot(sql, config['slot.name'])
     const items = await snapshot.next(IDLE_MS)
-    // The last records have an offset from which the log is read on, so they must not be returned if the slot is lost.
+    // The last records have an offset from which streaming starts, so they must not be returned if the slot is lost.
     const last = snapshot.isComplete ? await findSlot(sql, config['slot.name']) : null
     if (last?.isLost === true) throw doomed(config, last)
     this.context.status(snapshot.status)
@@ -203,7 +203,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return items
   }
 
-  /** Returns null if another program reads the slot, or has read it meanwhile. Then the start is prepared again, and finds out whether changes are missing. */
+  /** Returns null if another client is consuming the slot, or did meanwhile. The start is then prepared again, which detects whether changes are missing. */
   private async openSlot(sql: Client, { committed }: Position): Promise<Replication | null> {
     const { context, waitedAt } = this
     const { config } = context
@@ -227,7 +227,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return null
   }
 
-  /** What the readers of the slot have confirmed. */
+  /** The LSN that the slot's consumers have confirmed. */
   private async confirmed(sql: Client): Promise<number> {
     return (await findSlot(sql, this.context.config['slot.name']))?.confirmed ?? 0
   }
@@ -250,7 +250,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return new ChangeReader({ config, events, partition, position, overlap, describe, wasMoved, includes, tables, log })
   }
 
-  /** The server answers each report, unless it is lost or decodes a very large transaction. */
+  /** The server replies to each status update, unless it is unreachable or decoding a very large transaction. */
   private async checkSilence(replication: Replication, sql: Client): Promise<void> {
     if (replication.silenceMs < UNANSWERED * this.context.config['status.update.interval.ms']) return
     const seconds = Math.round(replication.silenceMs / 1000)
@@ -281,7 +281,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 }
 
-/** PostgreSQL looks for publications as they were when the changes were made. */
+/** PostgreSQL looks up publications as they were when the changes were made. */
 function withRepair(error: unknown, config: PostgresConfig): unknown {
   const isMissing =
     error instanceof DatabaseError && error.code === UNDEFINED_OBJECT && error.message.startsWith('publication')

@@ -17,13 +17,13 @@ import { neutralValue } from '../rows.ts'
 import type { TableEvents } from '../table-events.ts'
 import type { Change, Row, Table } from '../types.ts'
 
-/** What a database does for a verification. */
+/** The database's part of a verification. */
 export interface VerifiedDatabase {
   readonly chunks: ChunkSource
   readonly signal: AbortSignal
-  /** The field `source` of records that belong to no place in the log. */
+  /** The `source` field of records that have no log position. */
   source(path: Table['path']): Row
-  /** A condition in SQL for the rows with these primary keys. */
+  /** An SQL condition for the rows with these primary keys. */
   among(table: Table, keys: readonly RowKey[]): string
 }
 
@@ -31,7 +31,7 @@ const FIRST_ROWS = 64
 const MAX_ROWS = 2_048
 const LOCKED_MS = 1_000
 const LOCKED_ATTEMPTS = 60
-/** Debezium's manual creates the column `data` of signals with 2,048 characters. */
+/** Debezium's manual gives the signaling table's `data` column 2,048 characters. */
 const SIGNAL_LENGTH = 2_000
 const NO_KEY = 'it has no primary key'
 const NO_PLACE = { sourcePartition: {}, sourceOffset: {}, previousOffset: {} } as const
@@ -42,7 +42,7 @@ export function repairProblemOf({ signals }: ChangeEvents): string | null {
   return 'Nothing was repaired: the connector has no signaling table. Create one, and set signal.data.collection.'
 }
 
-/** A table that is read and repaired as the incremental snapshot does it. */
+/** A table that is read and repaired in the same way as by an incremental snapshot. */
 export function sourceTable(name: string, database: VerifiedDatabase): SourceTable {
   return { name, open: () => VerifiedTable.open(name, database) }
 }
@@ -68,7 +68,7 @@ class VerifiedTable implements OpenSourceTable {
   static async open(name: string, database: VerifiedDatabase): Promise<VerifiedTable> {
     const described = await whenUnlocked(database, (chunks) => chunks.describe(name))
     const table = new VerifiedTable(name, database, described)
-    // Its records may have a key all the same, and be in the topic of another table.
+    // Its records may still have a key, and be in another table's topic.
     if (described.table.key.length === 0) return table
     const first = await table.chunk({ after: null, until: null, size: 1 })
     table.row = first?.rows[0]?.row ?? table.row
@@ -93,7 +93,7 @@ class VerifiedTable implements OpenSourceTable {
     while (chunk !== null) {
       const { events, rows, until, isLast } = chunk
       yield rows.map(({ key, row }) => ({ record: this.recordOf(events, row), place: JSON.stringify(key) }))
-      // Of large rows fewer fit into a chunk, and the others would be sent in vain.
+      // Fewer large rows fit in a chunk, and the excess would be transferred for nothing.
       const size = Math.min(MAX_ROWS, 2 * rows.length)
       chunk = isLast ? null : await this.chunk({ after: rows.at(-1)?.key ?? null, until, size })
     }
@@ -132,7 +132,7 @@ class VerifiedTable implements OpenSourceTable {
     return (key?.schema?.fields ?? []).map(({ name }) => (key?.value as Row | undefined)?.[name])
   }
 
-  /** The times are 0: JSON with long numbers is slow to read. */
+  /** The timestamps are 0, because JSON with long numbers is slow to parse. */
   private recordOf(events: TableEvents, after: Row): SourceRecord {
     const change: Change = { operation: 'r', before: null, after, source: this.source, ...NO_PLACE }
     const [record] = events.records(change)

@@ -1,4 +1,4 @@
-/** Reads the numbers and texts of MySQL's binary formats, one after the other. Throws a `RangeError` where the bytes end too early. */
+/** Reads numbers and strings in MySQL's binary formats sequentially. Throws a `RangeError` if the input is truncated. */
 export class ByteReader {
   readonly bytes: Buffer
   offset: number
@@ -26,12 +26,12 @@ export class ByteReader {
     return this.bytes.readUInt32LE(this.advance(4))
   }
 
-  /** An unsigned number of 1 to 6 bytes. */
+  /** An unsigned integer of 1 to 6 bytes. */
   uint(size: number): number {
     return this.bytes.readUIntLE(this.advance(size), size)
   }
 
-  /** An unsigned number of 1 to 6 bytes, the highest byte first. */
+  /** An unsigned big-endian integer of 1 to 6 bytes. */
   uintBe(size: number): number {
     return this.bytes.readUIntBE(this.advance(size), size)
   }
@@ -56,7 +56,7 @@ export class ByteReader {
     return this.bytes.readDoubleLE(this.advance(8))
   }
 
-  /** A length or count, which has 1, 3, 4 or 9 bytes. */
+  /** A length-encoded integer, of 1, 3, 4 or 9 bytes. */
   packed(): number {
     const first = this.u8()
     if (first < 0xfb) return first
@@ -88,7 +88,7 @@ export class ByteReader {
   }
 }
 
-/** A `number` where it is exact. */
+/** A `number` if it is a safe integer. */
 export function exact(value: bigint): number | bigint {
   const number = Number(value)
   return Number.isSafeInteger(number) ? number : value

@@ -1,10 +1,10 @@
-/** Turns the bytes of a character set into text. */
+/** Decodes the bytes of a character set. */
 export type TextDecoding = (bytes: Buffer) => string
 
 const utf8: TextDecoding = (bytes) => bytes.toString('utf8')
 const binary: TextDecoding = (bytes) => bytes.toString('latin1')
 
-/** Character sets with several bytes for a character, by the names of MySQL, and what they are called on the web. */
+/** Multibyte character sets: their MySQL names, and their WHATWG encoding labels. */
 const WIDE: Readonly<Record<string, string>> = {
   big5: 'big5',
   ujis: 'euc-jp',
@@ -20,19 +20,19 @@ const WIDE: Readonly<Record<string, string>> = {
   utf16le: 'utf-16le',
 }
 
-/** What a server tells of its character sets. */
+/** The character sets that a server reports. */
 export interface ServerCharsets {
-  /** The names by the numbers of their collations. */
+  /** Character set names by collation ID. */
   readonly byCollation: ReadonlyMap<number, string>
-  /** The most bytes that a character needs, by name. */
+  /** The maximum bytes per character, by name. */
   readonly sizes: ReadonlyMap<string, number>
-  /** The 256 characters of each character set with one byte. */
+  /** The 256 characters of each single-byte character set. */
   readonly tables: ReadonlyMap<string, string>
-  /** That of new databases. */
+  /** The default for new databases. */
   readonly standard: string
 }
 
-/** The character sets of a server. Those with one byte for a character are tables that the server has filled itself, so that a value reads the same as in a query. */
+/** The character sets of a server. Single-byte sets are decoded with tables from the server itself, so that a value reads the same as in a query. */
 export class Charsets {
   private readonly decodings = new Map<string, TextDecoding>([
     ['utf8', utf8],
@@ -59,12 +59,12 @@ export class Charsets {
     return name
   }
 
-  /** That of tables which say nothing else. */
+  /** The default for tables that specify none. */
   get standard(): string {
     return this.server.standard
   }
 
-  /** The most bytes that a character needs. */
+  /** The maximum bytes per character. */
   bytesOf(charset: string): number {
     return this.server.sizes.get(charset) ?? 1
   }

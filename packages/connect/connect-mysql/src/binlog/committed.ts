@@ -1,6 +1,6 @@
 import type { BinlogEvent, EventData } from './events.ts'
 
-/** Reads the binlog once more from a position on. */
+/** Rereads the binlog from a position. */
 export type ReadAgain = (file: string, position: number) => AsyncIterable<readonly BinlogEvent[]>
 
 export interface CommittedOptions {
@@ -8,18 +8,18 @@ export interface CommittedOptions {
   /** The file of the first events. */
   readonly file: string
   readonly readAgain: ReadAgain
-  /** Transactions with more changes are not kept in memory, but read twice. */
+  /** Larger transactions are not buffered, but read twice. */
   readonly mostBytes?: number
 }
 
 const MAX_BYTES = 32 << 20
-/** An event takes far more memory than a small row in it. These also fit into the arguments of a call. */
+/** An event takes far more memory than a small row in it. This many also fit in the arguments of a call. */
 const MAX_EVENTS = 50_000
 const OTHER: EventData = Object.freeze({ kind: 'other' })
 
 /**
- * Takes out the rows that were rolled back. A server writes them where it can't take back all of a transaction, for example after `CREATE TEMPORARY TABLE` in
- * MariaDB, and only what follows tells: `ROLLBACK` or `ROLLBACK TO`. Their events stay as others, because positions count them.
+ * Filters out rolled-back rows. A server logs them when it cannot roll back all of a transaction, for example after `CREATE TEMPORARY TABLE` in MariaDB,
+ * and only a later `ROLLBACK` or `ROLLBACK TO` reveals it. Their events remain as `other` events, because positions count them.
  */
 export async function* committed(
   batches: AsyncIterable<readonly BinlogEvent[]>,
@@ -31,7 +31,7 @@ export async function* committed(
     const ready: BinlogEvent[] = []
     for (const event of batch) {
       if (event.data.kind === 'rotate') file = event.data.file
-      // Whatever began before is over.
+      // Any earlier transaction is over.
       if (transaction !== null && event.data.kind === 'gtid') {
         ready.push(...transaction.release())
         transaction = null
@@ -54,9 +54,9 @@ function begins(data: EventData, isMariaDb: boolean): boolean {
   return data.kind === 'begin' || (isMariaDb && data.kind === 'gtid' && !data.isStandalone)
 }
 
-/** The events of a transaction, until its end tells which rows were rolled back. */
+/** Buffers the events of a transaction until its end shows which rows were rolled back. */
 class Transaction {
-  /** Of the rows that wait for the end. */
+  /** The size of the buffered rows. */
   bytes = 0
   private readonly file: string
   private readonly position: number
@@ -75,7 +75,7 @@ class Transaction {
     return this.own.isDone
   }
 
-  /** How many events wait for the end. */
+  /** The number of buffered events. */
   get held(): number {
     return this.events.length
   }
@@ -112,11 +112,11 @@ class Transaction {
   }
 }
 
-/** Which events with rows were rolled back, by their number within the transaction. */
+/** Which row events were rolled back, by their index in the transaction. */
 class Outcome {
   isDone = false
   private rows = 0
-  /** The rows before each savepoint. The binlog does not tell of their release, and frameworks give each one a new name. */
+  /** The rows before each savepoint. The binlog does not record their release, and frameworks give each one a new name. */
   private readonly savepoints = new Map<string, number>()
   private readonly undone: { readonly from: number; readonly to: number }[] = []
 

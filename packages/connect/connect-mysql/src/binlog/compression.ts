@@ -2,7 +2,7 @@ import { Readable } from 'node:stream'
 import { createZstdDecompress, inflateRawSync, inflateSync } from 'node:zlib'
 import { ByteReader } from './byte-reader.ts'
 
-/** MariaDB's compression (`log_bin_compress`): a byte with the size of the length, the length, and data of zlib. */
+/** MariaDB's compression (`log_bin_compress`): a byte with the size of the length, the length, and zlib data. */
 export function inflated(reader: ByteReader): Buffer {
   reader.skip(reader.u8() & 7)
   return inflateSync(reader.slice(reader.left))
@@ -14,7 +14,7 @@ const ZSTD = 0
 const HEADER_BYTES = 19
 const SIZE_AT = 9
 
-/** The events of a transaction that MySQL has compressed (`binlog_transaction_compression`). They are unpacked as they are read, so that a large transaction does not fill the memory. */
+/** The events of a compressed MySQL transaction (`binlog_transaction_compression`). They are decompressed as a stream, to bound memory. */
 export async function* payloadEvents(payload: Buffer): AsyncGenerator<Buffer, void, void> {
   const from = new ByteReader(payload)
   let type = ZSTD
@@ -48,8 +48,8 @@ export async function* payloadEvents(payload: Buffer): AsyncGenerator<Buffer, vo
 const ZLIB = 8
 
 /**
- * A value of a compressed column of MariaDB. The high bits of its first byte tell how it is compressed: 0 for not at all. The low ones have the size of the length that
- * follows, and whether the stream is without a header.
+ * A value of a MariaDB compressed column. The high bits of its first byte give the compression method, 0 for none. The low bits give the size of the length that
+ * follows, and whether the stream has no header.
  */
 export function uncompressed(value: Buffer): Buffer {
   const [head] = value

@@ -7,7 +7,7 @@ import { type GtidSet, MySqlGtidSet } from './gtid-set.ts'
 import { commandPacket, packets } from './packets.ts'
 import { FIRST_POSITION } from './position.ts'
 
-/** Where to begin: with a set of transactions all others follow, else those from the position in the file. */
+/** Where to start: with a GTID set, the server sends all other transactions; otherwise it starts at the file position. */
 export interface DumpStart {
   readonly file: string
   readonly position: number
@@ -17,9 +17,9 @@ export interface DumpStart {
 export interface DumpOptions {
   /** Identifies the connector among the replicas of the server. */
   readonly serverId: number
-  /** How often an idle server says that it is alive. The connection counts as lost after three times as long. */
+  /** How often an idle server sends a heartbeat. The connection is considered lost after three intervals. */
   readonly heartbeatMs: number
-  /** MariaDB sends the statements of the rows only to those who ask. */
+  /** MariaDB sends the statements behind row events only on request. */
   readonly withStatements: boolean
   readonly charsets: Charsets
 }
@@ -30,15 +30,15 @@ const WITH_STATEMENTS = 2
 const BY_GTID = 4
 const OK = 0
 const ERROR = 0xff
-/** The server shuts down, or somebody has ended the connection. */
+/** The server is shutting down, or the connection was killed. */
 const ENDED = [1053, 1077, 1152, 1158, 1159, 1160, 1161, 1317, 1927, 3169, 4031]
-/** All errors of the log have the same number. */
+/** All binlog errors have the same error number. */
 const DUMP_ERROR = 1236
-/** The server has purged what was asked for, or never had it. */
+/** The server has purged the requested events, or never had it. */
 const MISSING =
   /purged|could not find|not in the master's binlog|too old|more GTIDs|impossible position|position > file size/i
 
-/** The events of the server's binary log, from the start on and without an end. Each step has those that came together. The connection is closed at the end. */
+/** Streams the server's binlog events indefinitely, in the batches in which they arrive. Closes the connection when it finishes. */
 export async function* dump(
   database: Database,
   start: DumpStart,
@@ -55,7 +55,7 @@ export async function* dump(
   }
 }
 
-/** Compressed transactions are handed over in parts of this size. */
+/** Compressed transactions are yielded in parts of this size. */
 const PART_BYTES = 1 << 20
 
 async function* unpacked(
@@ -72,7 +72,7 @@ async function* unpacked(
     }
     for await (const bytes of payloadEvents(event.data.bytes)) {
       const { header, data } = decoder.readInner(bytes)
-      // The whole transaction has one place in the file.
+      // The whole transaction has one position in the file.
       events.push({ header: { ...header, size: event.header.size, end: event.header.end }, data })
       unpackedBytes += bytes.length
       if (unpackedBytes < PART_BYTES) continue
@@ -92,7 +92,7 @@ async function prepare(database: Database, start: DumpStart, options: DumpOption
   for (const role of ['master', 'source'])
     await database.run(`SET @${role}_binlog_checksum = '${checksum}', @${role}_heartbeat_period = ${heartbeat}`)
   if (!database.isMariaDb) return checksum !== 'NONE'
-  // The events of GTIDs are known.
+  // Declares support for GTID events.
   await database.run('SET @mariadb_slave_capability = 4')
   if (start.gtids !== null)
     await database.run(

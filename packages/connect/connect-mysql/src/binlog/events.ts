@@ -6,9 +6,9 @@ import { type RowsEvent, readRowsEvent } from './rows.ts'
 import { statementText } from './statement-text.ts'
 import { readTableMap, type TableMap } from './table-map.ts'
 
-/** What every event begins with. */
+/** The common header of all events. */
 export interface EventHeader {
-  /** In seconds since 1970; 0 in events that are not in the file. */
+  /** In seconds since the epoch; 0 in events that are not in the file. */
   readonly timestamp: number
   readonly type: number
   readonly serverId: number
@@ -18,25 +18,25 @@ export interface EventHeader {
   readonly end: number
 }
 
-/** What the connector needs to know of an event. */
+/** The parts of an event that the connector needs. */
 export type EventData =
   /** The next events are in another file. */
   | { readonly kind: 'rotate'; readonly file: string; readonly position: number }
-  /** A transaction begins. `isStandalone` is a statement that commits by itself: no `begin` or `commit` follows. */
+  /** A transaction begins. `isStandalone` is a statement with an implicit commit: no `begin` or `commit` follows. */
   | {
       readonly kind: 'gtid'
       readonly gtid: string | null
       readonly committedUs: number
       readonly isStandalone: boolean
-      /** MariaDB: the statement that follows has not changed its table: an `ALTER TABLE` in two phases has only begun, or has failed. */
+      /** MariaDB: the next statement did not change its table: a two-phase `ALTER TABLE` has only started, or has failed. */
       readonly isWithoutEffect?: boolean
     }
   | { readonly kind: 'begin'; readonly thread: number | null }
   | { readonly kind: 'commit' }
   | { readonly kind: 'query'; readonly thread: number; readonly database: string; readonly sql: string }
-  /** The statement that has changed the next rows, where the server writes it. */
+  /** The statement that produced the next rows, if the server logs it. */
   | { readonly kind: 'statement'; readonly sql: string }
-  /** The table of the next rows. `description` is the same as long as the table does not change, and `read` makes sense of it. */
+  /** The table map for the next rows. `description` stays the same until the table changes, and `read` parses it. */
   | { readonly kind: 'table'; readonly id: number; readonly description: string; readonly read: () => TableMap }
   | { readonly kind: 'rows'; readonly rows: RowsEvent }
   /** A transaction as one compressed event. */
@@ -58,11 +58,11 @@ const HAS_COMMIT_ID = 2
 const IS_XA = 64 | 128
 const BEGINS_ALTER = 2
 const UNDOES_ALTER = 8
-/** What stands between the fixed fields of a statement and its status if it loads a file. */
+/** The extra bytes between a statement's fixed fields and its status variables if it loads a file. */
 const LOAD_FIELDS_BYTES = 13
 const OTHER: EventData = { kind: 'other' }
 
-/** Reads the events of one dump. It knows from the file's first event whether the others have checksums. */
+/** Decodes the events of one dump. The file's first event indicates whether the others have checksums. */
 export class EventDecoder {
   private hasChecksums: boolean
   private isMariaDb = false
@@ -73,7 +73,7 @@ export class EventDecoder {
     this.hasChecksums = hasChecksums
   }
 
-  /** Throws if the checksum is wrong. */
+  /** Throws if the checksum is invalid. */
   read(bytes: Buffer): BinlogEvent {
     const reader = new ByteReader(bytes)
     const header = readHeader(reader)
@@ -190,7 +190,7 @@ function readGtid(reader: ByteReader, hasNumber: boolean): EventData {
   reader.skip(1)
   const gtid = `${uuidOf(reader.slice(16))}:${reader.u64()}`
   let committedUs = 0
-  // Since MySQL 8.0.1 there are times; the highest bit of the first one says that the time on the original server follows.
+  // Since MySQL 8.0.1 there are commit timestamps; the highest bit of the first indicates that the original server's timestamp follows.
   if (reader.left >= 24 && reader.u8() === 2) {
     reader.skip(16)
     committedUs = microseconds(reader)
@@ -222,7 +222,7 @@ function readTaggedGtid(reader: ByteReader): EventData {
   return { kind: 'gtid', gtid: `${uuid}:${tag}:${number}`, committedUs, isStandalone: false }
 }
 
-/** A number of 1 to 9 bytes: the lowest bits of the first byte that are 1 count the bytes that follow. */
+/** A varint of 1 to 9 bytes: the trailing 1 bits of the first byte count the bytes that follow. */
 function readVariable(reader: ByteReader): bigint {
   const first = reader.u8()
   let more = 0

@@ -1,7 +1,7 @@
-/** The transactions that a server or a connector has. Both servers write it as text; the two kinds differ in what they remember. */
+/** The transactions that a server or connector has executed. MySQL and MariaDB both write it as text, but track different things. */
 export interface GtidSet {
   add(gtid: string): void
-  /** Whether it has all transactions of the other set. */
+  /** Whether it contains all transactions of the other set. */
   hasAll(other: GtidSet): boolean
   toString(): string
 }
@@ -13,10 +13,10 @@ function partsOf(text: string, form: RegExp): readonly string[] {
   return parts.filter((part) => part !== '')
 }
 
-/** First and last number, both included. */
+/** First and last number, inclusive. */
 type Interval = [first: bigint, last: bigint]
 
-/** MySQL: the numbers that were executed, by server and tag, such as `3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5:7`. */
+/** MySQL: the executed transaction numbers, by server and tag, such as `3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5:7`. */
 export class MySqlGtidSet implements GtidSet {
   /** By `uuid` or `uuid:tag`. */
   private readonly intervals = new Map<string, Interval[]>()
@@ -54,7 +54,7 @@ export class MySqlGtidSet implements GtidSet {
       .join(',')
   }
 
-  /** As `COM_BINLOG_DUMP_GTID` has it. Servers before 8.3 know no tags, so the newer form is used only where there are some. */
+  /** Encodes it for `COM_BINLOG_DUMP_GTID`. Servers before 8.3 do not support tags, so the newer format is used only if there are tags. */
   toBytes(): Buffer {
     const isTagged = Array.from(this.intervals.keys()).some((source) => source.includes(':'))
     const count = Buffer.alloc(8)

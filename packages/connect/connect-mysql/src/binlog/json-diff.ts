@@ -4,10 +4,10 @@ import { type JsonNode, readJson } from './json.ts'
 const REPLACE = 0
 const INSERT = 1
 
-/** The value after an update that is written as the difference from the value before (`binlog_row_value_options=PARTIAL_JSON`). */
+/** The value after an update that is logged as a diff from the previous value (`binlog_row_value_options=PARTIAL_JSON`). */
 export function patchedJson(before: JsonNode, diffs: ByteReader): JsonNode {
   const copy = structuredClone(before)
-  // The whole value has the path `$`, so the root needs a place of its own.
+  // The whole value has the path `$`, so the root needs a container.
   const root: JsonNode[] = [copy]
   while (diffs.left > 0) {
     const operation = diffs.u8()
@@ -61,7 +61,7 @@ function unfit(path: readonly Step[]): Error {
   return new Error(`A partial update of a JSON value does not apply to the previous value, at ${path.join('.')}.`)
 }
 
-/** MySQL keeps keys by length, then by their bytes. */
+/** MySQL sorts keys by length, then by their bytes. */
 function insert(object: Map<string, JsonNode>, key: string, value: JsonNode): void {
   const entries = [...object, [key, value] as const].toSorted(([a], [b]) => {
     const [one, other] = [Buffer.from(a), Buffer.from(b)]

@@ -11,7 +11,7 @@ const LARGE_ARRAY = 3
 const LITERAL = 4
 const LITERALS = ['null', 'true', 'false']
 
-/** Reads a value in MySQL's binary format. No bytes stand for null. */
+/** Reads a value in MySQL's binary format. Empty input means null. */
 export function readJson(bytes: Buffer): JsonNode {
   return bytes.length === 0 ? 'null' : readNode(bytes.readUInt8(), bytes.subarray(1))
 }
@@ -23,7 +23,7 @@ export function jsonText(node: JsonNode): string {
   return `{${Array.from(node, ([key, value]) => `${JSON.stringify(key)}:${jsonText(value)}`).join()}}`
 }
 
-/** The same text for what a query returns: without spaces, and with large numbers in the same form. */
+/** Normalizes a query result to the same text: without spaces, and with large numbers in the same form. */
 export function compactJson(text: string): string {
   const parts: string[] = []
   for (let at = 0; ;) {
@@ -38,14 +38,14 @@ export function compactJson(text: string): string {
 const QUERIED_TIME = /"((?:\d{4}-\d\d-\d\d |-?\d?)\d\d:\d\d:\d\d)\.(\d{6})"/g
 const QUERIED_BYTES = /"base64:type\d+:([^"]*)"/g
 
-/** Writes times and bytes as the binlog's reader does. A query does not tell them from strings that look the same, so this is for comparisons only. */
+/** Formats temporal and binary values as the binlog reader does. In a query they look like strings, so this is for comparisons only. */
 export function comparedJson(text: string): string {
   return text
     .replaceAll(QUERIED_TIME, (_all, time: string, micros: string) => `"${time}${`.${micros}`.replace(/\.?0*$/, '')}"`)
     .replaceAll(QUERIED_BYTES, (_all, base64: string) => `"${base64.replaceAll('\\n', '')}"`)
 }
 
-/** The place of the quotation mark that ends a string. A regular expression would need a place on the stack for each character of a long one. */
+/** The index of the quote that closes a string. A regular expression would need a stack entry for each character of a long one. */
 function endOfString(text: string, from: number): number {
   for (let end = text.indexOf('"', from); ; end = text.indexOf('"', end + 1)) {
     let backslashes = 0
@@ -54,7 +54,7 @@ function endOfString(text: string, from: number): number {
   }
 }
 
-/** What stands between two strings. */
+/** The text between two strings. */
 function compactPart(text: string): string {
   return text.replaceAll(/\s+|-?\d[\d.eE+-]*/g, (token) =>
     /e|^-?0\.0{6}\d*[1-9]$/i.test(token) ? doubleText(Number(token)) : token.trim(),
@@ -93,13 +93,13 @@ function readNode(type: number, value: Buffer): JsonNode {
   }
 }
 
-/** Always in a form that JSON reads as a floating point number again. */
+/** Always in a form that parses as a floating-point number again. */
 function doubleText(value: number): string {
   if (!Number.isInteger(value)) return String(value)
   return Math.abs(value) < 1e16 ? `${Object.is(value, -0) ? '-0' : value}.0` : value.toExponential()
 }
 
-/** Seven bits in each byte; the highest bit says that there are more. */
+/** Seven bits per byte; the highest bit indicates that more follow. */
 function readLength(from: ByteReader): number {
   let length = 0
   for (let unit = 1; ; unit *= 128) {
@@ -109,7 +109,7 @@ function readLength(from: ByteReader): number {
   }
 }
 
-/** The header has the places of the keys and values. Short values stand there themselves. */
+/** The header has the offsets of the keys and values. Short values are inlined there. */
 function readContainer(type: number, value: Buffer): JsonNode {
   const isLarge = type === LARGE_OBJECT || type === LARGE_ARRAY
   const isObject = type === SMALL_OBJECT || type === LARGE_OBJECT
@@ -132,7 +132,7 @@ function readContainer(type: number, value: Buffer): JsonNode {
   return new Map(keys.map((key, at) => [key, values[at] ?? 'null']))
 }
 
-/** A value of another type of MySQL. */
+/** An opaque value of another MySQL type. */
 function readOpaque(type: number, from: ByteReader): string {
   if (type === TYPE.decimal) return decimalReader(from.u8(), from.u8())(from)
   const isTime = type === TYPE.oldTime

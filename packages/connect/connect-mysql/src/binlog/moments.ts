@@ -2,14 +2,14 @@ import { exact } from './byte-reader.ts'
 
 const DAY_MS = 86_400_000
 
-/** Days since 1970. Null for dates with a month or a day 0, which only MySQL has. */
+/** Days since the epoch. Null for dates with a zero month or day, which only MySQL allows. */
 export function daysOf(year: number, month: number, day: number): number | null {
   if (month === 0 || day === 0) return null
-  // `Date.UTC` would take the years 0 to 99 for those of the 20th century.
+  // `Date.UTC` would map the years 0 to 99 to the 20th century.
   return new Date(0).setUTCFullYear(year, month - 1, day) / DAY_MS
 }
 
-/** Microseconds since 1970, as a `bigint` where a number is not exact. */
+/** Microseconds since the epoch, as a `bigint` beyond the safe integers. */
 export function microsOf(days: number, microsOfDay: number): number | bigint {
   const sum = days * DAY_MS * 1000 + microsOfDay
   if (Number.isSafeInteger(sum)) return sum

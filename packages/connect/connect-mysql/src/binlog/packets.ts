@@ -4,7 +4,7 @@ import { asLostConnection } from '../server/errors.ts'
 
 const LONGEST = 0xffffff
 
-/** A command to the server, with the header of its packet. */
+/** A command to the server, with its packet header. */
 export function commandPacket(payload: Buffer): Buffer {
   const header = Buffer.alloc(4)
   header.writeUIntLE(payload.length, 0, 3)
@@ -12,8 +12,8 @@ export function commandPacket(payload: Buffer): Buffer {
 }
 
 /**
- * The packets that the server sends, without their headers. The socket is read only while the caller waits for more, so a slow caller slows the server
- * down. Ends when the server closes the connection, and throws when it was silent for too long.
+ * The packets that the server sends, without their headers. The socket is read only while the caller waits for more, which applies backpressure to the
+ * server. Returns when the server closes the connection, and throws on an idle timeout.
  */
 export async function* packets(socket: Duplex, silenceMs: number): AsyncGenerator<readonly Buffer[], void, void> {
   const buffer = new PacketBuffer()
@@ -40,11 +40,11 @@ async function inTime<T>(next: Promise<T>, socket: Duplex, silenceMs: number): P
   }
 }
 
-/** Cuts what arrives into packets. A packet of 16 MiB continues in the next one. */
+/** Splits the incoming bytes into packets. A packet of 16 MiB continues in the next one. */
 class PacketBuffer {
   private chunks: Buffer[] = []
   private bytes = 0
-  /** How many bytes are needed before there is something to cut. */
+  /** How many bytes are needed before a packet can be split off. */
   private needed = 4
   private readonly parts: Buffer[] = []
 

@@ -2,25 +2,25 @@ import type { SourceMap } from '@millrace/connect'
 import { type GtidSet, MariaDbGtidSet, MySqlGtidSet } from './gtid-set.ts'
 
 /**
- * How far the binlog was read, with the keys of Debezium's offsets. Within a transaction it is the position of its first event, and how many events and
- * rows after that are done: the server can only send whole transactions again.
+ * A binlog position, with the keys of Debezium's offsets. Within a transaction it is the position of its first event, plus the number of events and
+ * rows processed since: the server can only resend whole transactions.
  */
 export interface BinlogPosition {
   readonly file: string
   readonly pos: number
-  /** The transactions that are done; null if the server does not count them. */
+  /** The completed transactions; null if the server does not use GTIDs. */
   readonly gtids: string | null
-  /** The transaction that `event` and `row` belong to, if it has a name. */
+  /** The transaction that `event` and `row` belong to, if it has a GTID. */
   readonly gtid: string | null
-  /** Events of the transaction that are done, its beginning included. */
+  /** The processed events of the transaction, including its first. */
   readonly event: number
-  /** Rows of the next event that are done. */
+  /** The processed rows of the next event. */
   readonly row: number
-  /** How many rows of captured tables are done in the transaction. Another server may have other events, but it has the same rows. Missing in older offsets. */
+  /** The processed rows of captured tables in the transaction. Another server may log different events, but the same rows. Missing in older offsets. */
   readonly rows?: number
 }
 
-/** That of the first event in a file. */
+/** The position of the first event in a file. */
 export const FIRST_POSITION = 4
 
 export function startOf(file: string, pos: number, gtids: string | null): BinlogPosition {
@@ -75,13 +75,13 @@ export function positionOf(offset: SourceMap): BinlogPosition {
 const FORM =
   'An offset of this connector is { "file": "binlog.000001", "pos": 4 }, and "gtids" where the server has them.'
 
-/** Whether a snapshot of all tables had begun and was not done. */
+/** Whether an initial snapshot was started and not completed. */
 export function isWithinSnapshot({ snapshot, snapshot_completed: isDone }: SourceMap): boolean {
   if (/^incremental$/i.test(String(snapshot))) return false
   return snapshot !== undefined && snapshot !== null && snapshot !== false && String(isDone) !== 'true'
 }
 
-/** Whether the first position is not after the other. File names end in a number that grows. */
+/** Whether the first position is not after the other. File names end in an increasing number. */
 export function isReached(
   first: Pick<BinlogPosition, 'file' | 'pos' | 'gtids'>,
   other: Pick<BinlogPosition, 'file' | 'pos' | 'gtids'>,

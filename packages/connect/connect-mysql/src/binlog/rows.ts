@@ -5,15 +5,15 @@ import { patchedJson } from './json-diff.ts'
 import { bit } from './table-map.ts'
 import type { ValueReader } from './values.ts'
 
-/** An event with changes of rows of one table. The rows themselves are read by {@link readRows}, because that needs the columns of the table. */
+/** A rows event for one table. The rows themselves are decoded by {@link readRows}, which needs the table's columns. */
 export interface RowsEvent {
-  /** The id of the table in the event before. */
+  /** The table ID from the preceding table map. */
   readonly table: number
   readonly operation: 'c' | 'u' | 'd'
-  /** Which columns are there before and after the change. */
+  /** Which columns the before and after images contain. */
   readonly before: Buffer | null
   readonly after: Buffer | null
-  /** Whether JSON values may be given as the difference from the row before. */
+  /** Whether JSON values may be diffs from the before image. */
   readonly isPartial: boolean
   readonly body: ByteReader
 }
@@ -37,7 +37,7 @@ const OPERATIONS: Readonly<Record<number, RowsEvent['operation']>> = {
 const COMPRESSED = 166
 const PARTIAL = 39
 
-/** Null if the type is another one. */
+/** Null for other event types. */
 export function readRowsEvent(type: number, reader: ByteReader): RowsEvent | null {
   const operation = OPERATIONS[type]
   if (operation === undefined) return null
@@ -63,7 +63,7 @@ export function isWhole({ before, after }: RowsEvent, columns: number): boolean 
   return [before, after].every((present) => present === null || presentCount(present, columns) === columns)
 }
 
-/** The values of a row by the place of the column; undefined where the event does not have the column. */
+/** The values of a row by column index; undefined where the event does not have the column. */
 export type RowValues = readonly unknown[]
 
 export interface RowChange {
@@ -74,11 +74,11 @@ export interface RowChange {
 /** How the values of one version of a table are read. */
 export interface RowReader {
   readonly columns: readonly ValueReader[]
-  /** The places of the JSON columns. */
+  /** The indexes of the JSON columns. */
   readonly json: readonly number[]
 }
 
-/** Reads the rows one after the other, so that an event with many of them does not fill the memory. */
+/** Decodes the rows lazily, to bound the memory of an event with many rows. */
 export function* readRows(event: RowsEvent, table: RowReader): Generator<RowChange, void, void> {
   const from = new ByteReader(event.body.bytes, event.body.offset, event.body.end)
   const partial = event.isPartial ? new PartialRows(table) : null
@@ -103,10 +103,10 @@ function readRow(from: ByteReader, present: Buffer, columns: readonly ValueReade
 
 const HAS_DIFFS = 1
 
-/** Updates with `binlog_row_value_options=PARTIAL_JSON`: a JSON value may be given as the difference from the row before. */
+/** Updates with `binlog_row_value_options=PARTIAL_JSON`: a JSON value may be a diff from the before image. */
 class PartialRows {
   private readonly table: RowReader
-  /** Leaves JSON values in their parts. */
+  /** Keeps JSON values as trees. */
   private readonly columns: readonly ValueReader[]
 
   constructor(table: RowReader) {

@@ -4,10 +4,10 @@ import type { Charsets } from './charsets.ts'
 
 const CLIENT_CHARSET = 4
 const CATALOG = 6
-/** The sizes of the other status variables that stand before the character set: flags, SQL mode and auto-increment. */
+/** The sizes of the other status variables that precede the character set: flags, SQL mode and auto-increment. */
 const SIZES: Readonly<Record<number, number>> = { 0: 4, 1: 8, 3: 4 }
 
-/** A statement is in the character set of its client, which the status of its event names. Those that the server has written itself are in UTF-8 nevertheless. */
+/** A statement is in its client's character set, which the event's status variables name. Statements that the server generates are still in UTF-8. */
 export function statementText(bytes: Buffer, status: Buffer, charsets: Charsets | null): string {
   const collation = isUtf8(bytes) ? null : clientCollation(new ByteReader(status))
   if (collation === null || charsets === null) return bytes.toString('utf8')

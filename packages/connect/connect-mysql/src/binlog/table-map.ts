@@ -1,6 +1,6 @@
 import type { ByteReader } from './byte-reader.ts'
 
-/** The types of columns as the binlog has them. */
+/** The column type codes of the binlog. */
 export const TYPE = {
   tiny: 1,
   short: 2,
@@ -32,26 +32,26 @@ export const TYPE = {
   geometry: 255,
 } as const
 
-/** A column as the binlog describes it. What is null needs `binlog_row_metadata=FULL`, or at least `MINIMAL` of MySQL. */
+/** A column as the binlog describes it. The nullable fields need `binlog_row_metadata=FULL`, or at least `MINIMAL` of MySQL. */
 export interface MappedColumn {
   readonly type: number
   /** Depends on the type: a length, a number of decimals, and the like. */
   readonly meta: number
   readonly isOptional: boolean
   readonly isUnsigned: boolean | null
-  /** The number of its collation; 63 is binary. */
+  /** Its collation ID; 63 is binary. */
   readonly collation: number | null
   readonly name: string | null
   /** The labels of ENUM and SET, as bytes in the character set of the column. */
   readonly labels: readonly Buffer[] | null
 }
 
-/** The event before the rows of a table. */
+/** The table map event, which precedes the rows of a table. */
 export interface TableMap {
   readonly database: string
   readonly name: string
   readonly columns: readonly MappedColumn[]
-  /** The places of the columns of the primary key. Null without `binlog_row_metadata=FULL`. */
+  /** The indexes of the primary key columns. Null without `binlog_row_metadata=FULL`. */
   readonly key: readonly number[] | null
 }
 
@@ -114,7 +114,7 @@ function readMeta(reader: ByteReader, type: number): Typed {
   return { type, meta: ONE_BYTE.includes(type) ? reader.u8() : 0 }
 }
 
-/** ENUM, SET and CHAR share a type. The first byte of their metadata tells them apart, and has the two highest bits of the length of a long CHAR. */
+/** ENUM, SET and CHAR share a type. The first byte of their metadata distinguishes them, and has the two highest bits of the length of a long CHAR. */
 function realType(type: number, { meta }: Typed): Typed {
   if (type !== TYPE.string) return { type, meta }
   const first = meta >> 8
@@ -142,7 +142,7 @@ const TEXT: readonly number[] = [
   TYPE.blobCompressed,
 ]
 
-/** What `binlog_row_metadata` adds, by the place of the column. */
+/** The optional metadata that `binlog_row_metadata` adds, by column index. */
 interface Details {
   readonly unsigned: Map<number, boolean>
   readonly collations: Map<number, number>
@@ -154,7 +154,7 @@ interface Details {
 function readDetails(reader: ByteReader, columns: readonly Typed[], isMariaDb: boolean): Details {
   const placesOf = (types: readonly number[]): readonly number[] =>
     columns.flatMap(({ type }, at) => (types.includes(type) ? [at] : []))
-  // MariaDB counts geometry among the texts.
+  // MariaDB counts geometry columns as character columns.
   const texts = placesOf(isMariaDb ? [...TEXT, TYPE.geometry] : TEXT)
   const choices = placesOf([TYPE.enum, TYPE.set])
   const details: Details = { unsigned: new Map(), collations: new Map(), names: [], labels: new Map(), key: [] }
@@ -174,7 +174,7 @@ function readDetails(reader: ByteReader, columns: readonly Typed[], isMariaDb: b
     else if (kind === 9)
       while (isOpen()) {
         details.key.push(reader.packed())
-        // How much of the column belongs to the key.
+        // The length of the key prefix.
         reader.packed()
       }
     reader.offset = end
@@ -186,7 +186,7 @@ function readUnsigned(bits: Buffer, places: readonly number[], { unsigned }: Det
   places.forEach((at, index) => unsigned.set(at, (((bits[index >> 3] ?? 0) << (index & 7)) & 0x80) !== 0))
 }
 
-/** The collation of most columns, then those that have another one by their place among the columns of the kind. */
+/** The default collation, then the exceptions by their index among the columns of that kind. */
 function readDefaultCollation(
   reader: ByteReader,
   places: readonly number[],

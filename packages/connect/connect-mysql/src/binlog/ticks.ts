@@ -1,11 +1,11 @@
-/** Passes batches on, and adds an empty one whenever none has come within `waitMs()`. With null it waits for any time. */
+/** Forwards batches, and yields an empty one whenever none arrives within `waitMs()`. Null means no timeout. */
 export async function* withTicks<Item>(
   batches: AsyncGenerator<readonly Item[], void, void>,
   waitMs: () => number | null,
 ): AsyncGenerator<readonly Item[], void, void> {
   let arrival: PromiseSettledResult<IteratorResult<readonly Item[], void>> | undefined
   let wake = (): void => undefined
-  // One listener for each batch: a race for each tick would pile up on a server that is idle.
+  // One listener per batch: a race per tick would pile up listeners on an idle server.
   const ask = async (): Promise<void> => {
     ;[arrival] = await Promise.allSettled([batches.next()])
     wake()
@@ -32,7 +32,7 @@ export async function* withTicks<Item>(
       yield result.value.value
     }
   } finally {
-    // This would wait for a batch that was asked for. That ends with its connection.
+    // Awaiting this would wait for a pending batch, which settles only when its connection closes.
     batches.return().catch(() => undefined)
   }
 }

@@ -6,13 +6,13 @@ import { jsonText, readJson } from './json.ts'
 import { daysOf, microsOf, microsOfTime } from './moments.ts'
 import { type MappedColumn, TYPE } from './table-map.ts'
 
-/** Reads one value. Numbers of 64 bits are a `bigint` where a number is not exact, decimals are text, dates days, and times microseconds. */
+/** Reads one value. 64-bit integers are a `bigint` beyond the safe integers, decimals are text, dates are days, and times are microseconds. */
 export type ValueReader = (reader: ByteReader) => unknown
 
-/** What the binlog does not tell with each value. */
+/** The column metadata that the binlog does not include with each value. */
 export interface ColumnDetails {
   readonly isUnsigned: boolean
-  /** Null for bytes. */
+  /** Null for binary columns. */
   readonly text: TextDecoding | null
   readonly labels: readonly string[]
 }
@@ -114,13 +114,11 @@ function timeReader(type: number, meta: number): ValueReader {
         return Math.sign(packed) * microsOfTime(Math.trunc(size / 10_000), Math.trunc(size / 100) % 100, size % 100)
       }
     default:
-      throw new Error(
-        `The binlog column type ${type} is not supported. Exclude the table with table.exclude.list.`,
-      )
+      throw new Error(`The binlog column type ${type} is not supported. Exclude the table with table.exclude.list.`)
   }
 }
 
-/** The bytes that a fraction of a second has, by its digits. */
+/** The size of fractional seconds in bytes, by precision. */
 const FRACTION_BYTES = [0, 1, 1, 2, 2, 3, 3]
 const UNIT_BY_BYTES = [0, 10_000, 100, 1]
 
@@ -138,7 +136,7 @@ function packedDatetime(packed: number, micros: number): number | bigint | null 
   return microsOf(days, microsOfTime((low >> 12) & 31, (low >> 6) & 63, low & 63) + micros)
 }
 
-/** A number with the fraction in its lowest bytes, moved so that it is never negative. */
+/** A number with the fraction in its lowest bytes, biased so that it is never negative. */
 function packedTimeReader(digits: number): ValueReader {
   const size = FRACTION_BYTES[digits] ?? 0
   const unit = UNIT_BY_BYTES[size] ?? 0

@@ -34,39 +34,39 @@ export interface ReaderParts extends LoggedTablesParts, Dialect {
   readonly rereads: Rereads
   /** Null without `include.schema.changes`. */
   readonly schemaChanges: SchemaChanges | null
-  /** The fields of an incremental snapshot that the last offset has. */
+  /** The incremental snapshot fields of the last offset. */
   readonly progress: SourceMap
-  /** The names of the tables whose changes are read. */
+  /** The names of the captured tables. */
   readonly tableNames: () => Promise<readonly string[]>
-  /** Gives GTIDs to a cursor without them that is at the beginning of a file. */
+  /** Supplies GTIDs to a cursor that has none and is at the start of a file. */
   readonly gainGtids: (cursor: LogCursor) => Promise<void>
   readonly log: Logger
 }
 
-/** A row of an event, or the statement that empties a table. */
+/** A row of an event, or the statement that truncates a table. */
 interface ChangePlace {
   readonly header: EventHeader
   readonly table: CapturedTable
   readonly row: number
 }
 
-/** How far the changes were read, and an incremental snapshot beside them. */
+/** The streaming position, and the progress of a concurrent incremental snapshot. */
 export interface Reached {
   readonly position: BinlogPosition
   readonly progress: SourceMap
 }
 
-/** Records and offsets, in steps that fit into the memory. */
+/** Records and offsets, in batches of bounded size. */
 export type Items = AsyncGenerator<readonly (SourceItem | SourceRemoval)[], void, void>
 
-/** So many records are handed over at once at most. */
+/** The maximum number of records per batch. */
 const BATCH = 1_000
 const SECOND = 1_000_000
 
-/** Turns the events of the binlog into records, from a position on. */
+/** Converts binlog events to records, starting at a position. */
 export class ChangeReader {
   readonly snapshot: IncrementalSnapshot
-  /** How many heartbeats there were. */
+  /** The number of heartbeats so far. */
   heartbeats = 0
   private readonly parts: ReaderParts
   private readonly cursor: LogCursor
@@ -74,7 +74,7 @@ export class ChangeReader {
   private readonly sessions: SessionSettings
   private readonly includesSource: Pattern
   private moment: Moment = { micros: 0, gtid: null, thread: null, query: null }
-  /** Newer servers write the time of a transaction in microseconds; otherwise each event has its second. */
+  /** Newer servers log a transaction's timestamp in microseconds; otherwise each event has one in seconds. */
   private hasExactTime = false
   /** Whether the next statement has changed nothing. */
   private isWithoutEffect = false
@@ -104,10 +104,10 @@ export class ChangeReader {
     return this.taken
   }
 
-  /** Reads events that came together. */
+  /** Processes a batch of events. */
   async *read(events: readonly BinlogEvent[]): Items {
     for (const { header, data } of events) {
-      // What the server sends before the first event has the time of its file.
+      // What the server sends before the first event carries the timestamp of its file.
       if (!this.hasExactTime && header.timestamp > 0 && header.end > 0)
         this.moment = { ...this.moment, micros: header.timestamp * SECOND }
       if (data.kind === 'rows') this.checkRows(data.rows, header)
@@ -126,7 +126,7 @@ export class ChangeReader {
     if (items.length > 0) yield items
   }
 
-  /** The offset also follows the changes of other tables. */
+  /** The offset also advances over changes of tables that are not captured. */
   private reach(header: EventHeader): void {
     const { events, partition } = this.parts
     const endsTransaction = !this.cursor.isWithinTransaction
@@ -236,7 +236,7 @@ export class ChangeReader {
     this.items.push(...(isNumbered ? parts.events.end({ ...at, timestampMs }) : [{ ...at, endsTransaction: true }]))
   }
 
-  /** A statement outside of a transaction commits by itself. */
+  /** A statement outside of a transaction commits implicitly. */
   private async *query(header: EventHeader, data: Extract<EventData, { readonly kind: 'query' }>): Items {
     const { cursor, parts } = this
     this.sessions.checkStatement(data, placeOf(cursor.file, header))
@@ -271,7 +271,7 @@ export class ChangeReader {
     const source = (path: Path, snapshot: string): Row => this.sourceOf(header, { path, snapshot, row: 0 })
     for (const table of tables)
       for await (const records of parts.replaced.follow(table, { place, position, source })) {
-        // `CREATE TABLE … SELECT` comes before its rows. If one of them was delivered, so was the truncation.
+        // `CREATE TABLE … SELECT` comes before its rows. If one of them was delivered, so was the truncate event.
         if (cursor.isResumed) continue
         this.items.push(...(cursor.isWithinTransaction ? records : asTransaction(records)))
         if (this.items.length > 0) yield this.take()
@@ -323,13 +323,13 @@ export class ChangeReader {
     cursor.next(skipped === Infinity ? 0 : row)
   }
 
-  /** The table for signals, if the rows are its. */
+  /** The signaling table, if the rows belong to it. */
   private signals({ table }: RowsEvent): KnownTable | null {
     const known = this.tables.get(table)
     return known !== null && this.parts.events.signals.has(known.table.path) ? known : null
   }
 
-  /** A signal takes effect before it becomes a record, so that the offset of the record has its effect. */
+  /** A signal takes effect before it becomes a record, so that the record's offset reflects it. */
   private async followSignals(event: RowsEvent, header: EventHeader): Promise<void> {
     const { cursor, parts, snapshot } = this
     const { table, reader } = this.signals(event) as KnownTable

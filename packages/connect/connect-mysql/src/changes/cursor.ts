@@ -1,7 +1,7 @@
 import type { GtidSet } from '../binlog/gtid-set.ts'
 import { type BinlogPosition, gtidSet, startOf } from '../binlog/position.ts'
 
-/** What was delivered of a transaction: events and then rows of the next one, or only a number of rows. */
+/** The delivered part of a transaction: events plus rows of the next event, or only a row count. */
 interface Skipped {
   readonly event: number
   readonly row: number
@@ -11,22 +11,22 @@ interface Skipped {
 const NOTHING: Skipped = { event: 0, row: 0, rows: 0 }
 
 /**
- * Follows the binlog and says where to go on after a restart. The server can only send whole transactions again, so a position within one counts the events
- * and rows that are done, and the cursor says what to leave out when they come again.
+ * Tracks the binlog position to resume from after a restart. The server can only resend whole transactions, so a position within one counts the processed
+ * events and rows, and the cursor determines what to skip when they are replayed.
  */
 export class LogCursor {
-  /** After the last row that was delivered, or the last transaction that is done. */
+  /** After the last delivered row, or the last completed transaction. */
   position: BinlogPosition
-  /** The transaction that is being read, if it has a name. */
+  /** The current transaction, if it has a GTID. */
   gtid: string | null = null
   private readonly isMariaDb: boolean
   private done: GtidSet | null
-  /** The position within a transaction that was delivered in part. It applies once: to the transaction with its GTID, or without one to the next transaction. */
+  /** The position within a partially delivered transaction. It applies once: to the transaction with its GTID, or without one to the next transaction. */
   private partial: BinlogPosition | null
   private skipped: Skipped = NOTHING
-  /** How many rows of captured tables were in the events that are done. Unknown after an offset of an older version. */
+  /** The number of rows of captured tables in the processed events. Unknown after an offset of an older version. */
   private rows: number | undefined = 0
-  /** How many events of the transaction are done; null outside of transactions. */
+  /** The number of processed events in the transaction; null outside of transactions. */
   private event: number | null = null
   private base: BinlogPosition
 
@@ -56,7 +56,7 @@ export class LogCursor {
     return this.base.gtids
   }
 
-  /** The transactions that are done with the present one. */
+  /** The completed transactions, including the current one. */
   gtidsAfter(): string | null {
     if (this.gtid === null || this.base.gtids === null) return this.base.gtids
     const after = gtidSet(this.base.gtids, this.isMariaDb)
@@ -76,13 +76,13 @@ export class LogCursor {
     this.base = startOf(file, pos, this.base.gtids)
   }
 
-  /** Begins to count transactions, after these. */
+  /** Starts tracking GTIDs, from this set. */
   count(gtids: string): void {
     this.done = gtidSet(gtids, this.isMariaDb)
     this.base = { ...this.base, gtids: this.done.toString() }
   }
 
-  /** The next transaction or statement has this name. */
+  /** The next transaction or statement has this GTID. */
   name(gtid: string | null): void {
     this.gtid = gtid
   }
@@ -99,8 +99,8 @@ export class LogCursor {
   }
 
   /**
-   * Another server, or this one after a restore, can have logged the transaction with other events. Then the rows are counted instead of the events. An offset
-   * without their number repeats the whole transaction.
+   * Another server, or this one after a restore, may have logged the transaction as different events. Rows are then counted instead of events. An offset
+   * without a row count replays the whole transaction.
    */
   private skippedOf({ file, pos, gtid, event, row, rows = 0 }: BinlogPosition, end: number | null): Skipped {
     const isHere = end === null || (file === this.base.file && this.base.pos <= pos && pos <= end)
@@ -114,16 +114,16 @@ export class LogCursor {
     this.position = { ...this.base, gtid: this.gtid, event: this.event ?? 0, row: rows, ...done }
   }
 
-  /** An event of the transaction is done. `rows` is how many rows of captured tables it had. */
+  /** An event of the transaction was processed. `rows` is how many rows of captured tables it had. */
   next(rows = 0): void {
     if (this.event !== null) this.event++
     if (this.rows !== undefined) this.rows += rows
   }
 
-  /** A transaction is done, or a statement outside of one. */
+  /** A transaction or a standalone statement is complete. */
   commit(pos: number): void {
     if (this.gtid !== null) this.done?.add(this.gtid)
-    // Debezium counts events also after a statement that stands alone in MariaDB. They say nothing about the next transaction.
+    // Debezium also counts events after a standalone statement in MariaDB. That count does not apply to the next transaction.
     if (this.partial?.gtid === null) this.partial = null
     this.base = startOf(this.base.file, pos, this.done?.toString() ?? null)
     this.position = this.base
@@ -132,7 +132,7 @@ export class LogCursor {
     this.skipped = NOTHING
   }
 
-  /** The binlog has gone on outside of transactions. */
+  /** The binlog has advanced outside of transactions. */
   pass(pos: number): void {
     if (this.event !== null || this.gtid !== null || pos === 0) return
     this.base = startOf(this.base.file, pos, this.base.gtids)

@@ -19,21 +19,21 @@ export interface LoggedTablesParts {
   readonly includes: (path: Path) => boolean
 }
 
-/** A table whose changes are read. */
+/** A captured table. */
 export interface KnownTable {
   readonly table: CapturedTable
   readonly reader: RowReader
-  /** The place of the time until which a row was valid, in tables of MariaDB with system versioning. */
+  /** The index of the row end column, in MariaDB's system-versioned tables. */
   readonly rowEnd: number | null
 }
 
-/** Descriptions of tables that are remembered. */
+/** The maximum number of cached table maps. */
 const MAX_DESCRIPTIONS = 5_000
 
 /** The tables that the binlog describes before their rows. */
 export class LoggedTables {
   private readonly parts: LoggedTablesParts
-  /** By the text of the description; null for tables that are not read. */
+  /** Keyed by the text of the table map; null for tables that are not captured. */
   private readonly described = new Map<string, KnownTable | null>()
   private readonly byId = new Map<number, KnownTable | null>()
 
@@ -41,7 +41,7 @@ export class LoggedTables {
     this.parts = parts
   }
 
-  /** Null for tables that are not read. */
+  /** Null for tables that are not captured. */
   get(id: number): KnownTable | null {
     return this.byId.get(id) ?? null
   }
@@ -68,7 +68,7 @@ export class LoggedTables {
     return { table, reader: rowReader(table.shape, map, charsets), rowEnd }
   }
 
-  /** Follows a statement. Returns what it has done to tables that are read, unless their rows were read after it. */
+  /** Applies a DDL statement. Returns its effects on captured tables, unless their rows were read after it. */
   run(statement: Statement, place: Place): readonly TableChange[] {
     const { versions } = this.parts
     const changes = versions.run(statement, place)
@@ -76,7 +76,7 @@ export class LoggedTables {
     return changes.filter(({ path }) => !versions.isCovered(path, place))
   }
 
-  /** The table that a statement has emptied, if that is read. */
+  /** The table that a statement truncated, if it is captured. */
   async emptied(statement: Statement | null, place: Place): Promise<CapturedTable | null> {
     const { includes, versions } = this.parts
     if (statement?.kind !== 'truncate' || !includes(statement.table)) return null

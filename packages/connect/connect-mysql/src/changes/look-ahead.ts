@@ -5,11 +5,11 @@ import { effectsOf, isSamePath } from '../statements/effects.ts'
 import { type Dialect, type Path, statementIn } from '../statements/statement.ts'
 import type { Place } from '../tables/history.ts'
 
-/** What a part of the binlog has about a table. */
+/** What a range of the binlog contains about a table. */
 export interface Outlook {
   /** A statement changes the table, or gives its name to another one. */
   readonly isChanged: boolean
-  /** There are rows of it without the names of their columns. */
+  /** It has row events without column names. */
   readonly hasNamelessRows: boolean
 }
 
@@ -31,7 +31,7 @@ export async function lookAhead(path: Path, range: Range, parts: LookAheadParts)
   return outlook
 }
 
-/** The names that get rows of another table in a part of the binlog, each with the position behind its statement. */
+/** The names that receive another table's rows in a range of the binlog, each with the position after its statement. */
 export async function* swapsIn(range: Range, parts: LookAheadParts): AsyncGenerator<readonly [Path, Place]> {
   for await (const { data, end } of eventsIn(range, parts)) {
     const statement = data.kind === 'query' ? statementIn(data, parts) : null
@@ -40,7 +40,7 @@ export async function* swapsIn(range: Range, parts: LookAheadParts): AsyncGenera
   }
 }
 
-/** Reads the binlog between two positions of this server on a connection of its own. */
+/** Reads the binlog between two positions of this server on a separate connection. */
 async function* eventsIn(
   { from, to }: Range,
   { readAgain }: LookAheadParts,

@@ -18,25 +18,25 @@ export interface ReplacedParts extends RowsParts, Dialect {
   readonly warnings: TableWarnings
   readonly rereads: Rereads
   readonly isMissedBySnapshot: (path: Path, statement: Place) => boolean
-  /** Shows what the task does; null when it reads changes again. */
+  /** Sets the task status; null when streaming resumes. */
   readonly tell: (activity: string | null) => Promise<void>
 }
 
 /** The statement that has changed a table. */
 export interface Cause {
-  /** The position behind it. */
+  /** The position after it. */
   readonly place: Place
-  /** The offset before it. All records have this one, so that a restart among them repeats the statement. */
+  /** The offset before it. All records have this one, so that a restart among them replays the statement. */
   readonly position: SourcePosition
-  /** The field `source` of the records. */
+  /** The `source` field of the records. */
   readonly source: (path: Path, snapshot: 'false' | 'incremental') => Row
 }
 
 type Records = AsyncGenerator<readonly SourceRecord[], void, void>
 
 /**
- * Brings a topic in line with its table after a statement that has changed rows without events for them: a truncation, then the rows that the table has now.
- * They follow in chunks between the changes. The binlog waits only for a table without a key, and for one that the snapshot before it should have read.
+ * Resynchronizes a topic with its table after a statement that changed rows without row events: a truncate event, then the table's current rows.
+ * They follow in chunks between the changes. Streaming waits only for a table without a key, and for one that the preceding snapshot should have read.
  */
 export class ReplacedTables {
   private readonly parts: ReplacedParts
@@ -54,7 +54,7 @@ export class ReplacedTables {
     if (kind === 'gone' || kind === 'altered') return
     const isSkipped = context.config['skipped.operations'].includes('t')
     const isChosen = snapshotFilter(context.config, events)(change)
-    // Without a truncation, the remaining rows would tell nothing about those that are gone.
+    // Without a truncate event, the remaining rows would not reveal which ones are gone.
     const needsRows = kind !== 'created' && (kind !== 'reduced' || !isSkipped)
     if (hadTable && isSkipped) warnings.add(kind === 'reduced' ? 'partition' : 'former', path)
     if (needsRows && !isChosen) warnings.add('unread', path)
@@ -65,7 +65,7 @@ export class ReplacedTables {
     await this.parts.tell(null)
   }
 
-  /** A table that loses its key before its last chunk begins again. */
+  /** A table that loses its key before its last chunk starts over. */
   private async *altered(change: TableChange, cause: Cause): Records {
     if (!this.parts.rereads.has(change.path) || !(await this.isKeyless(change.path))) return
     yield* this.read(change, cause, { truncates: true, withRows: true })
@@ -73,7 +73,7 @@ export class ReplacedTables {
   }
 
   private async isKeyless(path: Path): Promise<boolean> {
-    // This waits for the end of the statement, which is in the binlog before others see its result.
+    // This waits for the statement to complete: it is in the binlog before its result is visible.
     await holdTable(this.parts.catalog, path)
     const [now] = await readTables(this.parts.catalog, path)
     return now?.shape.key.length === 0
@@ -94,7 +94,7 @@ export class ReplacedTables {
       return
     }
     await tell(`reading ${path.join('.')}, because a statement replaced its rows`)
-    // Only rows without a key need the exact position, which MySQL does not tell without a lock.
+    // Only rows without a key need the exact position, which MySQL does not report without a lock.
     const isLocked = !catalog.isMariaDb && withRows && isKeyless
     await using view = await openView(this.parts, { tables: (database) => readTables(database, path), isLocked })
     const isCovered = await this.learn(change, { view, place: cause.place, withRows })
@@ -114,8 +114,8 @@ export class ReplacedTables {
   }
 
   /**
-   * Stores what the view tells about the columns of the table. Returns whether the rows of the view stand for the changes before it, which are then left out:
-   * where nothing tells their columns, and where a reader could not tell that it has their rows already, because there is no key.
+   * Stores the table's columns as the view has them. Returns whether the view's rows supersede the changes before it, which are then skipped. They do if
+   * the columns of those changes are unknown, or if there is no key by which a consumer could detect duplicates.
    */
   private async learn(
     { path, shape: known }: TableChange,
@@ -138,7 +138,7 @@ export class ReplacedTables {
     return this.records(table, { after: null, source: cause.source(path, 'false') }, cause)
   }
 
-  /** The record of a row, or without one that of a truncation. */
+  /** The record of a row, or a truncate event if there is no row. */
   private records(
     table: CapturedTable,
     { after, source }: { readonly after: Row | null; readonly source: Row },

@@ -15,9 +15,9 @@ export interface RereadsParts extends RowsParts {
   readonly includes: (path: Path) => boolean
 }
 
-/** The field of an offset that tells which tables are left, and the last key that was written. */
+/** The offset field with the remaining tables and the last key that was written. */
 const FIELD = 'replaced_tables'
-/** The writes that have waited for a swap, and the last statements of its tool, go before the first chunk. */
+/** Lets the writes that a table swap blocked, and the migration tool's last statements, precede the first chunk. */
 const SETTLE_MS = 500
 const RETRY_MS = 3_000
 const STATUS_MS = 1_000
@@ -33,15 +33,15 @@ export function rereadsAt(offset: SourceMap, log: Logger): IncrementalSnapshot {
 }
 
 /**
- * Reads the rows of replaced tables in chunks between the changes. It is an incremental snapshot whose watermarks are positions instead of signals: a chunk
- * sees all changes that were read before it, and is held until the changes have reached where the binlog ended after it. Rows that change in between are left out.
+ * Rereads replaced tables in chunks between the changes. It is an incremental snapshot whose watermarks are binlog positions instead of signals: a chunk sees
+ * all changes streamed before it, and is held until streaming reaches the binlog's end as of the read. Rows that change in between are dropped from it.
  */
 export class Rereads {
-  /** Must be told of changed rows and altered tables. */
+  /** Must be notified of changed rows and altered tables. */
   readonly snapshot: IncrementalSnapshot
   private readonly parts: RereadsParts
   private reader: { readonly database: Database; readonly chunks: MySqlChunks } | null = null
-  /** What the changes must reach before the next step; null for the end that the binlog has then. */
+  /** The position that streaming must reach before the next step; null for the binlog's end at that time. */
   private awaited: Place | null = null
   /** When the next step is due, in milliseconds of `performance.now()`; null if it waits for changes. */
   private dueMs: number | null = 0
@@ -58,19 +58,19 @@ export class Rereads {
     for (const path of this.snapshot.tables.map(pathIn)) if (!includes(path) || !isChosen({ path })) this.cancel(path)
   }
 
-  /** The fields that offsets have now. */
+  /** The current offset fields. */
   get progress(): SourceMap {
     const of = this.snapshot.progress
     if (this.told.of !== of) this.told = { of, fields: this.snapshot.table === null ? {} : fieldsOf(of) }
     return this.told.fields
   }
 
-  /** How long the next step can wait if no changes come; null for any time. */
+  /** How long the next step can wait if no changes arrive; null for no limit. */
   get waitMs(): number | null {
     return this.snapshot.table === null || this.dueMs === null ? null : Math.max(0, this.dueMs - performance.now())
   }
 
-  /** Whether the status should be told again. The number of rows alone is news only now and then. */
+  /** Whether the status should be updated. A change of the row count alone is reported only periodically. */
   get hasNews(): boolean {
     const { status, shown } = this
     const isCounting = this.snapshot.table !== null && this.problem === null
@@ -113,7 +113,7 @@ export class Rereads {
     if (this.written.table === name) this.written = { table: '', rows: 0 }
   }
 
-  /** Does what is due when the changes were read up to a position; within a transaction that is null. Returns the rows to write there. */
+  /** Runs the step that is due once streaming has reached a position, which is null within a transaction. Returns the rows to write there. */
   async step(position: Place | null): Promise<ClosedWindow | null> {
     if (this.snapshot.table === null) return this.rest()
     if ((this.waitMs ?? 0) > 0) return null
@@ -134,7 +134,7 @@ export class Rereads {
     return null
   }
 
-  /** A table that cannot be read now is tried again: its topic would lack rows without it. */
+  /** A table that cannot be read now is retried: its topic would lack rows without it. */
   private async read(): Promise<void> {
     try {
       await this.readChunk()
@@ -143,7 +143,10 @@ export class Rereads {
       if (isRetriable(error) || this.parts.context.signal.aborted) throw error
       const { message } = error as Error
       if (message !== this.problem)
-        this.parts.context.log.warn({ table: this.snapshot.table, reason: message }, 'a replaced table cannot be read yet and will be retried')
+        this.parts.context.log.warn(
+          { table: this.snapshot.table, reason: message },
+          'a replaced table cannot be read yet and will be retried',
+        )
       this.problem = message
       this.dueMs = performance.now() + RETRY_MS
       this.rest()
@@ -156,7 +159,7 @@ export class Rereads {
     const { database, chunks } = (this.reader ??= await this.connect())
     if (!(await seesAllLogged(database, this.parts.context)))
       throw new Error('a transaction in the binlog is not committed yet, for example a prepared XA transaction')
-    // If the name gets a table again, the binlog tells of it.
+    // If a table takes the name again, the binlog will show it.
     const chunk = (await holdTable(database, pathIn(request.table.name))) ? await chunks.readChunk(request) : null
     if (chunk === null) return this.snapshot.skip()
     this.awaited = await loggedEnd(database)

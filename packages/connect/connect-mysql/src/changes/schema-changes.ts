@@ -58,17 +58,17 @@ const CHANGE = struct(
   VERSION,
 )
 
-/** What a statement has made of a table. */
+/** A table as a DDL statement left it. */
 interface TableChange {
   readonly type: 'CREATE' | 'ALTER' | 'DROP'
   readonly path: Path
-  /** Null for a table that is gone. */
+  /** Null for a table that no longer exists. */
   readonly shape: TableShape | null
   readonly charset: string | null
 }
 
 export interface SchemaChange {
-  /** Empty for statements that belong to none. */
+  /** Empty for statements that belong to no database. */
   readonly database: string
   readonly sql: string
   /** Null for statements that change no table. */
@@ -87,7 +87,7 @@ export interface SchemaParts {
 const OF_DATABASE =
   /^\s*(?:create|alter|drop)\s+(?:database|schema)\s+(?:if\s+(?:not\s+)?exists\s+)?(?:`((?:[^`]|``)+)`|([\w$]+))/i
 
-/** Makes the records of the topic with the statements that change tables, as `include.schema.changes` asks for. */
+/** Builds the records of the schema change topic, for `include.schema.changes`. */
 export class SchemaChanges {
   private readonly parts: SchemaParts
   private readonly topic: string
@@ -114,7 +114,7 @@ export class SchemaChanges {
     )
   }
 
-  /** What a statement of the binlog has changed, one table after the other. `place` is behind it. */
+  /** The schema changes of a binlog statement, table by table. `place` is the position after it. */
   async of(sql: string, statement: Statement | null, place: Place): Promise<readonly SchemaChange[]> {
     if (statement === null || statement.kind === 'drop database') {
       const [, quoted, plain] = OF_DATABASE.exec(sql) ?? []
@@ -189,7 +189,7 @@ function tableOf(shape: TableShape, charset: string | null): Row {
   }
 }
 
-/** The numbers of `java.sql.Types`. */
+/** The constants of `java.sql.Types`. */
 const JDBC: Readonly<Record<string, number>> = {
   tinyint: -6,
   smallint: 5,
@@ -253,7 +253,7 @@ function nameOf(type: string): string {
   return `${word}${signs}`.trim().toUpperCase()
 }
 
-/** Shapes have bits as `latin1`. */
+/** Shapes store bit values as `latin1`. */
 function bitsOf(text: string | null): string | null {
   return text === null ? null : BigInt(`0x${Buffer.from(text, 'latin1').toString('hex') || '0'}`).toString(2)
 }

@@ -14,16 +14,16 @@ export interface SettingsParts {
   readonly hasSmallNames?: boolean
 }
 
-/** Temporary tables that are remembered. */
+/** The maximum number of tracked temporary tables. */
 const MAX_TEMPORARY = 10_000
 
 /**
- * A session can log less than the server is set to: it sets so itself, or has begun before the server's setting was changed. What it leaves out is lost, so the
- * connector stops there with the reason.
+ * A session can log less than the server's setting requires, if it overrides the setting or predates a change of it. What it omits is lost, so the
+ * connector fails there with the reason.
  */
 export class SessionSettings {
   private readonly parts: SettingsParts
-  /** By session. Only sessions that log statements log these tables. */
+  /** By session. Only sessions with statement-based logging log these tables. */
   private readonly temporary = new Set<string>()
 
   constructor(parts: SettingsParts) {
@@ -38,7 +38,7 @@ export class SessionSettings {
     )
   }
 
-  /** Throws if a statement stands where the rows of a table that is read should be. */
+  /** Throws if a statement was logged instead of the rows of a captured table. */
   checkStatement({ sql, database, thread }: Query, place: string): void {
     const { includes, runsComment, hasSmallNames = false } = this.parts
     const stored = (name: string): string => (hasSmallNames ? name.toLowerCase() : name)
@@ -58,7 +58,7 @@ export class SessionSettings {
   }
 }
 
-/** How messages name the place of an event. */
+/** Formats the position of an event for messages. */
 export function placeOf(file: string, { end }: EventHeader): string {
   return `position ${end} of ${file}`
 }

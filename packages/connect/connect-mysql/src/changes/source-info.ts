@@ -19,7 +19,7 @@ const FIELDS: readonly Field[] = [
 
 export type ConnectorName = 'mysql' | 'mariadb'
 
-/** The schemas of the field `source`. */
+/** The schemas of the `source` field. */
 export const SOURCES: Readonly<Record<ConnectorName, Schema>> = {
   mysql: sourceSchema('mysql', FIELDS),
   mariadb: sourceSchema('mariadb', FIELDS),
@@ -43,7 +43,7 @@ interface Place {
   readonly row: number
 }
 
-/** Makes the values of the field `source`. */
+/** Builds the values of the `source` field. */
 export class SourceInfo {
   private readonly connector: ConnectorName
   private readonly name: string

@@ -11,10 +11,10 @@ const WARNINGS = {
     'changes of a new table were skipped up to a snapshot of its rows, because their columns are unknown without binlog_row_metadata=FULL',
 }
 
-/** So many tables are named for each warning: the last ones. */
+/** The maximum number of tables named per warning: the most recent ones. */
 const MAX_NAMES = 10
 
-/** Says in the log, and in the status until the task ends, where a topic differs from the history of its table. */
+/** Warns in the log, and in the status until the task stops, when a topic differs from the history of its table. */
 export class TableWarnings {
   private readonly log: Logger
   private readonly tables = new Map<keyof typeof WARNINGS, readonly string[]>()
@@ -23,7 +23,7 @@ export class TableWarnings {
     this.log = log
   }
 
-  /** The end of a status; empty without warnings. */
+  /** A suffix for the task status; empty without warnings. */
   get status(): string {
     const names = (all: readonly string[]): string =>
       `${all.slice(-MAX_NAMES).join(', ')}${all.length > MAX_NAMES ? ' and others, see the log' : ''}`

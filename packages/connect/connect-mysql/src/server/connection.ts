@@ -11,13 +11,13 @@ export type Cell = Buffer | null
 type Value = string | number | null
 
 /**
- * Settings that every session needs: text in UTF-8, times in UTC, values as they are in the tables, all rows of a result, and no transaction that stays open
- * unasked. The server also has to wait while the connector reads nothing, because topics are slow or another connection reads ahead.
+ * Settings for every session: UTF-8, UTC, values exactly as stored, no limit on result rows, and no implicitly open transactions. The server must also
+ * wait while the connector is not reading, because of backpressure from the topics or because another connection reads ahead.
  */
 const SESSION = `SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = '', wait_timeout = 31536000, lock_wait_timeout = 31536000,
   net_write_timeout = 31536000, sql_select_limit = 18446744073709551615, sql_big_selects = 1, autocommit = 1`
 
-/** Limits for other programs, which would end a long snapshot, so that it begins again each time. MySQL and MariaDB have different ones; 0 lifts them. */
+/** Timeouts meant for applications, which would abort a long snapshot on every attempt. MySQL and MariaDB have different ones; 0 disables them. */
 const LIMITS = [
   'max_statement_time',
   'max_execution_time',
@@ -38,12 +38,12 @@ interface ServerFacts {
 /** A connection to the server. Its errors are `retriable` if the connection was lost. */
 export class Database implements AsyncDisposable {
   readonly isMariaDb: boolean
-  /** The names of databases and tables are in small letters, however statements write them. */
+  /** Database and table names are stored in lowercase, however statements spell them. */
   readonly hasSmallNames: boolean
   /** Such as 90704 for 9.7.4. */
   private readonly version: number
   private readonly connection: Connection
-  /** Rejects the queries that wait for an answer. The driver tells only some of them that the connection has ended. */
+  /** Rejects the pending queries. The driver notifies only some of them when the connection closes. */
   private readonly waiting = new Set<(error: Error) => void>()
 
   private constructor(connection: Connection, { version, names }: ServerFacts) {
@@ -57,9 +57,9 @@ export class Database implements AsyncDisposable {
     })
   }
 
-  /** Whether this server runs what stands in a comment that begins with `!` and a version, or with `M!`. */
+  /** Whether this server executes a conditional comment, which begins with `!` and a version, or with `M!`. */
   readonly runsComment = (version: number, isMariaDbOnly: boolean): boolean => {
-    // MariaDB leaves out what is for MySQL 5.7 and later.
+    // MariaDB ignores comments for MySQL 5.7 and later.
     if (this.isMariaDb && !isMariaDbOnly && version >= 50_700 && version < 100_000) return false
     return (this.isMariaDb || !isMariaDbOnly) && version <= this.version
   }
@@ -68,7 +68,7 @@ export class Database implements AsyncDisposable {
     const connection = await connected(config, properties).catch((error: unknown) => {
       throw asLostConnection(error)
     })
-    // An error without a listener would end the process. Queries and streams get the error of their connection themselves.
+    // An error without a listener would crash the process. Queries and streams receive their connection's error anyway.
     ;(connection as unknown as NodeJS.EventEmitter).on('error', () => undefined)
     try {
       const [rows] = await connection.query('SELECT VERSION() AS version, @@lower_case_table_names AS names')
@@ -99,7 +99,7 @@ export class Database implements AsyncDisposable {
     if (known.length > 0) await this.run(`SET ${known.map(({ Variable_name: name }) => `${name} = 0`).join()}`)
   }
 
-  /** Numbers that are not exact come as text. */
+  /** Numbers that would lose precision are returned as strings. */
   async rows<Row = Record<string, Value>>(sql: string, values: readonly Value[] = []): Promise<readonly Row[]> {
     if (this.isClosed) throw closed()
     const { promise: ended, reject } = Promise.withResolvers<never>()
@@ -120,7 +120,7 @@ export class Database implements AsyncDisposable {
     return row
   }
 
-  /** The rows of a query with the bytes of their text. They are read only as fast as the caller takes them. */
+  /** Streams the rows of a query as raw text bytes, with backpressure. */
   async *stream(sql: string): AsyncGenerator<readonly Cell[], void, void> {
     const { stream: socket } = this.plain
     if (socket.destroyed) throw closed()
@@ -140,7 +140,7 @@ export class Database implements AsyncDisposable {
     return (this.connection as unknown as { readonly connection: PlainConnection }).connection
   }
 
-  /** Takes the socket away from the driver, for the commands of replication. Afterwards only `destroy` may be called. */
+  /** Takes over the driver's socket, for replication commands. Afterwards only `destroy` may be called. */
   takeSocket(): Duplex {
     const { stream } = this.plain
     stream.removeAllListeners('data')
@@ -148,10 +148,10 @@ export class Database implements AsyncDisposable {
     return stream
   }
 
-  /** Whoever waits for the server gets an error. */
+  /** Pending operations are rejected. */
   destroy(): void {
     this.connection.destroy()
-    // The driver only sends a farewell, which a server does not read while it sends its binlog.
+    // The driver only sends COM_QUIT, which a server does not read while it streams its binlog.
     this.plain.stream.destroy()
   }
 
@@ -164,7 +164,7 @@ function closed(): Error {
   return new LostConnection(new Error('it was closed'))
 }
 
-/** What the driver has beneath its promises. */
+/** The connection beneath the driver's promise wrapper. */
 interface PlainConnection {
   readonly stream: Duplex
   query(options: { readonly sql: string; readonly rowsAsArray: true; readonly typeCast: false }): {
@@ -172,7 +172,7 @@ interface PlainConnection {
   }
 }
 
-/** Settings of the driver for Java that have an effect here. */
+/** The JDBC driver's properties that are honored here. */
 export const DRIVER_KEYS = ['driver.allowPublicKeyRetrieval', 'database.allowPublicKeyRetrieval']
 
 async function connected(config: MySqlConfig, properties: Readonly<Record<string, string>>): Promise<Connection> {

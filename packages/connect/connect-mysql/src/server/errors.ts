@@ -22,7 +22,7 @@ const LOST = new Set([
 ])
 /** The driver has no name for this error of MariaDB. */
 const CONNECTION_KILLED = 1927
-/** The driver gives all errors of a TLS handshake one code, those of certificates, too. */
+/** The driver uses one code for all TLS handshake errors, including certificate errors. */
 const BROKEN_HANDSHAKE = /socket disconnected|ECONNRESET|EPIPE|ETIMEDOUT/
 
 /** The name that the server gives an error; empty for others. */
@@ -30,14 +30,14 @@ export function codeOf(error: unknown): string {
   return (error as { readonly code?: string } | null)?.code ?? ''
 }
 
-/** Whether the connection has failed, and not what it was used for. */
+/** Whether the connection failed, rather than the operation on it. */
 function isLost(error: unknown): boolean {
   const { errno, message = '' } = (error ?? {}) as { readonly errno?: number; readonly message?: string }
   if (codeOf(error) === 'HANDSHAKE_SSL_ERROR') return BROKEN_HANDSHAKE.test(message)
   return LOST.has(codeOf(error)) || errno === CONNECTION_KILLED || message.includes('closed state')
 }
 
-/** The server is away for now. The task tries again. */
+/** The server is temporarily unreachable. The task retries. */
 export class LostConnection extends MillraceError {
   constructor(cause: unknown) {
     const { message = String(cause), code = '' } = (cause ?? {}) as {
@@ -48,7 +48,7 @@ export class LostConnection extends MillraceError {
   }
 }
 
-/** Tells errors of the connection from others, which stay as they are. */
+/** Wraps connection errors, and leaves other errors unchanged. */
 export function asLostConnection(error: unknown): unknown {
   return isLost(error) ? new LostConnection(error) : error
 }
@@ -58,5 +58,5 @@ export class MissingChanges extends Error {
   override readonly name = 'MissingChanges'
 }
 
-/** The server has changes that cannot be read for sure. Only a new snapshot helps. */
+/** The server has changes that cannot be decoded reliably. Only a new snapshot helps. */
 export class UnreadableChanges extends MissingChanges {}

@@ -3,13 +3,13 @@ import { type BinlogPosition, startOf } from '../binlog/position.ts'
 import { Charsets } from '../binlog/charsets.ts'
 import type { Database } from './connection.ts'
 
-/** Where the binlog ends now. */
+/** The current end of the binlog. */
 export async function currentPosition(database: Database): Promise<BinlogPosition> {
   const { File: file, Position: position, Executed_Gtid_Set: executed = '' } = await logStatus(database)
   return startOf(file, position, await gtidsAt(database, { file, position, executed }))
 }
 
-/** As `currentPosition`, but cheap, because MariaDB need not search its file. The GTIDs may be a little ahead of the position. */
+/** Like `currentPosition`, but cheap, because MariaDB need not search its file. The GTIDs may be a little ahead of the position. */
 export async function loggedEnd(database: Database): Promise<BinlogPosition> {
   if (!database.isMariaDb) return currentPosition(database)
   const { File: file, Position: position } = await logStatus(database)
@@ -17,7 +17,7 @@ export async function loggedEnd(database: Database): Promise<BinlogPosition> {
   return startOf(file, position, gtids)
 }
 
-/** The transactions before a position: empty if there are none, and null if the server does not count them. */
+/** The GTID set before a position: empty if there are no transactions, and null if the server does not use GTIDs. */
 export async function gtidsAt(
   database: Database,
   { file, position, executed }: { readonly file: string; readonly position: number; readonly executed: string },
@@ -30,7 +30,7 @@ export async function gtidsAt(
   return gtids
 }
 
-/** The transactions before a file. Null if some of the later ones may have no GTID: MySQL begins a new file when `gtid_mode` changes, so only its last one is certain. */
+/** The GTID set before a file. Null if later transactions may have no GTID: MySQL begins a new file when `gtid_mode` changes, so only its last one is certain. */
 export async function gtidsBefore(database: Database, file: string): Promise<string | null> {
   if (database.isMariaDb) return gtidsAt(database, { file, position: 4, executed: '' })
   if (!(await usesGtids(database)) || (await logStatus(database)).File !== file) return null
@@ -76,7 +76,7 @@ export async function firstPosition(database: Database): Promise<BinlogPosition>
   return startOf(start.file, start.position, await gtidsAt(database, { ...start, executed: purged }))
 }
 
-/** What the server must be set to before its changes can be read. */
+/** Checks the server settings that change data capture requires. */
 export async function serverProblems(database: Database): Promise<readonly ConfigProblem[]> {
   const rows = await database.rows<{ readonly Variable_name: string; readonly Value: string }>(
     "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format', 'binlog_row_image')",
@@ -100,7 +100,7 @@ async function readCollations(database: Database): Promise<readonly Collation[]>
     'SELECT ID AS id, CHARACTER_SET_NAME AS name FROM information_schema.COLLATIONS WHERE ID IS NOT NULL',
   )
   if (!database.isMariaDb) return plain
-  // Since MariaDB 10.10 there are collations for several character sets, each with its own number.
+  // Since MariaDB 10.10 there are collations for several character sets, each with its own ID.
   const shared = await database
     .rows<Collation>(
       'SELECT ID AS id, CHARACTER_SET_NAME AS name FROM information_schema.COLLATION_CHARACTER_SET_APPLICABILITY',

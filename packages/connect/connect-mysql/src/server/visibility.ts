@@ -12,7 +12,7 @@ interface Waiting {
 
 /** Longer than a server waits for a semi-synchronous replica by default. */
 const MAX_WAIT_MS = 30_000
-/** For those who can try again later. */
+/** For callers that can retry later. */
 const SHORT_WAIT_MS = 1_000
 const POLL_MS = 10
 
@@ -25,7 +25,7 @@ export async function beginView(
     await database.run('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ')
     await database.run('START TRANSACTION WITH CONSISTENT SNAPSHOT')
   }
-  // MariaDB tells the position up to which a transaction sees the changes.
+  // MariaDB reports the position up to which a transaction sees the changes.
   if (database.isMariaDb) {
     await begin()
     const [file, position] = [await status(database, 'file'), Number(await status(database, 'position'))]
@@ -40,7 +40,7 @@ export async function beginView(
 
 /**
  * Begins a transaction that can read a table as it is once it is locked. With REPEATABLE READ, MySQL takes the read view at the first query of the catalog,
- * and refuses a table that is altered between that query and the lock.
+ * and rejects a table that is altered between that query and the lock.
  */
 export async function beginReadCommitted(database: Database): Promise<void> {
   await database.run('SET TRANSACTION ISOLATION LEVEL READ COMMITTED')
@@ -51,7 +51,7 @@ async function status(database: Database, name: 'file' | 'position'): Promise<st
   return (await database.one<{ readonly Value: string }>(`SHOW STATUS LIKE 'binlog_snapshot_${name}'`)).Value
 }
 
-/** Called after a commit of this session: waits until all that stands before it in the binlog is visible. Only MySQL can be set to commit in another order. */
+/** Called after a commit of this session: waits until everything before it in the binlog is visible. Only MySQL can be configured to commit out of order. */
 export async function awaitEarlierCommits(database: Database, waiting: Waiting): Promise<void> {
   if (database.isMariaDb) return
   const { ordered } = await database.one<{ ordered: number | string }>(
@@ -60,7 +60,7 @@ export async function awaitEarlierCommits(database: Database, waiting: Waiting):
   if (Number(ordered) === 0) await awaitCommits(database, waiting)
 }
 
-/** Waits until the transactions are visible that MySQL has in its binlog now. */
+/** Waits until the transactions now in MySQL's binlog are visible. */
 async function awaitCommits(database: Database, waiting: Waiting): Promise<void> {
   if (await waitFor(await commitsInProgress(database), waiting)) return
   waiting.log.warn(
@@ -72,26 +72,26 @@ async function awaitCommits(database: Database, waiting: Waiting): Promise<void>
 /** The XA transactions that are prepared. Their rows are in the binlog, but not visible until they are committed. */
 export async function preparedTransactions(database: Database): Promise<readonly string[]> {
   const rows = await database.rows<{ readonly data: unknown }>('XA RECOVER').catch((error: unknown) => {
-    // MySQL tells only users with the right XA_RECOVER_ADMIN.
+    // MySQL lists them only for users with the XA_RECOVER_ADMIN privilege.
     if (['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR'].includes(codeOf(error))) return []
     throw error
   })
   return rows.map(({ data }) => String(data))
 }
 
-/** Waits for the end of the XA transactions that are prepared now, but not for ever: their program may be gone. */
+/** Waits for the currently prepared XA transactions to complete, with a timeout: their application may be gone. */
 export async function awaitPrepared(database: Database, waiting: Waiting): Promise<void> {
   await waitFor(await endOf(() => preparedTransactions(database)), waiting)
 }
 
-/** Waits a moment until all that is in the binlog now is visible. Returns whether it is. */
+/** Waits briefly until everything now in the binlog is visible. Returns whether it is. */
 export async function seesAllLogged(database: Database, waiting: Waiting): Promise<boolean> {
   const areCommitted = database.isMariaDb ? await commitsUpToEnd(database) : await commitsInProgress(database)
   if (!(await waitFor(areCommitted, waiting, SHORT_WAIT_MS))) return false
   return waitFor(await endOf(() => preparedTransactions(database)), waiting, SHORT_WAIT_MS)
 }
 
-/** Returns how to tell that MariaDB has committed what its binlog has now. */
+/** Returns a check for whether MariaDB has committed everything now in its binlog. */
 async function commitsUpToEnd(database: Database): Promise<() => Promise<boolean>> {
   const end = await loggedEnd(database)
   return async () => {
@@ -100,7 +100,7 @@ async function commitsUpToEnd(database: Database): Promise<() => Promise<boolean
   }
 }
 
-/** Returns false if the time is over. */
+/** Returns false on timeout. */
 async function waitFor(isDone: () => Promise<boolean>, { signal }: Waiting, mostMs = MAX_WAIT_MS): Promise<boolean> {
   const endMs = performance.now() + mostMs
   while (!(await isDone())) {
@@ -111,13 +111,13 @@ async function waitFor(isDone: () => Promise<boolean>, { signal }: Waiting, most
   return true
 }
 
-/** Returns how to tell that none of the transactions which are listed now is listed any more. */
+/** Returns a check for whether all currently listed transactions have left the list. */
 async function endOf(list: () => Promise<readonly string[]>): Promise<() => Promise<boolean>> {
   const first = new Set(await list())
   return async () => first.size === 0 || !(await list()).some((one) => first.has(one))
 }
 
-/** Returns how to tell that the commits which are in progress now have ended. Those without a GTID can only be counted. */
+/** Returns a check for whether the commits now in progress have completed. Those without a GTID can only be counted. */
 export async function commitsInProgress(database: Database): Promise<() => Promise<boolean>> {
   if (!(await usesGtids(database))) {
     const count = "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'"

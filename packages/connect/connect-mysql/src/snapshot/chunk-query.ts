@@ -4,7 +4,7 @@ import { quotedName } from '../tables/catalog.ts'
 import type { ColumnShape, TableShape } from '../tables/shape.ts'
 import { columnsOf } from './columns.ts'
 
-/** How a column of a key is read as text, and compared with it again. */
+/** How a key column is read as text, and compared with it again. */
 interface KeyColumn {
   readonly compared: string
   readonly text: string
@@ -13,7 +13,7 @@ interface KeyColumn {
 
 const NUMBER = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
 const BYTES = /binary$|blob$/
-/** They are ordered by their numbers, not by their text. */
+/** These types sort by their numeric value, not by their text. */
 const NUMBERED = ['enum', 'set', 'bit']
 const NUMBERS = ['tinyint', 'smallint', 'mediumint', 'int', 'bigint', 'decimal', 'double', 'year']
 
@@ -44,7 +44,7 @@ export function amongKeys({ columns, key }: TableShape, keys: readonly RowKey[])
   return `(${parts.map(({ compared }) => compared).join()}) IN (${rows.join()})`
 }
 
-/** The statements that read a table in the order of some of its columns. The server compares their values. */
+/** The queries that read a table sorted by some of its columns. The server compares their values. */
 export class ChunkQuery {
   private readonly columns: readonly ColumnShape[]
   private readonly order: readonly KeyColumn[]
@@ -66,7 +66,7 @@ export class ChunkQuery {
     this.request = request
   }
 
-  /** The highest key of all. */
+  /** The maximum key. */
   highest(): string {
     const notNull = this.order.map(({ compared }) => `${compared} IS NOT NULL`)
     return `SELECT ${this.keys()} ${this.from(notNull)} ORDER BY ${this.sorted(' DESC')} LIMIT 1`

@@ -29,7 +29,7 @@ export interface ChunkParts {
   readonly withOverrides?: boolean
 }
 
-/** All changes wait while a chunk waits for its table. */
+/** Streaming is blocked while a chunk waits for its table. */
 export const LOCK_SECONDS = 1
 /** Conflicts with other sessions. After any other error the snapshot would skip the rest of the table. */
 const RETRIED: ReadonlySet<string> = new Set(['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_TABLE_DEF_CHANGED'])
@@ -48,7 +48,7 @@ export class MySqlChunks implements ChunkSource {
 
   async insertSignal({ id, type, data }: Signal): Promise<void> {
     await this.parts.database.rows(`INSERT INTO ${this.signals} VALUES (?, ?, ?)`, [id, type, data])
-    // A chunk must have all changes that stand before its first watermark.
+    // A chunk must include all changes that precede its low watermark.
     await awaitEarlierCommits(this.parts.database, this.parts.context)
   }
 
@@ -61,7 +61,7 @@ export class MySqlChunks implements ChunkSource {
     return { table: { path, columns: values.map(({ column }) => column), key: shape.key }, events }
   }
 
-  /** The table cannot be altered or swapped between the look at its columns and that at its rows. */
+  /** The table cannot be altered or swapped between reading its columns and reading its rows. */
   async readChunk(request: ChunkRequest): Promise<Chunk | null> {
     const { database } = this.parts
     await database.run(`SET @millrace_wait = @@lock_wait_timeout, lock_wait_timeout = ${LOCK_SECONDS}`)
@@ -112,7 +112,7 @@ export class MySqlChunks implements ChunkSource {
     return key
   }
 
-  /** Reads as many of the rows as fit into the memory of the task, but at least one. */
+  /** Reads as many rows as fit the task's memory limit, but at least one. */
   private async rowsOf(
     table: CapturedTable,
     statement: string,

@@ -5,15 +5,15 @@ import { codeOf } from '../server/errors.ts'
 import type { Path } from '../statements/statement.ts'
 import { quotedName } from '../tables/catalog.ts'
 
-/** The connection has no right to lock tables, as on hosted servers. */
+/** The user lacks the privilege to lock tables, as on managed servers. */
 const DENIED = ['ER_SPECIFIC_ACCESS_DENIED_ERROR', 'ER_ACCESS_DENIED_ERROR', 'ER_DBACCESS_DENIED_ERROR']
-/** A long transaction was in the way, or a table is gone since its name was read. */
+/** A long transaction blocked the lock, or a table is gone since it was listed. */
 const REPEATED = ['ER_LOCK_WAIT_TIMEOUT', 'ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR']
 const FIRST_WAIT_SECONDS = 1
-/** The pause after a failed attempt, as a multiple of the time for which it has kept others from writing. */
+/** The backoff after a failed attempt, as a multiple of the time for which it blocked writes. */
 const PAUSES = 5
 
-/** Keeps others from changing tables while a snapshot begins: the position in the binlog and the rows then belong together. */
+/** Blocks writes while a snapshot starts, so that the binlog position and the rows are consistent. */
 export class SnapshotLock {
   private readonly database: Database
   private readonly config: MySqlConfig
@@ -26,8 +26,7 @@ export class SnapshotLock {
   }
 
   /**
-   * Locks the tables that are read. While it waits for a long transaction, all who want to write wait behind it, so it gives up soon and tries again after a
-   * pause.
+   * Locks the captured tables. While it waits for a long transaction, all writers queue behind it, so it times out quickly and retries after a backoff.
    */
   async take(tables: () => Promise<readonly Path[]>, signal: AbortSignal): Promise<void> {
     const most = Math.max(FIRST_WAIT_SECONDS, Math.ceil(this.config['snapshot.lock.timeout.ms'] / 1000))
@@ -37,7 +36,10 @@ export class SnapshotLock {
         return await this.lockTables(await tables())
       } catch (error) {
         if (!REPEATED.includes(codeOf(error))) throw error
-        this.log.info({ seconds, reason: (error as Error).message }, 'the snapshot could not acquire its locks and will retry')
+        this.log.info(
+          { seconds, reason: (error as Error).message },
+          'the snapshot could not acquire its locks and will retry',
+        )
       }
       await pause(PAUSES * seconds * 1000, { signal })
       signal.throwIfAborted()
@@ -58,7 +60,7 @@ export class SnapshotLock {
     }
   }
 
-  /** This also waits for queries that only read, and keeps others from the tables of these queries, so it is the second choice. */
+  /** This also waits for read-only queries, and blocks access to their tables, so it is the fallback. */
   private async lockServer(): Promise<void> {
     try {
       await this.database.run('FLUSH TABLES WITH READ LOCK')

@@ -33,34 +33,34 @@ export interface SnapshotParts extends RowsParts {
   readonly partition: SourceMap
   readonly readAgain: ReadAgain
   readonly includes: (path: Path) => boolean
-  /** Where the binlog goes on after a snapshot that was interrupted; null if there was none. */
+  /** Where streaming starts after an interrupted snapshot; null if there was none. */
   readonly since: BinlogPosition | null
 }
 
 const SECOND = 1_000_000
 
 /**
- * Reads all rows as they are at one position of the binlog. The tables are locked only until the position is known and a transaction has its view of the
- * rows; then others go on writing.
+ * Reads all rows as of one binlog position. The tables are locked only until the position is known and a transaction has its consistent read view;
+ * then writes continue.
  */
 export class Snapshot {
-  /** Where the binlog goes on; null until the snapshot has begun. */
+  /** Where streaming starts; null until the snapshot has begun. */
   position: BinlogPosition | null = null
   /** The position in the binlog at which the snapshot sees the rows. */
   private seen!: BinlogPosition
   private readonly parts: SnapshotParts
   private readonly moment: Moment = { micros: Date.now() * 1000, gtid: null, thread: null, query: null }
-  /** The offset of all rows. It says that the snapshot is not complete. */
+  /** The offset of all rows. It marks the snapshot as incomplete. */
   private offset: SourceMap = {}
   private readonly marked = new MarkedRows<CapturedTable>()
-  /** By the name of a table, where the binlog ended when it had been read. */
+  /** By table name, the end of the binlog when the table had been read. */
   private readonly ends = new Map<string, Place>()
 
   constructor(parts: SnapshotParts) {
     this.parts = parts
   }
 
-  /** Without rows it only stores how the tables look. */
+  /** Without rows, it only stores the table structures. */
   async *read({ withRows }: { readonly withRows: boolean }): Items {
     const { context, events, versions, partition } = this.parts
     context.status('waiting for the snapshot locks')
@@ -74,7 +74,7 @@ export class Snapshot {
     const sourceOffset = offsetOf(position, { serverId: 0, seconds: Math.floor(this.moment.micros / SECOND) })
     this.offset = { ...sourceOffset, snapshot: 'INITIAL' }
     for (const { path, shape } of tables) versions.add(path, shape, this.seen)
-    // After a crash the next snapshot knows by this where the first rows come from, and how their tables were.
+    // After a crash, this gives the next snapshot the position of the first rows, and the structure of their tables.
     yield [...versions.changes(), { sourcePartition: partition, sourceOffset: this.offset, endsTransaction: true }]
     if (this.parts.schemaChanges !== null)
       yield asTransaction(await this.statements(database, tables, this.parts.schemaChanges))
@@ -90,7 +90,7 @@ export class Snapshot {
     return end !== undefined && isReached(statement, end) && !isReached(statement, this.seen)
   }
 
-  /** Where no changes follow, nothing else would notice that rows are missing. */
+  /** If no streaming follows, nothing else would detect that rows are missing. */
   private async refuseMissed(): Promise<void> {
     const { catalog, context, readAgain } = this.parts
     const { runsComment, hasSmallNames } = catalog
@@ -136,10 +136,7 @@ export class Snapshot {
     const { since, context } = this.parts
     if (since === null || !isReached(since, this.seen)) return this.seen
     if (isReached(await firstPosition(database), since)) return since
-    context.log.warn(
-      { since },
-      'the server no longer has the changes since the last snapshot, including deletes',
-    )
+    context.log.warn({ since }, 'the server no longer has the changes since the last snapshot, including deletes')
     return this.seen
   }
 

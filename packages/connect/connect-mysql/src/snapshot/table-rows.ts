@@ -23,9 +23,9 @@ const BATCH = 1_000
 const BATCH_BYTES = 1 << 20
 
 /**
- * The rows of a table as the transaction of a view sees them, in batches. The server refuses to read a table that was rebuilt since the transaction began.
- * Then its present rows are read: the changes since the beginning of the view follow in any case. A table that was dropped has none. If the name has got
- * another table, rows may be missing here; they are read when the binlog tells of it.
+ * The rows of a table as the transaction of a view sees them, in batches. The server rejects reads of a table that was rebuilt since the transaction began.
+ * Its current rows are read instead: the changes since the view began follow in any case. A dropped table has none. If the table was
+ * replaced, rows may be missing here; they are read when the replacement appears in the binlog.
  */
 export async function* tableRows(
   database: Database,
@@ -57,7 +57,7 @@ function lacksColumns(path: Path, cause: Error): Error {
   })
 }
 
-/** Reads the columns only when nobody can change them any more, so that they are those of the rows. */
+/** Reads the columns only once the table is locked against DDL, so that they match the rows. */
 async function* heldRows(
   database: Database,
   path: Path,

@@ -4,7 +4,7 @@ import { createdShape } from '../statements/altered.ts'
 import { type Path, readStatement } from '../statements/statement.ts'
 import { quotedName, type TableNow } from '../tables/catalog.ts'
 
-/** The statements that would make the tables as they are, in the order of Debezium: all that were there are dropped first. */
+/** The DDL that would recreate the tables, in Debezium's order: all existing tables are dropped first. */
 export async function tableStatements(
   database: Database,
   tables: readonly TableNow[],

@@ -15,7 +15,7 @@ export interface ViewParts {
 export interface ViewOptions {
   /** Reads the tables that the view is for. */
   readonly tables: (database: Database) => Promise<readonly TableNow[]>
-  /** Whether to keep others from writing while it begins, if `snapshot.locking.mode` allows it. */
+  /** Whether to block writes while it begins, if `snapshot.locking.mode` allows it. */
   readonly isLocked: boolean
 }
 
@@ -27,7 +27,7 @@ export interface View extends AsyncDisposable {
   readonly tables: readonly TableNow[]
 }
 
-/** How often a view without locks begins again because a table was altered at that moment. */
+/** How often a view without locks is retried because a table was altered concurrently. */
 const MAX_ATTEMPTS = 5
 
 const PREPARED =
@@ -37,11 +37,11 @@ export async function openView({ context, connect }: ViewParts, options: ViewOpt
   const mode = context.config['snapshot.locking.mode']
   await using stack = new AsyncDisposableStack()
   const database = stack.use(await connect())
-  // With a binlog, MariaDB keeps others from altering a table until the transaction ends. Without the right for this setting they have to wait.
+  // With a binlog, MariaDB blocks DDL on a table until the transaction ends. Without the privilege for this setting, the DDL has to wait.
   if (database.isMariaDb) await database.run('SET sql_log_bin = 0').catch(() => undefined)
   const hasLock = options.isLocked && mode !== 'none' && mode !== 'minimal_at_least_once'
   const lock = hasLock ? new SnapshotLock(stack.use(await connect()), context.config, context.log) : null
-  // The locks of MySQL wait for prepared transactions of their tables.
+  // MySQL's locks wait for prepared transactions on their tables.
   const mindsPrepared = database.isMariaDb || !hasLock
   if (mindsPrepared) await awaitPrepared(database, context)
   await lock?.take(async () => (await options.tables(database)).map(({ path }) => path), context.signal)

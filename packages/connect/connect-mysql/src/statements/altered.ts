@@ -16,9 +16,9 @@ interface Draft {
   columns: DraftColumn[]
   key: readonly DraftColumn[]
   hasPrimaryKey: boolean
-  /** That of columns without their own; null if it is unknown. */
+  /** The default for columns that specify none; null if it is unknown. */
   charset: string | null
-  /** New places and, after them, keys name columns as they are afterwards, so these steps come when all columns have their new names. */
+  /** Column positions and then keys refer to columns by their new names, so these steps run after all renames. */
   readonly places: (() => void)[]
   readonly keys: (() => void)[]
 }
@@ -31,7 +31,7 @@ export function createdShape(parts: readonly (readonly Token[])[], charset: stri
   return { columns: columns.map((column) => ({ ...column, charset: column.charset ?? charset })), ...keys }
 }
 
-/** What a table looks like after `ALTER TABLE` with these clauses. The character set of a column is null where the statement leaves it to a table whose own is unknown. */
+/** A table after `ALTER TABLE` with these clauses. A column's character set is null if it inherits an unknown table default. */
 export function alteredShape(shape: TableShape, clauses: readonly (readonly Token[])[]): TableShape {
   const columns = shape.columns.map((column): DraftColumn => ({ old: column.name, now: column }))
   const key = columns.filter(({ old }) => shape.key.includes(old ?? ''))
@@ -50,7 +50,7 @@ export function alteredShape(shape: TableShape, clauses: readonly (readonly Toke
   }
 }
 
-/** The new place of a table that `ALTER TABLE … RENAME` moves. */
+/** The new path of a table that `ALTER TABLE … RENAME` moves. */
 export function newPath(table: Path, clauses: readonly (readonly Token[])[]): Path {
   for (const clause of clauses) {
     const from = new Tokens(clause)
@@ -80,7 +80,7 @@ function alter(draft: Draft, from: Tokens): void {
   else changeCharset(draft, from)
 }
 
-/** Returns whether the clause counts only for a column that does not exist yet. */
+/** Returns whether the clause applies only to a column that does not exist yet. */
 function skipColumn(from: Tokens): boolean {
   from.skip('COLUMN')
   const isForNew = from.skip('IF', 'NOT', 'EXISTS')
@@ -111,7 +111,7 @@ function add(draft: Draft, from: Tokens): void {
   }
 }
 
-/** Puts a column behind the one with this name: empty for the first place, null for the last. */
+/** Moves a column after the one with this name: empty for the first position, null for the last. */
 function place(draft: Draft, column: DraftColumn, after: string | null): void {
   const { columns } = draft
   const at = after === null ? columns.length : after === '' ? 0 : placeOf(columns, after) + 1
@@ -142,13 +142,13 @@ function setKey(draft: Draft, from: Tokens): void {
   for (const column of draft.key) column.now = { ...column.now, isOptional: false }
 }
 
-/** A table without a primary key is identified by its first unique key without null. */
+/** A table without a primary key is identified by its first unique key on NOT NULL columns. */
 function addUnique(draft: Draft, from: Tokens): void {
   const columns = keyColumns(draft, from)
   if (draft.key.length === 0 && columns.every(({ now }) => !now.isOptional)) draft.key = columns
 }
 
-/** Upper and lower case make no difference in statements. */
+/** Column names in statements are case-insensitive. */
 function placeOf(columns: readonly DraftColumn[], name: string): number {
   return columns.findIndex(({ now }) => now.name.toLowerCase() === name.toLowerCase())
 }
@@ -205,7 +205,7 @@ function changeCharset(draft: Draft, from: Tokens): void {
   const converts = from.skip('CONVERT', 'TO')
   const found = tableCharset(from)
   if (found === null) return
-  // That of the database, which the statement does not tell.
+  // The database's default, which the statement does not name.
   draft.charset = found === 'default' ? null : found
   if (!converts) return
   for (const column of draft.columns)

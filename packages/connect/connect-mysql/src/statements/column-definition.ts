@@ -4,10 +4,10 @@ import type { Token, Tokens } from './tokens.ts'
 
 export interface ColumnDefinition {
   readonly column: ColumnShape
-  /** The column is the primary key, or a unique one that is never null. */
+  /** The column is the primary key, or UNIQUE and NOT NULL. */
   readonly isKey: boolean
   readonly isPrimary: boolean
-  /** The column before it; empty for the first place, and null if the statement does not say. */
+  /** The preceding column; empty for the first position, and null if the statement does not specify one. */
   readonly after: string | null
 }
 
@@ -94,7 +94,7 @@ function readAttributes(from: Tokens): Attributes {
     else if (from.skip('COLLATE')) found.charset ??= charsetOf(from.name() ?? '')
     else if (from.skip('FIRST')) found.after = ''
     else if (from.skip('AFTER')) found.after = from.name()
-    // What stands in parentheses belongs to expressions.
+    // Anything in parentheses belongs to an expression.
     else if (from.group() === null) from.take()
   }
   return found
@@ -106,7 +106,7 @@ export function charsetOf(collation: string): string {
   return name === 'utf8' ? 'utf8mb3' : name
 }
 
-/** The character set among the options of a table; null if it is not there. */
+/** The character set among the options of a table; null if it is absent. */
 export function tableCharset(from: Tokens): string | null {
   while (from.next !== null) {
     const isName = from.skip('CHARSET') || from.skip('CHAR', 'SET') || from.skip('CHARACTER', 'SET')
@@ -136,7 +136,7 @@ export function readDefault(from: Tokens): string | null {
   if (token === null) return null
   const isBits = token.kind === 'word' && /^[bx]$/i.test(token.text) && from.next?.kind === 'text'
   if (isBits) return bytesOf(token.text, from.take()?.text ?? '').toString('latin1')
-  // Before a text, a word is its character set. Otherwise it is a function or column, which MariaDB allows without parentheses.
+  // A word before a string is a character set introducer. Otherwise it is a function or column, which MariaDB allows without parentheses.
   if (token.kind !== 'text' && !/^[\d.]/.test(token.text)) return from.next?.kind === 'text' ? readDefault(from) : null
   return `${isNegative ? '-' : ''}${token.text}`
 }

@@ -20,7 +20,7 @@ export interface Effect {
   readonly path: Path
   /** The name that the table with these columns had before the statement. */
   readonly from: Path | null
-  /** Makes the new columns of those of `from`; null where they are unknown. */
+  /** Derives the new columns from those of `from`; null if they are unknown. */
   readonly shape: (before: TableShape | null) => TableShape | null
   /** The same statement has taken a table away from the name. */
   readonly isSwap?: true
@@ -65,7 +65,7 @@ function created({ table, like, parts, charset, isReplacing }: Extract<Statement
   return { kind: 'created', path: table, from: like, shape, ...(isReplacing && { isSwap: true }) }
 }
 
-/** The server renames one pair after the other, so a table can pass through several names. */
+/** The server renames one pair at a time, so a table can pass through several names. */
 function renamed(pairs: readonly (readonly [from: Path, to: Path])[]): readonly Effect[] {
   const effects = new Map<string, Effect>()
   for (const [from, path] of pairs) {
@@ -74,13 +74,13 @@ function renamed(pairs: readonly (readonly [from: Path, to: Path])[]): readonly 
     const isSwap = isLeftFirst(pairs, path)
     effects.set(path.join('.'), { kind: 'moved', path, from: origin, shape: same, ...(isSwap && { isSwap }) })
   }
-  // A name that only helps to swap two others has no table before or after.
+  // A temporary name in a swap has no table before or after.
   return [...effects.values()].filter(({ kind, path, from }) =>
     kind === 'gone' ? isLeftFirst(pairs, path) : !isSamePath(from as Path, path),
   )
 }
 
-/** Whether a table leaves a name before any other comes to it. */
+/** Whether a table gives up a name before another one takes it. */
 function isLeftFirst(pairs: readonly (readonly [from: Path, to: Path])[], path: Path): boolean {
   return pairs.flat().findIndex((one) => isSamePath(one, path)) % 2 === 0
 }

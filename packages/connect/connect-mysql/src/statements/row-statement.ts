@@ -2,11 +2,11 @@ import { type Path, pathOf } from './statement.ts'
 import { type RunsComment, Tokens, tokensOf } from './tokens.ts'
 
 const MODIFIERS = ['LOW_PRIORITY', 'HIGH_PRIORITY', 'DELAYED', 'QUICK', 'IGNORE', 'INTO', 'FROM']
-/** What can follow the only table of an `UPDATE` or `DELETE`, behind another name for it. */
+/** What can follow the only table of an `UPDATE` or `DELETE`, after its alias. */
 const AFTER_TABLE = ['SET', 'WHERE', 'ORDER', 'LIMIT', 'PARTITION', 'RETURNING', 'FOR']
 
 /**
- * The table whose rows a statement changes: `unknown` if its text does not tell for sure, and null if it changes no rows. Such statements are in the binlog
+ * The table whose rows a statement changes: `unknown` if its text is ambiguous, and null if it changes no rows. Such statements are in the binlog
  * instead of the rows when a session has `binlog_format=STATEMENT` or `MIXED`.
  */
 export function changedTable(sql: string, database: string, runsComment: RunsComment): Path | 'unknown' | null {

@@ -4,40 +4,40 @@ import { listed, type RunsComment, type Token, Tokens, tokensOf } from './tokens
 
 export type Path = readonly [database: string, table: string]
 
-/** A statement that changes tables. The connector ignores all others. */
+/** A DDL statement that changes tables. The connector ignores all others. */
 export type Statement =
   | { readonly kind: 'truncate'; readonly table: Path }
   | {
       readonly kind: 'alter'
       readonly table: Path
-      /** Another place than before if the statement moves the table. */
+      /** The new path, if the statement renames the table. */
       readonly to: Path
       readonly clauses: readonly (readonly Token[])[]
     }
   | {
       readonly kind: 'create'
       readonly table: Path
-      /** With `IF NOT EXISTS` MySQL writes the statement into the binlog also if the table exists. */
+      /** With `IF NOT EXISTS`, MySQL logs the statement even if the table exists. */
       readonly isConditional: boolean
       /** `CREATE OR REPLACE` */
       readonly isReplacing: boolean
       readonly like: Path | null
       readonly parts: readonly (readonly Token[])[]
-      /** That of the columns without their own. */
+      /** The default for columns that specify none. */
       readonly charset: string | null
     }
   | { readonly kind: 'drop'; readonly tables: readonly Path[]; readonly isConditional: boolean }
   | { readonly kind: 'drop database'; readonly database: string }
   | { readonly kind: 'rename'; readonly pairs: readonly (readonly [from: Path, to: Path])[] }
 
-/** How a server reads statements. */
+/** How a server parses statements. */
 export interface Dialect {
   readonly runsComment: RunsComment
-  /** Whether the server keeps the names of databases and tables in small letters. */
+  /** Whether the server stores database and table names in lowercase. */
   readonly hasSmallNames?: boolean
 }
 
-/** The statement of an event, with names as the server keeps them; null if it changes no table. */
+/** The statement of an event, with names as the server stores them; null if it changes no table. */
 export function statementIn(
   { sql, database }: { readonly sql: string; readonly database: string },
   { runsComment, hasSmallNames }: Dialect,
@@ -48,7 +48,7 @@ export function statementIn(
 
 const CHANGING = /\b(?:create|alter|drop|rename|truncate)\b/i
 
-/** Reads a statement that was run in a database; null if it changes no table. */
+/** Parses a statement that was run in a database; null if it changes no table. */
 export function readStatement(sql: string, database: string, runsComment: RunsComment): Statement | null {
   if (!CHANGING.test(sql.slice(0, 10_000))) return null
   const from = new Tokens(tokensOf(sql, runsComment))
@@ -82,7 +82,7 @@ export function pathOf(from: Tokens, database: string): Path {
   return from.skip('.') ? [first, from.name() ?? ''] : [database, first]
 }
 
-/** Skips MariaDB's timeout for the lock, which follows the name of a table. */
+/** Skips MariaDB's lock timeout clause, which follows a table name. */
 function withoutWait(table: Path, from: Tokens): Path {
   if (from.skip('WAIT')) from.take()
   else from.skip('NOWAIT')
@@ -98,7 +98,7 @@ function create(from: Tokens, table: () => Path): Statement | null {
   if (!from.skip('TABLE')) return createIndex(from, table)
   const isConditional = from.skip('IF', 'NOT', 'EXISTS')
   const created = { kind: 'create', isConditional, isReplacing, table: table() } as const
-  // The other table may stand in parentheses.
+  // The other table may be in parentheses.
   if (from.skip('LIKE') || from.skip('(', 'LIKE')) return { ...created, like: table(), parts: [], charset: null }
   const parts = listed(from.group() ?? [])
   return { ...created, like: null, parts, charset: tableCharset(from) }
@@ -140,7 +140,7 @@ function rename(from: Tokens, table: () => Path): Statement {
   return { kind: 'rename', pairs }
 }
 
-/** With `lower_case_table_names=1` the server keeps the names of databases and tables in small letters, however a statement writes them. */
+/** With `lower_case_table_names=1` the server stores database and table names in lowercase, however a statement spells them. */
 export function withSmallNames(statement: Statement): Statement {
   const small = ([database, table]: Path): Path => [database.toLowerCase(), table.toLowerCase()]
   switch (statement.kind) {

@@ -1,6 +1,6 @@
 import { unquoted } from '../tables/sql-type.ts'
 
-/** A part of a statement: a word or number, a name in backticks, a text in quotes, or a single other character. */
+/** A token: a word or number, an identifier in backticks, a quoted string, or any other single character. */
 export interface Token {
   readonly kind: 'word' | 'name' | 'text' | 'symbol'
   /** Without quotes. */
@@ -19,7 +19,7 @@ const PARTS = new RegExp(
   'g',
 )
 
-/** Whether the server runs what stands in a comment that begins with `!` and a version, or with `M!` for MariaDB only. */
+/** Whether the server executes a conditional comment, which begins with `!` and a version, or with `M!` for MariaDB only. */
 export type RunsComment = (version: number, isMariaDbOnly: boolean) => boolean
 
 export function tokensOf(sql: string, runsComment: RunsComment): readonly Token[] {
@@ -58,7 +58,7 @@ export class Tokens {
     return this.all[this.at++] ?? null
   }
 
-  /** Goes on if the next words or characters are these. */
+  /** Consumes these words or characters if they come next. */
   skip(...expected: readonly string[]): boolean {
     const isNext = expected.every((text, index) => {
       const token = this.all[this.at + index]
@@ -68,7 +68,7 @@ export class Tokens {
     return isNext
   }
 
-  /** A name, in backticks or not. */
+  /** An identifier, quoted or not. */
   name(): string | null {
     const token = this.next
     if (token === null || token.kind === 'symbol') return null

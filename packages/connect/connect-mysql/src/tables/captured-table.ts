@@ -9,7 +9,7 @@ import { parseType } from './sql-type.ts'
 import { type ColumnValues, columnValues, UNAVAILABLE } from './column-types.ts'
 import type { ColumnShape, TableShape } from './shape.ts'
 
-/** One version of a table with what makes records of its rows. */
+/** One version of a table, and the converters for its rows. */
 export interface CapturedTable {
   readonly path: Path
   readonly shape: TableShape
@@ -27,7 +27,7 @@ export function capturedTable(
   return { path, shape, events: events.table(table), values }
 }
 
-/** Turns the values of a row, in the order of the columns, into a row of records. */
+/** Converts a row's values, in column order, to a record row. */
 export function rowOf({ values }: CapturedTable, raw: RowValues): Row {
   const row: Record<string, unknown> = {}
   for (let at = 0; at < values.length; at++) {
@@ -37,7 +37,7 @@ export function rowOf({ values }: CapturedTable, raw: RowValues): Row {
   return row
 }
 
-/** The row after an update. What the binlog leaves out, because `binlog_row_image` is not `FULL`, is as before. */
+/** The row after an update. Columns that the binlog omits, because `binlog_row_image` is not `FULL`, keep their old values. */
 function rowAfter(table: CapturedTable, before: RowValues | null, after: RowValues): Row {
   return rowOf(
     table,
@@ -48,7 +48,7 @@ function rowAfter(table: CapturedTable, before: RowValues | null, after: RowValu
   )
 }
 
-/** How the rows that follow a description in the binlog are read. */
+/** How to decode the rows that follow a table map. */
 export function rowReader(shape: TableShape, map: TableMap, charsets: Charsets): RowReader {
   const columns = map.columns.map((mapped, at) => {
     const column = shape.columns[at]
@@ -67,14 +67,14 @@ function readerOf(shape: ColumnShape, mapped: MappedColumn, charsets: Charsets):
   return format === undefined ? read : (from) => format(read(from) as Buffer)
 }
 
-/** Types of MariaDB that the binlog has as bytes, and queries as text. */
+/** MariaDB types that are binary in the binlog, and text in queries. */
 const ADDRESSES: Readonly<Record<string, (bytes: Buffer) => string>> = {
   inet4: (bytes) => [...padded(bytes, 4)].join('.'),
   inet6: (bytes) => inet6Text(padded(bytes, 16)),
   uuid: (bytes) => uuidText(padded(bytes, 16)),
 }
 
-/** The binlog leaves out the zeros at the end. */
+/** The binlog omits trailing zeros. */
 function padded(bytes: Buffer, size: number): Buffer {
   return bytes.length === size ? bytes : Buffer.concat([bytes], size)
 }
@@ -83,7 +83,7 @@ function uuidText(bytes: Buffer): string {
   return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
-/** In the short form. The last four bytes are written as in IPv4 where the first ones say so. */
+/** In the short form. The last four bytes are written as in IPv4 where the prefix calls for it. */
 function inet6Text(bytes: Buffer): string {
   const groups = Array.from({ length: 8 }, (_, at) => bytes.readUInt16BE(2 * at).toString(16))
   const short = new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1)

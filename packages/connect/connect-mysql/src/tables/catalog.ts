@@ -31,12 +31,12 @@ interface KeyRow {
 }
 
 const SYSTEM = ['information_schema', 'performance_schema', 'mysql', 'sys']
-/** The databases of the server itself, which are never read. */
+/** The system databases, which are never captured. */
 export function isSystem([database]: Path): boolean {
   return SYSTEM.includes(database.toLowerCase())
 }
 
-/** Leaves out the tables of the server itself. */
+/** Excludes the system tables. */
 export const IS_USER_TABLE = `TABLE_SCHEMA NOT IN (${SYSTEM.map((name) => `'${name}'`).join()})`
 const OF_ONE = 'TABLE_SCHEMA = ? AND TABLE_NAME = ?'
 
@@ -57,7 +57,7 @@ export interface TableNow {
   readonly shape: TableShape
 }
 
-/** The tables as they are now, in the order of their names: all of them, or one. */
+/** The current tables, sorted by name: all of them, or one. */
 export async function readTables(database: Database, one?: Path): Promise<readonly TableNow[]> {
   const which = one === undefined ? IS_USER_TABLE : OF_ONE
   const columns = await database.rows<ColumnRow>(columnsOf(which), one)
@@ -78,7 +78,7 @@ export async function readTables(database: Database, one?: Path): Promise<readon
   })
 }
 
-/** Describes how some columns order the rows of a table. It stays the same when a column only gets wider. */
+/** Describes how some columns sort the rows of a table. It stays the same when a column only gets wider. */
 export async function orderOf(database: Database, path: Path, names: readonly string[]): Promise<string> {
   const columns = await database.rows<{
     readonly name: string
@@ -96,7 +96,7 @@ export async function orderOf(database: Database, path: Path, names: readonly st
   return described.join()
 }
 
-/** Waits for statements that change a table, and keeps further ones away until the transaction ends. Returns whether there is a table. */
+/** Takes a metadata lock: waits for DDL on a table, and blocks further DDL until the transaction ends. Returns whether the table exists. */
 export async function holdTable(database: Database, path: Path): Promise<boolean> {
   if (await isViewOrSequence(database, path)) return false
   try {
@@ -108,7 +108,7 @@ export async function holdTable(database: Database, path: Path): Promise<boolean
   }
 }
 
-/** `RENAME TABLE` renames them, too, and the binlog does not tell them from tables. */
+/** `RENAME TABLE` renames them, too, and the binlog does not distinguish them from tables. */
 async function isViewOrSequence(database: Database, path: Path): Promise<boolean> {
   const query = `SELECT 1 FROM information_schema.TABLES WHERE ${OF_ONE} AND TABLE_TYPE IN ('VIEW', 'SEQUENCE')`
   return (await database.rows(query, path)).length > 0
@@ -148,7 +148,7 @@ function mySqlDefault({ type, value, extra }: ColumnRow): string | null {
   return literalOf(type, value)
 }
 
-/** MariaDB has the default as it would stand in a statement. */
+/** MariaDB has the default as an SQL literal or expression. */
 function mariaDbDefault({ type, value }: ColumnRow): string | null {
   if (value === null || value === 'NULL') return null
   if (NOW.test(value) || /^-?[\d.]+(?:e[+-]?\d+)?$/i.test(value)) return value
@@ -169,7 +169,7 @@ function literalOf(type: string, value: string): string {
   return value
 }
 
-/** The primary key, or else the first unique key whose columns are never null. Parts of keys that are expressions have no name. */
+/** The primary key, or else the first unique key on NOT NULL columns. Functional key parts have no name. */
 function keyOf(rows: readonly KeyRow[]): readonly string[] {
   const unique = Map.groupBy(rows, ({ key_name: name }) => name)
   const isIdentity = (key: readonly KeyRow[]): boolean =>

@@ -4,13 +4,13 @@ import type { Database } from '../server/connection.ts'
 import type { Path } from '../statements/statement.ts'
 import { IS_USER_TABLE, isSystem } from './catalog.ts'
 
-/** Whether the settings choose a table. Those of the server itself are never read. */
+/** Whether a table is captured. System tables never are. */
 export function tableFilter(config: MySqlConfig, events: ChangeEvents): (path: Path) => boolean {
   const includesDatabase = filterOf(config['database.include.list'], config['database.exclude.list'])
   return (path) => !isSystem(path) && events.includes(path) && (includesDatabase(path[0]) || events.signals.has(path))
 }
 
-/** The lists, by what their regular expressions match. */
+/** The include and exclude lists, by what their regular expressions match. */
 const LISTS = {
   database: ['database.include.list', 'database.exclude.list'],
   table: ['table.include.list', 'table.exclude.list'],
@@ -27,7 +27,7 @@ const NAMES = {
   column: `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME, '.', COLUMN_NAME) AS name FROM information_schema.COLUMNS WHERE ${IS_USER_TABLE} ORDER BY 1`,
 }
 
-/** The whole names of all databases, tables or columns, such as `shop.orders.total`. */
+/** The fully qualified names of all databases, tables or columns, such as `shop.orders.total`. */
 export function namesIn(database: Database): NamesOf<keyof typeof NAMES> {
   return async (kind, most) => {
     const rows = await database.rows<{ readonly name: string }>(`${NAMES[kind]} LIMIT ${most}`)

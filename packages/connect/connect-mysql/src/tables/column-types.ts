@@ -16,12 +16,12 @@ import type { ColumnShape } from './shape.ts'
 import { isGeometry, parseType, type SqlType } from './sql-type.ts'
 import { textParser } from './text-values.ts'
 
-/** How a column becomes a field of records. */
+/** How a column maps to a record field. */
 export interface ColumnValues {
   readonly column: Column
   /** Reads the text of a value in a query, as `ValueReader` reads one of the binlog. */
   readonly parse: (text: Buffer) => unknown
-  /** Makes the value of a record from what `parse` or a `ValueReader` returns. */
+  /** Builds the record value from what `parse` or a `ValueReader` returns. */
   readonly convert: (raw: unknown) => unknown
 }
 
@@ -43,7 +43,7 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   const byDefault = shape.default === null ? null : toValue(defaultOf(type, shape.default, parse))
   const hasDefault = byDefault !== null || (shape.default !== null && !shape.isOptional)
   const schema = hasDefault ? Object.freeze({ ...typed, default: byDefault ?? neutralValue(typed) }) : typed
-  // Dates such as 0000-00-00 are null, also in columns that never are.
+  // Zero dates such as 0000-00-00 become null, even in NOT NULL columns.
   const missing = neutralValue(schema)
   return {
     column: { name: shape.name, schema, type: describedType(type) },
@@ -155,7 +155,7 @@ function timeValueType({ name, sizes }: SqlType, config: MySqlConfig): ValueType
 
 const DAY_MICROS = 86_400_000_000
 
-/** MySQL's TIME is a duration of up to 838 hours, positive or negative. The schemas of these modes have no place for it. */
+/** MySQL's TIME is a duration of up to 838 hours, positive or negative. The schemas of these modes cannot represent it. */
 function isWithinDay(micros: number): boolean {
   return micros >= 0 && micros < DAY_MICROS
 }
@@ -177,7 +177,7 @@ function unsignedBigint(config: MySqlConfig): ValueType<number | bigint> {
   }
 }
 
-/** The bits, the lowest byte first. One bit is a truth value. */
+/** The bits, little-endian. A single bit is a boolean. */
 function bitType(length: number): ValueType<Buffer> {
   if (length === 1) return { schema: Object.freeze({ type: 'boolean' }), convert: (bits) => bits.at(-1) === 1 }
   return {
@@ -186,7 +186,7 @@ function bitType(length: number): ValueType<Buffer> {
   }
 }
 
-/** The binlog leaves out the zeros at the end. */
+/** The binlog omits trailing zeros. */
 function fixedBinary(length: number, config: MySqlConfig): ValueType<Buffer> {
   const { schema, convert } = binaryType(config['binary.handling.mode'])
   return {
@@ -198,7 +198,7 @@ function fixedBinary(length: number, config: MySqlConfig): ValueType<Buffer> {
 const DAY_MS = 86_400_000
 const FIRST_DAY_OF_YEAR_100 = -683_003
 
-/** `enable.time.adjuster`: years with two digits, which programs write by mistake, are those from 1970 to 2069. */
+/** `enable.time.adjuster`: two-digit years, which applications write by mistake, map to 1970 to 2069. */
 function adjustedYear(year: number): number {
   if (year >= 100) return year
   return year < 70 ? year + 2000 : year + 1900

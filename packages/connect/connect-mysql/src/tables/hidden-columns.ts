@@ -2,22 +2,22 @@ import type { RowChange, RowValues } from '../binlog/rows.ts'
 import { type MappedColumn, type TableMap, TYPE } from '../binlog/table-map.ts'
 import type { TableShape } from './shape.ts'
 
-/** Columns that MariaDB adds to a table behind the others, and that only the binlog has: the time of system versioning, and hashes for unique keys of long text. */
+/** Columns that MariaDB appends to a table and that only the binlog shows: system versioning timestamps, and hashes for unique keys on long text. */
 const HASH = /^DB_ROW_HASH_\d+$/
 const VALIDITY = ['row_start', 'row_end']
 
 export interface VisibleMap {
   readonly map: TableMap
-  /** The place of the time until which a row was valid; null without system versioning. */
+  /** The index of the row end column; null without system versioning. */
   readonly rowEnd: number | null
 }
 
-/** Takes the hidden columns out of a description. `known` is the table as far as it is known; null if nothing is. */
+/** Removes the hidden columns from a table map. `known` is what is known about the table; null if nothing is. */
 export function visibleMap(map: TableMap, known: TableShape | null): VisibleMap {
   const isHidden = (column: MappedColumn, at: number): boolean => {
     const { name } = column
     if (name === null) return known !== null && at >= known.columns.length && isOfHiddenType(column)
-    // Tables can also have these columns for all to see.
+    // Tables can also declare these columns explicitly.
     return HASH.test(name) || (VALIDITY.includes(name) && known?.columns.some((one) => one.name === name) !== true)
   }
   const count = map.columns.findLastIndex((column, at) => !isHidden(column, at)) + 1
@@ -31,10 +31,10 @@ function isOfHiddenType({ type, meta, isOptional }: MappedColumn): boolean {
   return type === TYPE.longlong || (type === TYPE.timestamp && meta === 6 && !isOptional)
 }
 
-/** The rows that are valid have the last time that a timestamp of 31 bits can hold, or a later one. */
+/** Current rows end at the maximum 31-bit timestamp, or later. */
 const VALID_MICROS = (2 ** 31 - 1) * 1_000_000
 
-/** With system versioning, former versions of rows are in the table and the binlog, too. Null if only they have changed. */
+/** With system versioning, historical rows are in the table and the binlog too. Null if only they changed. */
 export function currentChange({ before, after }: RowChange, rowEnd: number | null): RowChange | null {
   if (rowEnd === null) return { before, after }
   const current = (row: RowValues | null): RowValues | null =>
@@ -45,7 +45,7 @@ export function currentChange({ before, after }: RowChange, rowEnd: number | nul
 
 const SEQUENCE = [...Array.from({ length: 6 }, () => TYPE.longlong), TYPE.tiny, TYPE.longlong].join()
 
-/** Whether the description is that of a sequence of MariaDB, which is stored as a table. */
+/** Whether the table map describes a MariaDB sequence, which is stored as a table. */
 export function isSequence({ columns }: TableMap, known: TableShape | null): boolean {
   if (known !== null || columns.map(({ type }) => type).join() !== SEQUENCE) return false
   return columns[0]?.name === null || columns[0]?.name === 'next_not_cached_value'

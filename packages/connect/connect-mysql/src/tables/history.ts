@@ -5,40 +5,40 @@ import type { TableShape } from './shape.ts'
 
 export type Place = Pick<BinlogPosition, 'file' | 'pos' | 'gtids'>
 
-/** What a name stands for from a position on. It is stored with the offsets, so new fields must be optional. */
+/** What a table name refers to from a position on. It is stored with the offsets, so new fields must be optional. */
 export interface Version extends TableShape {
   readonly since: Place
-  /** The version that a statement should have made. No row has confirmed it yet. Without columns they are unknown. */
+  /** The version derived from a DDL statement, which no row has confirmed yet. If it has no columns, they are unknown. */
   readonly isExpected?: true
-  /** The table was dropped or got another name. */
+  /** The table was dropped or renamed. */
   readonly isGone?: true
-  /** Another program has read the binlog up to here, so the topic may have rows of a table with this name. */
+  /** Another connector has read the binlog up to here, so the topic may have rows of a table with this name. */
   readonly isAssumed?: true
-  /** The rows of the table were read at `since`, and stand for all its changes after this position. */
+  /** The rows of the table were read at `since`, and supersede all its changes after this position. */
   readonly covers?: Place
 }
 
 export interface HistoryParts {
-  /** Whether changes of a table are read. */
+  /** Whether a table is captured. */
   readonly includes: (path: Path) => boolean
-  /** That of the position in the binlog. The partition of a table has its name in addition. */
+  /** The source partition of the binlog position. A table's partition adds its name. */
   readonly partition: SourceMap
   /** The committed offsets of the connector. */
   readonly offsets: readonly SourcePosition[]
 }
 
-/** The versions of a name are stored in one record, which must stay below the limit of a topic. */
+/** The versions of a name are stored in one record, which must stay below the topic's size limit. */
 const MAX_BYTES = 500_000
 const MAX_VERSIONS = 20
-/** Of the tables that are not read, so many are remembered: those that were changed last. */
+/** The maximum number of stored tables that are not captured: the most recently changed ones. */
 const MAX_OTHERS = 100
 
-/** The versions of each name, as they are stored with the offsets. They can be ahead of the position, because a restart repeats a part of the binlog. */
+/** The schema history: the versions of each name, stored with the offsets. They can be ahead of the position, because a restart replays part of the binlog. */
 export class History {
   private readonly parts: HistoryParts
   /** By name, the oldest version first. */
   private readonly tables = new Map<string, readonly Version[]>()
-  /** The names whose changes are not read, the one that was changed last at the end. */
+  /** The names that are not captured, the most recently changed one last. */
   private readonly others = new Set<string>()
   private readonly saved = new Set<string>()
   private readonly unsaved = new Set<string>()
@@ -89,7 +89,7 @@ export class History {
     if (this.tables.delete(name)) this.unsaved.add(name)
   }
 
-  /** Forgets the versions that are not from a position or before it. */
+  /** Discards the versions that are not at or before a position. */
   forgetAfter(place: Place): void {
     for (const [name, versions] of this.tables) {
       const kept = this.until(pathIn(name), place)
@@ -101,7 +101,7 @@ export class History {
     }
   }
 
-  /** The versions up to a position without GTIDs get an empty set of them, so that they are also in the past on a server whose files have other numbers. */
+  /** Gives the versions without GTIDs up to a position an empty GTID set, so that they are also in the past on a server with different file numbers. */
   beginGtids(place: Place): void {
     const isEarlier = ({ since }: Version): boolean => since.gtids === null && isReached(since, place)
     const counted = (one: Version): Version => (isEarlier(one) ? { ...one, since: { ...one.since, gtids: '' } } : one)
@@ -112,7 +112,7 @@ export class History {
     }
   }
 
-  /** Forgets all but so many of the tables that are not read. */
+  /** Evicts tables that are not captured, down to this number. */
   keepOthers(most: number): void {
     for (const name of this.others) if (this.others.size > most) this.forget(pathIn(name))
   }
@@ -133,7 +133,7 @@ export class History {
   }
 }
 
-/** Names of files and positions can come again, on another server or after a reset. */
+/** File names and positions can recur, on another server or after a reset. */
 export function isSamePlace(one: Place, other: Place): boolean {
   return one.file === other.file && one.pos === other.pos && isReached(one, other) && isReached(other, one)
 }

@@ -7,27 +7,27 @@ export interface ColumnShape {
   readonly name: string
   /** Such as `int unsigned` or `enum('a','b')`. */
   readonly type: string
-  /** Null for types without text. */
+  /** Null for non-character types. */
   readonly charset: string | null
   readonly isOptional: boolean
   /** The text of the default; null if there is none, or if it is computed. */
   readonly default: string | null
-  /** The server numbers the rows (`AUTO_INCREMENT`). */
+  /** The column is `AUTO_INCREMENT`. */
   readonly isNumbered?: true
 }
 
 /** One version of a table. It is stored with the offsets, so its fields must stay as they are. */
 export interface TableShape {
   readonly columns: readonly ColumnShape[]
-  /** The columns of the primary key, or else of the first unique key whose columns are never null. */
+  /** The columns of the primary key, or else of the first unique key on NOT NULL columns. */
   readonly key: readonly string[]
-  /** The key is known to be the primary key. Then the statements alone tell what becomes of it. */
+  /** The key is known to be the primary key. Then DDL statements alone determine what becomes of it. */
   readonly hasPrimaryKey?: true
-  /** The character set of new columns; not there if it is unknown. */
+  /** The character set of new columns; absent if it is unknown. */
   readonly charset?: string
 }
 
-/** Whether the rows that follow a description in the binlog can be of this version. */
+/** Whether the rows that follow a table map can be of this version. */
 export function fits(shape: TableShape, map: TableMap, charsets: Charsets): boolean {
   if (shape.columns.length !== map.columns.length) return false
   if (!shape.columns.every((column, at) => columnFits(column, map.columns[at] as MappedColumn, charsets))) return false
@@ -35,16 +35,16 @@ export function fits(shape: TableShape, map: TableMap, charsets: Charsets): bool
   return primary === undefined || primary.length === 0 || primary.join('\n') === shape.key.join('\n')
 }
 
-/** Types of MariaDB that are stored as bytes and have a character set for their text. */
+/** MariaDB types that are stored as bytes and have a character set for their text. */
 const ADDRESSES = ['uuid', 'inet6', 'inet4']
 
-/** Null for bytes. */
+/** Null for binary columns. */
 function textCharset({ collation }: MappedColumn, charsets: Charsets): string | null {
   const name = collation === null ? null : charsets.nameOf(collation)
   return name === 'binary' ? null : name
 }
 
-/** What the binlog does not tell counts as the same. */
+/** Whatever the binlog omits is assumed to match. */
 function columnFits(shape: ColumnShape, mapped: MappedColumn, charsets: Charsets): boolean {
   const type = parseType(shape.type)
   if (storageOf(type) !== storedAs(mapped) || shape.isOptional !== mapped.isOptional) return false
@@ -63,7 +63,7 @@ function labelsOf({ labels, collation }: MappedColumn, charsets: Charsets): read
 }
 
 /**
- * The version that `binlog_row_metadata=FULL` describes. It knows all but defaults and unique keys: those come from other versions of the table, for the
+ * The version that `binlog_row_metadata=FULL` describes. It has everything except defaults and unique keys: those come from other versions of the table, for the
  * columns that have the same type there.
  */
 export function shapeOf(map: TableMap, others: readonly TableShape[], charsets: Charsets): TableShape | null {
@@ -98,7 +98,7 @@ export function withCharsets(
     // MariaDB keeps JSON as text.
     const isJsonText = mapped?.type === TYPE.blob && parseType(written.type).name === 'json'
     const column = isJsonText ? { ...written, type: 'longtext', charset: 'utf8mb4' } : written
-    // Collations of MariaDB such as `uca1400_ai_ci` do not begin with a character set.
+    // MariaDB collations such as `uca1400_ai_ci` do not begin with a character set.
     const named = [column.charset, shape.charset].find((one) => typeof one === 'string' && charsets.has(one))
     const isKnown = mapped !== undefined && mapped.collation !== null
     const name = isKnown ? textCharset(mapped, charsets) : (named ?? standard)

@@ -10,7 +10,7 @@ export interface SqlType {
   readonly labels: readonly string[]
 }
 
-/** Other names of types, which statements may have. */
+/** Type synonyms that statements may use. */
 const SYNONYMS: Readonly<Record<string, string>> = {
   bool: 'tinyint',
   boolean: 'tinyint',
@@ -41,7 +41,7 @@ const SYNONYMS: Readonly<Record<string, string>> = {
 
 const UNSIGNED = /\b(?:unsigned|zerofill)\b/i
 
-/** Reads the text of a type, as information_schema and statements have it. */
+/** Parses a type, as information_schema and statements have it. */
 export function parseType(text: string): SqlType {
   const [, words = '', rest = ''] =
     /^\s*([a-z]\w*(?:\s+(?:precision|varying|char|varchar)\b)?)\s*(.*)$/is.exec(text) ?? []
@@ -60,7 +60,7 @@ export function parseType(text: string): SqlType {
 
 const ESCAPES: Readonly<Record<string, string>> = { '0': '\0', n: '\n', r: '\r', t: '\t', b: '\b', Z: '\x1a' }
 
-/** The content of a quoted text, without the quotes at its ends. */
+/** The content of a string literal, without its quotes. */
 export function unquoted(text: string): string {
   return text.replace(/''|""|\\(.)/gs, (pair, escaped?: string) =>
     escaped === undefined ? (pair[0] as string) : (ESCAPES[escaped] ?? escaped),
@@ -117,7 +117,7 @@ const STORED: Readonly<Record<string, string>> = {
   inet4: 'string',
 }
 
-/** How the server stores the type, in words that can be compared with {@link storedAs}. */
+/** How the server stores the type, in a form that can be compared with {@link storedAs}. */
 export function storageOf(type: SqlType): string {
   const [first = 0, second = 0] = type.sizes
   if (type.name === 'decimal') return `decimal ${first} ${second}`
@@ -134,7 +134,7 @@ const OLD_TIMES: Readonly<Record<number, string>> = {
   [TYPE.oldTimestamp]: 'timestamp 0',
 }
 
-/** How a column is stored that the binlog describes. MariaDB's compressed columns count as others, with one byte more. */
+/** How a column in a table map is stored. MariaDB's compressed columns are treated like ordinary ones, but have one more byte. */
 export function storedAs({ type, meta }: MappedColumn): string {
   if (type === TYPE.varcharCompressed) return 'varchar'
   if (type === TYPE.blobCompressed) return `blob ${meta}`
@@ -157,7 +157,7 @@ const BY_STORAGE: Readonly<Record<string, readonly [text: string, binary: string
 
 const PLAIN = new Map(Object.entries(STORED).map(([name, stored]) => [stored, name]))
 
-/** The text of the type of a column that only the binlog still knows. `charBytes` is the most that a character of the column needs; 0 for bytes. */
+/** The SQL type of a column that is known only from the binlog. `charBytes` is the maximum bytes per character; 0 for binary columns. */
 export function typeText(column: MappedColumn, charBytes: number, labels: readonly string[]): string {
   const stored = storedAs(column)
   const kinds = BY_STORAGE[stored]

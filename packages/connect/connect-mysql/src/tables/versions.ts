@@ -12,11 +12,11 @@ import { fits, shapeOf, type TableShape, withCharsets } from './shape.ts'
 
 export interface VersionsParts extends HistoryParts {
   readonly charsets: Charsets
-  /** The table as it is now. */
+  /** The current structure of a table. */
   readonly current: (path: Path) => Promise<TableShape | null>
 }
 
-/** What a statement has done to a name whose changes are read. */
+/** The effect of a statement on a captured name. */
 export interface TableChange extends Pick<Effect, 'kind' | 'path'> {
   /** Whether the name has had a table before, whose rows may be in the topic. */
   readonly hadTable: boolean
@@ -29,9 +29,9 @@ export interface TableChange extends Pick<Effect, 'kind' | 'path'> {
 const UNKNOWN: TableShape = { columns: [], key: [] }
 
 /**
- * The versions of the tables that are read. Rows in the binlog belong to the version at their position, not to that of today: the binlog describes it, as
- * far as `binlog_row_metadata` lets it, and the rest is known from earlier, from the statements since then, and from information_schema. Statements about
- * other tables are followed, too, because any of them can get a name that is read.
+ * The versions of the captured tables. Binlog rows belong to the version at their position, not to the current one. The table map describes it, as far as
+ * `binlog_row_metadata` allows, and the rest comes from the schema history, the DDL since then, and information_schema. DDL on other tables is
+ * tracked too, because any of them can be renamed to a captured name.
  */
 export class TableVersions {
   private readonly parts: VersionsParts
@@ -47,14 +47,14 @@ export class TableVersions {
     return this.history.changes()
   }
 
-  /** Notes how a table looks at a position. */
+  /** Records a table's structure at a position. */
   add(path: Path, shape: TableShape, place: Place): void {
     const last = this.history.until(path, place).at(-1)
     if (last !== undefined && last.isExpected !== true && isSameShape(last, shape)) return
     this.history.store(path, { ...plain(shape), since: placeIn(place) })
   }
 
-  /** Begins at the offset of another program, which has stored no versions. `paths` gives the tables that it may have read. */
+  /** Starts from the offset of another connector, which stored no versions. `paths` gives the tables that it may have captured. */
   async takeOver(paths: () => Promise<readonly Path[]>, place: Place): Promise<void> {
     if (this.history.paths.length > 0) return
     for (const path of await paths())
@@ -66,7 +66,7 @@ export class TableVersions {
     this.history.keepOthers(0)
   }
 
-  /** The binlog ends at a position. Versions beyond it are from another server or from before a reset, and would count again when the binlog gets that far. */
+  /** The binlog ends at a position. Versions beyond it are from another server or from before a reset, and would apply again when the binlog gets that far. */
   endAt(place: Place): void {
     this.history.forgetAfter(place)
   }
@@ -76,7 +76,7 @@ export class TableVersions {
     this.history.beginGtids(place)
   }
 
-  /** Notes that the rows of a table, which were read at `to`, stand for its changes after `from`. */
+  /** Records that a table's rows, which were read at `to`, supersede its changes after `from`. */
   cover(path: Path, shape: TableShape | null, { from, to }: { readonly from: Place; readonly to: Place }): void {
     if (isReached(to, from)) return
     const version = shape === null ? ({ ...UNKNOWN, isExpected: true, isGone: true } as const) : plain(shape)
@@ -109,7 +109,7 @@ export class TableVersions {
     return found
   }
 
-  /** The version at a position, as far as it is known without a look at its rows. A former table with the name tells nothing about it. */
+  /** The version at a position, as far as it is known without a table map. A former table with the same name is irrelevant. */
   async last(path: Path, place: Place): Promise<TableShape | null> {
     return withColumns(this.history.until(path, place).at(-1)) ?? (await this.parts.current(path))
   }
@@ -119,7 +119,7 @@ export class TableVersions {
     return this.history.of(path).findLast(withColumns) ?? null
   }
 
-  /** Notes what a statement that ends at `place` has made of tables. Returns the changes of those that are read. */
+  /** Records the effects of a statement that ends at `place`. Returns the changes of captured tables. */
   run(statement: Statement, place: Place): readonly TableChange[] {
     const isConditional = 'isConditional' in statement && statement.isConditional
     // All effects start from the tables before the statement.
@@ -130,7 +130,7 @@ export class TableVersions {
     return steps.flatMap(({ effect, last, shape }) => {
       const { kind, path, isSwap } = effect
       const isCertain = last !== undefined && last.isAssumed !== true
-      // With `IF EXISTS` and `IF NOT EXISTS`, a statement is in the binlog also if it has done nothing.
+      // With `IF EXISTS` and `IF NOT EXISTS`, a statement is logged even if it had no effect.
       if (kind === 'created' && isConditional && isCertain && last.isGone !== true) return []
       if (kind === 'gone' && (last === undefined ? isConditional : last.isGone === true)) return []
       if (!this.parts.includes(path)) return this.followOther(effect, shape, place)
@@ -147,7 +147,7 @@ export class TableVersions {
   }
 
   private expect({ kind, path }: Effect, shape: TableShape | null, place: Place): Version {
-    // After a restart from an earlier position the statement comes again, and its result is known.
+    // After a restart from an earlier position the statement is replayed, and its result is known.
     const stored = this.history.of(path).find(({ since }) => isSamePlace(since, place))
     if (stored !== undefined) return stored
     const since = placeIn(place)
@@ -161,7 +161,7 @@ export class TableVersions {
     return version
   }
 
-  /** Of a table that is not read, only known columns are worth keeping. */
+  /** For a table that is not captured, only known columns are worth storing. */
   private followOther(effect: Effect, shape: TableShape | null, place: Place): readonly TableChange[] {
     if (shape === null) this.history.forget(effect.path)
     else this.expect(effect, shape, place)
@@ -186,7 +186,7 @@ function isSameShape(one: TableShape, other: TableShape): boolean {
   return isDeepStrictEqual(plain(one), plain({ ...one, ...plain(other) }))
 }
 
-/** The versions that rows after a statement can have, the likeliest first: the table of today, or what the statement should have made of it. */
+/** The candidate versions for rows after a statement, the likeliest first: the current table, or the one derived from the statement. */
 function candidates(
   current: TableShape | null,
   expected: TableShape | null,
@@ -196,11 +196,11 @@ function candidates(
   // Columns stay as the statement has them: the server may add a length to `int`. Only the server knows which unique index stands in for a primary key.
   if (hasSameColumns(current, expected))
     return [expected.hasPrimaryKey ? expected : { ...plain(expected), key: current.key }, current]
-  // Without names in the binlog, the table of today may be a later version that is stored in the same way.
+  // Without column names in the binlog, the current table may be a later version with the same storage types.
   return map.key === null ? [expected, current] : [current, expected]
 }
 
-/** Whether names, signs and labels are the same: what a binlog without `FULL` does not tell. */
+/** Whether names, signedness and labels match: the metadata that a binlog without `FULL` omits. */
 function hasSameColumns(one: TableShape, other: TableShape): boolean {
   const written = ({ columns }: TableShape): string =>
     JSON.stringify(columns.map(({ name, type }) => [name.toLowerCase(), { ...parseType(type), name: '', sizes: [] }]))

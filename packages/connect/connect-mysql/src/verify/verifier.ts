@@ -69,7 +69,7 @@ export class MySqlVerifier implements SourceVerifier {
     )
   }
 
-  /** The server sends a transaction to replicas before it commits it in the tables. */
+  /** The server sends a transaction to replicas before it commits it in the storage engine. */
   async visibility(): Promise<Wait> {
     const awaited = 'a transaction in the binlog is not committed yet'
     if (this.database.isMariaDb) {

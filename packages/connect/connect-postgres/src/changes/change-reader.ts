@@ -34,24 +34,24 @@ import { type Moment, momentOf, SourceInfo } from './source-info.ts'
 export interface ReaderParts extends LoggedTablesParts {
   readonly partition: SourceMap
   readonly position: Position
-  /** The names of the tables whose changes are read. */
+  /** The names of the captured tables. */
   readonly tables: () => Promise<readonly string[]>
   readonly log: Logger
 }
 
 /**
- * The records of the last change, which wait until it is known whether their transaction ends with them. They are returned together: no position lies between them, so
- * the first ones would come again after a lost connection or a crash.
+ * The records of the last change, held until it is known whether their transaction ends with them. They are returned together: no position lies between them, so
+ * the first ones would be duplicated after a lost connection or a crash.
  */
 interface HeldChange {
   readonly records: readonly SourceRecord[]
-  /** The position behind them. */
+  /** The position after them. */
   readonly position: Position
 }
 
-/** Turns the log of the database into records, from a position on. It serves one connection. */
+/** Converts the WAL stream to records, starting at a position. It serves one connection. */
 export class ChangeReader {
-  /** Whether the server wants to know that the connector is alive. */
+  /** Whether the server has requested a status update. */
   isAsked = false
   /** Why nothing more can be read. */
   failure: { readonly error: unknown } | null = null
@@ -63,25 +63,25 @@ export class ChangeReader {
   private readonly reader = new ByteReader()
   private items: SourceItem[] = []
   private readonly cursor: LogCursor
-  /** The last place in the log that an offset has told. */
+  /** The last LSN that was reported in an offset. */
   private told: number
   private moment: Moment | null = null
   private held: HeldChange | null = null
-  /** The record for the beginning of the transaction. It has no position of its own either, and waits for the next one. */
+  /** The transaction's BEGIN record. It has no position of its own either, and is held for the next record. */
   private beginning: readonly SourceRecord[] = []
-  /** The place of the commit of the transaction. */
+  /** The commit LSN of the transaction. */
   private commitLsn = 0
-  /** Transactions that were committed from this place on wait. */
+  /** Transactions that committed at or after this LSN are held back. */
   private limit = Infinity
   private isHalted = false
-  /** What has come from the server, and waits behind the limit. */
+  /** Messages received from the server and held back by the limit. */
   private readonly waiting: Chunk[] = []
 
   constructor(parts: ReaderParts) {
     const { config, position } = parts
     this.parts = parts
     this.cursor = new LogCursor(position)
-    // A start without a snapshot has no record that would tell its tables.
+    // A start without a snapshot has no record whose offset would list its tables.
     this.told = position.tables === undefined ? position.committed : -1
     this.tables = new LoggedTables(parts, position)
     this.snapshot = new IncrementalSnapshot(position.progress, parts.log)
@@ -89,7 +89,7 @@ export class ChangeReader {
     this.messages = new LogicalMessages(config, parts.events)
   }
 
-  /** Up to here the records were returned. */
+  /** The position up to which records were returned. */
   get position(): Position {
     return this.cursor.position
   }
@@ -98,7 +98,7 @@ export class ChangeReader {
     return this.moment === null
   }
 
-  /** Whether `read` has something to go on with. */
+  /** Whether `read` has buffered messages to process. */
   get hasWaiting(): boolean {
     return this.waiting.length > 0
   }
@@ -108,13 +108,13 @@ export class ChangeReader {
     return this.moment === null && (this.isHalted || this.position.committed >= this.limit)
   }
 
-  /** Lets the log be read up to a place that it has not passed yet; `Infinity` lifts the limit. */
+  /** Limits streaming to an LSN that it has not passed yet; `Infinity` removes the limit. */
   stopAt(lsn: number): void {
     this.limit = lsn
     this.isHalted = false
   }
 
-  /** What is known about the tables has changed between two transactions. The next offset tells it. */
+  /** The known tables changed between two transactions. The next offset records it. */
   noteTables(): void {
     const tables = this.tables.topics.text
     if (tables === this.position.tables) return
@@ -138,7 +138,7 @@ export class ChangeReader {
     return items
   }
 
-  /** The position after changes without records: null if the last offset tells it, or within a transaction. */
+  /** The position after changes without records: null if the last offset has it, or within a transaction. */
   idlePosition(): SourcePosition | null {
     const { committed } = this.position
     if (this.moment !== null || committed === this.told) return null
@@ -153,7 +153,7 @@ export class ChangeReader {
     return beats.map((beat) => ({ ...beat, endsTransaction: this.moment === null }))
   }
 
-  /** Follows a signal that is older than the publication of its table, so that the log does not have it. */
+  /** Handles a signal that predates the publication of its table, and is therefore not in the stream. */
   async follow(signal: Signal): Promise<void> {
     await this.applySignal(signal)
     this.cursor.move({ progress: this.snapshot.progress })
@@ -256,7 +256,7 @@ export class ChangeReader {
     this.told = end
   }
 
-  /** Returns a promise only if the catalog has to be asked: one for each change would be slow. */
+  /** Returns a promise only if the catalog must be queried: one per change would be slow. */
   private rowChange(kind: 'I' | 'U' | 'D', lsn: number): Promise<void> | undefined {
     const id = this.reader.uint32()
     const table = this.tables.of(id, this.commitLsn)
@@ -274,7 +274,7 @@ export class ChangeReader {
     return { operation: OPERATIONS[kind], before, after, lsn }
   }
 
-  /** A signal takes effect before it becomes a record, so that the offset of the record has its effect. */
+  /** A signal takes effect before it becomes a record, so that the record's offset reflects it. */
   private async signal(kind: 'I' | 'D', lsn: number): Promise<void> {
     const table = this.tables.of(this.reader.uint32(), this.commitLsn)
     if (table === null) return
@@ -297,7 +297,7 @@ export class ChangeReader {
     const { position } = this
     const place = { path: window.path, committed: position.committed, lsn, snapshot: 'incremental' }
     const records = events.windowRecords(window, {
-      // As in Debezium, the rows belong to no place in the log.
+      // As in Debezium, the rows have no LSN.
       source: { ...this.info.at(momentOf(Date.now() * 1000, null), place), lsn: null },
       sourcePartition: partition,
       offsetWith: (progress) => offsetOf({ ...position, progress }),
@@ -333,7 +333,7 @@ export class ChangeReader {
     const committed = isOfTransaction ? position.committed : lsn
     const source = this.info.at(moment, { path: ['', ''], committed, lsn, snapshot: 'false' })
     if (isOfTransaction) return this.add(lsn, (place) => this.messages.records({ prefix, content, source }, place))
-    // It is sent at once, between two transactions. Its place is its end, where a commit may begin.
+    // It is sent immediately, between two transactions. Its LSN is its end, where a commit may begin.
     this.cursor.pass(lsn)
     const place = { sourcePartition: this.parts.partition, sourceOffset: this.cursor.offset }
     const records = this.messages.records({ prefix, content, source }, place)
@@ -359,7 +359,7 @@ export class ChangeReader {
     return { transaction, timeMicros, progress: this.snapshot.progress, keys: keys.text, tables: topics.text }
   }
 
-  /** Returns the records that were held back: their transaction goes on. */
+  /** Returns the records that were held back: their transaction continues. */
   private release(): void {
     if (this.held === null) return
     this.emit(this.held.records)

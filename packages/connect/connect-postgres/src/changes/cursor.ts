@@ -1,21 +1,21 @@
 import type { SourceMap } from '@millrace/connect'
 import { offsetOf, type Position } from '../replication/position.ts'
 
-/** What the position behind a change tells besides its place. */
+/** What the position after a change carries besides its LSN. */
 export type ChangeState = Required<Pick<Position, 'transaction' | 'timeMicros' | 'progress' | 'keys' | 'tables'>>
 
 /**
- * Follows the log and says where to go on after a restart. The server can only send whole transactions again, so a position within one counts its changes, and the
- * cursor says which of them were delivered before.
+ * Tracks the WAL position to resume from after a restart. The server can only resend whole transactions, so a position within one counts its changes, and the
+ * cursor determines which of them were already delivered.
  */
 export class LogCursor {
-  /** Up to here the records were returned. */
+  /** The position up to which records were returned. */
   position: Position
   /** The offset of the last change. */
   offset: SourceMap
-  /** What was delivered of the transaction before this connection. */
+  /** The part of the transaction that was delivered before this connection. */
   private delivered: Position | null = null
-  /** The place of the last change in the transaction, and how many changes it had. */
+  /** The LSN of the last change in the transaction, and the number of changes at that LSN. */
   private lastLsn = 0
   private countAtLsn = 0
 
@@ -35,7 +35,7 @@ export class LogCursor {
     this.lastLsn = 0
   }
 
-  /** Goes on to the next change, and returns the position behind it. */
+  /** Advances to the next change, and returns the position after it. */
   next(lsn: number, { transaction, timeMicros, progress, keys, tables }: ChangeState): Position {
     this.countAtLsn = this.countOf(lsn)
     this.lastLsn = lsn
@@ -43,7 +43,7 @@ export class LogCursor {
     return { committed, transaction, change: lsn, done: this.countAtLsn, identity, timeMicros, progress, keys, tables }
   }
 
-  /** Whether the change before a position was delivered before this connection. Debezium of older versions does not tell how many changes of one place were: they come again. */
+  /** Whether the change before a position was delivered before this connection. Older Debezium versions do not count changes per LSN, so those are replayed. */
   isDelivered({ change, done }: Pick<Position, 'change' | 'done'>): boolean {
     const { delivered } = this
     if (delivered === null) return false
@@ -55,12 +55,12 @@ export class LogCursor {
     return this.isDelivered({ change: lsn, done: this.countOf(lsn) })
   }
 
-  /** The transaction is done. */
+  /** The transaction is complete. */
   commit(end: number, state: ChangeState): void {
     this.move({ committed: end, change: end, done: 0, ...state })
   }
 
-  /** Everything up to a place is done, except for a transaction that is done in part. */
+  /** Everything up to an LSN is processed, except for a partially delivered transaction. */
   pass(committed: number, state: Partial<ChangeState> = {}): void {
     this.move({ committed, ...(this.position.done === 0 && { change: committed }), ...state })
   }

@@ -1,6 +1,6 @@
 import type { Column, Row } from '@millrace/cdc'
 
-/** The labels that the schemas of a table allow. The log does not describe a table again when one of its enums gets a label, so only a value tells it. */
+/** The labels that a table's schemas allow. The server sends no new Relation message when an enum gains a label, so only a value reveals it. */
 export class EnumLabels {
   private readonly columns: readonly (readonly [string, Set<unknown>])[]
 
@@ -11,7 +11,7 @@ export class EnumLabels {
     })
   }
 
-  /** Takes the labels of a row, and returns whether one is new. Each is new only once, because the catalog lacks labels that were renamed since. */
+  /** Records the labels of a row, and returns whether one is new. Each is new only once, because the catalog lacks labels that were renamed since. */
   add(row: Row | null): boolean {
     let isNew = false
     for (const [name, labels] of this.columns) {

@@ -11,29 +11,29 @@ import { EnumLabels } from './enum-labels.ts'
 export interface LoggedTablesParts {
   readonly config: PostgresConfig
   readonly events: ChangeEvents
-  /** Asks the catalog about a table. */
+  /** Looks up a table in the catalog. */
   readonly describe: (
     table: LoggedTable,
     transaction: number | null,
     earlier: EarlierKey | undefined,
   ) => Promise<ReadableTable>
-  /** Asks the catalog whether a table has brought rows to its name. */
+  /** Checks in the catalog whether a table brought existing rows to its name. */
   readonly wasMoved: (table: LoggedTable) => Promise<boolean>
   readonly includes: (path: readonly [string, string]) => boolean
   readonly overlap: Overlap
 }
 
-/** The log may begin before the snapshot that was read last. */
+/** The stream may begin before the most recent snapshot. */
 export interface Overlap {
-  /** The rows have what was committed before this place in the log. */
+  /** The snapshot contains what was committed before this LSN. */
   readonly lsn: number
-  /** Tables of which the log has only some of the changes before. */
+  /** Tables for which the stream has only some of the earlier changes. */
   readonly newTables: readonly number[]
 }
 
 export const NO_OVERLAP: Overlap = { lsn: 0, newTables: [] }
 
-/** A table whose changes are read. */
+/** A captured table. */
 export interface KnownTable {
   readonly path: readonly [string, string]
   readonly events: TableEvents
@@ -44,20 +44,20 @@ export interface KnownTable {
 interface Description {
   readonly logged: LoggedTable
   readonly transaction: number | null
-  /** Null for a table that is left out. */
+  /** Null for a table that is not captured. */
   readonly table: KnownTable | null
-  /** Null for a table that is left out, and for signals. */
+  /** Null for a table that is not captured, and for signals. */
   readonly name: string | null
   readonly isMoved: boolean
 }
 
-/** The tables as the log has described them since the connection began. */
+/** The tables as Relation messages have described them on this connection. */
 export class LoggedTables {
   readonly keys: RememberedKeys
   readonly topics: TopicTables
-  /** The id of the table for signals. */
+  /** The OID of the signaling table. */
   signals: number | null = null
-  /** What the log has called types, by their ids. */
+  /** The type names from Type messages, by OID. */
   readonly typeNames = new Map<number, string>()
   private readonly parts: LoggedTablesParts
   private readonly hasTruncations: boolean
@@ -70,23 +70,23 @@ export class LoggedTables {
     this.hasTruncations = hasTruncations(parts.config)
   }
 
-  /** The table of a change in a transaction that ends at a place in the log; null if the change is left out. */
+  /** The table of a change in a transaction that ends at an LSN; null if the change is skipped. */
   of(id: number, commitLsn: number): KnownTable | null {
     const description = this.tables.get(id)
     if (description === undefined) throw new Error('The WAL stream has a change without a preceding Relation message.')
     const { table, name } = description
     const { overlap } = this.parts
     const isRepeated = commitLsn < overlap.lsn
-    // Repeated changes end in the rows of the snapshot only if the topic gets all of them.
+    // Replayed changes converge on the snapshot's rows only if the topic gets all of them.
     if (isRepeated) this.topics.leave(id, name)
     else this.topics.meet(id, name, description)
     if (name === null) return table
     if (isRepeated && overlap.newTables.includes(id)) return null
-    // The changes of a table that has taken a name are in the rows that follow the truncation. Without one, the topic needs each deletion.
+    // The changes of a replacement table are part of the rows that follow the truncate event. Without one, the topic needs every delete.
     return this.topics.hasOther(name, id) && (isRepeated || this.hasTruncations) ? null : table
   }
 
-  /** Takes the description of a table, which comes before its first change and after each change of its shape. Returns whether its changes are read. */
+  /** Handles a Relation message, which precedes a table's first change and follows each schema change. Returns whether the table is captured. */
   async describe(logged: LoggedTable, transaction: number | null): Promise<boolean> {
     const { events, includes, wasMoved } = this.parts
     const { id, path } = logged
@@ -100,7 +100,7 @@ export class LoggedTables {
     return table !== null
   }
 
-  /** A table whose enums have got labels, with schemas that have them. */
+  /** A table whose enums gained labels, with updated schemas. */
   async withNewLabels(id: number, { labels }: KnownTable): Promise<KnownTable> {
     const description = this.tables.get(id) as Description
     const table = { ...(await this.known(description.logged, description.transaction)), labels }
@@ -108,12 +108,12 @@ export class LoggedTables {
     return table
   }
 
-  /** The log does not describe tables again when their schema is renamed. Returns whether a table has an old name here. */
+  /** Renaming a schema causes no new Relation messages. Returns whether a table has a stale name here. */
   hasOldSchemas(tables: readonly NamedTable[]): boolean {
     return this.withNewSchemas(tables).length > 0
   }
 
-  /** Gives tables the schemas that they have at the position of the log. */
+  /** Moves tables to the schemas that they are in at the current WAL position. */
   async renameSchemas(tables: readonly NamedTable[]): Promise<void> {
     for (const { logged, transaction } of this.withNewSchemas(tables)) await this.describe(logged, transaction)
   }

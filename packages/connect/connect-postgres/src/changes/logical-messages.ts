@@ -35,7 +35,7 @@ function valueSchema(content: Schema): Schema {
   return struct(`${NAME}.MessageValue`, fields, { version: 1 })
 }
 
-/** Makes the records of what programs write into the log with `pg_logical_emit_message`. */
+/** Builds the records for logical decoding messages, which applications write with `pg_logical_emit_message`. */
 export class LogicalMessages {
   private readonly events: ChangeEvents
   private readonly topic: string

@@ -5,7 +5,7 @@ export const VERSION = '0.1.0'
 
 const OPTIONAL_INT64: Schema = Object.freeze({ type: 'int64', optional: true })
 
-/** The schema of the field `source`. */
+/** The schema of the `source` field. */
 export const SOURCE = sourceSchema('postgresql', [
   { name: 'schema', schema: STRING },
   { name: 'table', schema: STRING },
@@ -38,7 +38,7 @@ interface Place {
   readonly snapshot: string
 }
 
-/** Makes the values of the field `source`. */
+/** Builds the values of the `source` field. */
 export class SourceInfo {
   private readonly name: string
   private readonly db: string

@@ -22,7 +22,7 @@ export interface Placement {
   readonly id: number
   readonly path: readonly [string, string]
   readonly isPartitioned: boolean
-  /** The publication that has it now; null for none. */
+  /** The publication that contains it now; null for none. */
   readonly present: string | null
   /** The publication that it belongs to. */
   readonly wanted: string | null
@@ -53,11 +53,11 @@ interface TableRow extends Pick<Placement, 'id' | 'isPartitioned' | 'present'> {
 }
 
 /**
- * The two publications that a connector makes for itself when `publication.autocreate.mode` is not set. They have the tables that it reads, and no others. PostgreSQL
- * refuses to update and delete published rows that have no replica identity, so tables without one are in a publication of their own, which publishes neither.
+ * The two publications that a connector manages when `publication.autocreate.mode` is not set. They contain exactly the captured tables. PostgreSQL rejects
+ * updates and deletes on a published table without a replica identity, so such tables are in a separate publication, which publishes neither.
  */
 export class OwnPublications {
-  /** All changes of the tables in the first one are published, of those in the second one only new rows and truncations. */
+  /** The first publishes all changes, the second only inserts and truncates. */
   readonly names: readonly [string, string]
   private readonly config: PostgresConfig
   private readonly includes: (path: readonly [string, string]) => boolean
@@ -79,7 +79,7 @@ export class OwnPublications {
     await sql.query('COMMIT')
   }
 
-  /** Follows `publish.via.partition.root`, which may have changed. */
+  /** Applies `publish.via.partition.root`, which may have changed. */
   async setRoot(sql: Client): Promise<void> {
     const root = this.config['publish.via.partition.root']
     const { rows } = await sql.query<{ name: string }>(
@@ -90,7 +90,7 @@ export class OwnPublications {
       await sql.query(`ALTER PUBLICATION ${escapeIdentifier(name)} SET (publish_via_partition_root = ${root})`)
   }
 
-  /** The tables that are not where they belong, and those whose rows were not read. */
+  /** The tables that are not in the right publication, and those whose rows were not read. */
   async misplaced(sql: Client): Promise<readonly Placement[]> {
     const { rows } = await sql.query<TableRow>(quick(TABLES, [this.names, this.config['publish.via.partition.root']]))
     const unread = await unreadTables(sql, this.names[0])
@@ -103,8 +103,8 @@ export class OwnPublications {
   }
 
   /**
-   * Puts all tables where they belong, before the log or a snapshot is read. A table that is locked comes later. Returns the tables that were not published until now.
-   * With `remembers` their rows count as unread: an earlier snapshot may have read other tables with their names.
+   * Puts all tables in the right publication, before streaming or a snapshot. A locked table is deferred. Returns the tables that were not published until now.
+   * With `remembers` their rows are marked unread: an earlier snapshot may have read other tables with their names.
    */
   async placeAll(sql: Client, remembers: boolean): Promise<readonly Placement[]> {
     const all = await this.misplaced(sql)
@@ -120,7 +120,7 @@ export class OwnPublications {
     }
   }
 
-  /** Puts tables where they belong. Returns false if one of them is locked. */
+  /** Puts tables in the right publication. Returns false if one of them is locked. */
   async place(sql: Client, tables: readonly Placement[]): Promise<boolean> {
     const isPlaced = await unlessLocked(sql, async () => {
       for (const statement of [SHORT_PAUSES, ...placing(tables)]) await sql.query(quick(statement))
@@ -129,30 +129,30 @@ export class OwnPublications {
     return isPlaced ?? false
   }
 
-  /** Notes that the rows of a table are being read, and puts it where it belongs if it is `misplaced`. The caller has locked it. */
+  /** Records that a table's rows are being read, and moves it to the right publication if it is `misplaced`. The caller has locked it. */
   async publish(sql: Client, id: number, misplaced: readonly Placement[]): Promise<void> {
     for (const statement of placing(misplaced)) await sql.query(quick(statement))
     await changeUnread(sql, this.names[0], (unread) => [...new Set([...unread, id])])
   }
 
-  /** The rows of tables are in the topics. */
+  /** Records that the rows of these tables are in the topics. */
   async markRead(sql: Client, ids: readonly number[]): Promise<void> {
     await changeUnread(sql, this.names[0], (unread) => unread.filter((one) => !ids.includes(one)))
   }
 }
 
-/** What the log is to have. */
+/** The publications to stream from. */
 export interface Publications {
   readonly names: readonly string[]
-  /** Null if the connector leaves them as they are while it reads. On a standby, their tables are those that the primary has. */
+  /** Null if the connector does not modify them while it streams. On a standby, their tables are those that the primary has. */
   readonly own: OwnPublications | null
   /** They were missing until now. */
   readonly isNew: boolean
-  /** PostgreSQL cannot send what was committed before this place in the log; 0 if somebody else has created them. */
+  /** PostgreSQL cannot send what was committed before this LSN; 0 if the connector did not create them. */
   readonly since: number
 }
 
-/** The publications that the connector has made, or makes now; null if there is one that somebody else looks after. */
+/** The publications that the connector created, or creates now; null if there is one that the user manages. */
 export async function findOwnPublications(
   sql: Client,
   config: PostgresConfig,
@@ -173,7 +173,7 @@ export async function findOwnPublications(
   return { names: own.names, own: isStandby ? null : own, isNew, since: await creationOf(sql, chosen.name) }
 }
 
-/** Says what to do if the user of the connector may not publish something. */
+/** Adds the fix to the error if the user lacks the privilege to publish something. */
 export function withAdvice(error: unknown): unknown {
   if (!(error instanceof DatabaseError) || error.code !== INSUFFICIENT_PRIVILEGE) return error
   const advice = 'Make the database user the owner of the captured tables, or create the publication yourself.'

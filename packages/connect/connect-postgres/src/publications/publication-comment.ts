@@ -2,7 +2,7 @@ import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
 import { lsnOf } from '../replication/position.ts'
 import { quick } from '../server/connection.ts'
 
-// Connectors keep notes in the comments of the publications that they have made. A comment changes in one transaction with the tables, and is there after a crash.
+// Connectors store state in the comments of the publications that they create. A comment changes atomically with the tables, and survives a crash.
 
 const OWNER = 'The tables are chosen by the connector with the slot'
 const CREATED = ', created at '
@@ -18,22 +18,22 @@ export async function commentOf(sql: Client, publication: string): Promise<strin
   return (await find(sql, publication))?.comment
 }
 
-/** How the comment of a publication begins whose tables a connector chooses. */
+/** The prefix of the comment of a publication that a connector manages. */
 export function ownerText(slot: string): string {
   return `${OWNER} ${slot}`
 }
 
-/** Whether a connector chooses the tables of a publication, perhaps another one. */
+/** Whether any connector manages a publication. */
 export function isOwnComment(comment: string | null | undefined): boolean {
   return comment?.startsWith(OWNER) === true
 }
 
-/** Whether the connector with a slot chooses the tables of a publication. */
+/** Whether the connector with this slot manages a publication. */
 export function isOfSlot(comment: string | null | undefined, slot: string): boolean {
   return notesIn(comment).owner === ownerText(slot)
 }
 
-/** Writes into the comment of a new publication where the log was. The id tells whether the comment comes from a dump of another database, with another log. */
+/** Records the current LSN in a new publication's comment. The OID reveals a comment that was restored from a dump of another database, with a different WAL. */
 export async function noteCreation(sql: Client, publication: string, text: string): Promise<void> {
   const { rows } = await sql.query<{ place: string }>(
     "SELECT pg_current_wal_insert_lsn()::text || ' as ' || oid::text AS place FROM pg_publication WHERE pubname = $1",
@@ -42,14 +42,14 @@ export async function noteCreation(sql: Client, publication: string, text: strin
   await setComment(sql, publication, text + CREATED + (rows[0]?.place ?? ''))
 }
 
-/** PostgreSQL cannot send through a publication what was committed before this place in the log; 0 if it is unknown. */
+/** PostgreSQL cannot send through a publication what was committed before this LSN; 0 if it is unknown. */
 export async function creationOf(sql: Client, publication: string): Promise<number> {
   const found = await find(sql, publication)
   const [lsn = '', id] = notesIn(found?.comment).created.split(' as ')
   return id !== undefined && id === found?.id ? lsnOf(lsn) : 0
 }
 
-/** The ids of published tables whose rows are not in the topics yet. */
+/** The OIDs of published tables whose rows are not in the topics yet. */
 export async function unreadTables(sql: Client, publication: string): Promise<readonly number[]> {
   return notesIn(await commentOf(sql, publication)).unread
 }

@@ -8,7 +8,7 @@ import { HAS_IDENTITY } from '../tables/replica-identity.ts'
 import { findOwnPublications, type Publications, withAdvice } from './own-publications.ts'
 import { commentOf, creationOf, isOwnComment, noteCreation } from './publication-comment.ts'
 
-/** Creates what is missing, as `publication.autocreate.mode` says. */
+/** Creates what is missing, according to `publication.autocreate.mode`. */
 export async function preparePublications(
   sql: Client,
   { config, log }: Pick<SourceContext<PostgresConfig>, 'config' | 'log'>,
@@ -33,7 +33,7 @@ export async function preparePublications(
   return { names: [name], own: null, isNew, since: await creationOf(sql, name) }
 }
 
-/** Creates the publication if it is missing, and gives it the tables that are read with `filtered`. Returns whether it was missing. */
+/** Creates the publication if it is missing, and with `filtered` sets it to the captured tables. Returns whether it was missing. */
 async function ensurePublication(
   sql: Client,
   config: PostgresConfig,
@@ -71,7 +71,7 @@ async function ensurePublication(
   return true
 }
 
-/** The published tables whose rows nobody can update or delete. */
+/** The published tables on which updates and deletes fail. */
 async function tablesWithoutIdentity(sql: Client, publication: string): Promise<readonly string[]> {
   const { rows } = await sql.query<{ name: string }>(
     `SELECT schemaname || '.' || tablename AS name FROM pg_publication_tables JOIN pg_publication USING (pubname)

@@ -1,9 +1,9 @@
-/** Reads the numbers and texts of PostgreSQL's protocol, one after the other. */
+/** Reads the numbers and strings of PostgreSQL's protocol sequentially. */
 export class ByteReader {
   bytes: Buffer = Buffer.alloc(0)
   at = 0
 
-  /** Goes to a place in these bytes. */
+  /** Seeks to an offset in these bytes. */
   move(bytes: Buffer, at: number): void {
     this.bytes = bytes
     this.at = at
@@ -32,12 +32,12 @@ export class ByteReader {
     return this.bytes.readUInt32BE(this.at - 4)
   }
 
-  /** A place in the log, or a time: below 2^53 for the next centuries. */
+  /** An LSN or a timestamp: below 2^53 for centuries to come. */
   int64(): number {
     return this.int32() * 2 ** 32 + this.uint32()
   }
 
-  /** A text that ends with a zero. */
+  /** A null-terminated string. */
   text(): string {
     const end = this.bytes.indexOf(0, this.at)
     const text = this.bytes.toString('utf8', this.at, end)

@@ -3,22 +3,22 @@ import type { LoggedColumn, LoggedTable } from '../tables/catalog.ts'
 import type { ByteReader } from './byte-reader.ts'
 import type { RowReader } from './rows.ts'
 
-// The messages of a replication, in the format of the plugin `pgoutput`. Each function reads what follows the letter of one kind.
+// The logical replication messages of the `pgoutput` plugin. Each function parses what follows the type byte of one message.
 
 export const KEEPALIVE = 0x6b
 const NEW_ROW = 0x4e
 const WHOLE_OLD_ROW = 0x4f
-/** From 1970 to 2000, where the times of the protocol begin. */
+/** From the Unix epoch to 2000, the epoch of the protocol's timestamps. */
 export const MICROS_TO_2000 = 946_684_800_000_000
 
-/** The end of the log, which the server tells when there is nothing to send. */
+/** The end of the WAL, which the server reports when there is nothing to send. */
 export function readKeepalive(reader: ByteReader): { readonly end: number; readonly isQuestion: boolean } {
   const end = reader.int64()
   reader.skip(8)
   return { end, isQuestion: reader.uint8() === 1 }
 }
 
-/** The place of a change in the log. The end of the log and the time of the server follow it. */
+/** The LSN of a change. The end of the WAL and the server's clock follow it. */
 export function readPlace(reader: ByteReader): number {
   const lsn = reader.int64()
   reader.skip(16)
@@ -26,9 +26,9 @@ export function readPlace(reader: ByteReader): number {
 }
 
 interface Begin {
-  /** The place of the commit. */
+  /** The commit LSN. */
   readonly commitLsn: number
-  /** When it was committed, in microseconds since 1970. */
+  /** The commit timestamp, in microseconds since the Unix epoch. */
   readonly timeMicros: number
   readonly transaction: number
 }
@@ -38,18 +38,18 @@ export function readBegin(reader: ByteReader): Begin {
   return { commitLsn, timeMicros: reader.int64() + MICROS_TO_2000, transaction: reader.uint32() }
 }
 
-/** The end of the transaction in the log. */
+/** The end LSN of the transaction. */
 export function readCommit(reader: ByteReader): number {
   reader.skip(9)
   return reader.int64()
 }
 
-/** The server on which a transaction was made first. */
+/** The replication origin of a transaction. */
 export function readOrigin(reader: ByteReader): { readonly originLsn: number; readonly origin: string } {
   return { originLsn: reader.int64(), origin: reader.text() }
 }
 
-/** The description of a table. */
+/** A Relation message, which describes a table. */
 export function readTable(reader: ByteReader): LoggedTable {
   const id = reader.uint32()
   const path = [reader.text() || 'pg_catalog', reader.text()] as const
@@ -57,7 +57,7 @@ export function readTable(reader: ByteReader): LoggedTable {
   return { id, path, identity, columns: Array.from({ length: reader.int16() }, () => readColumn(reader)) }
 }
 
-/** A type that is not built in, before the description of a table that has it. A domain has the name of its base type, if that is built in. */
+/** A Type message, sent for a custom type before a Relation message that uses it. A domain has the name of its base type, if that is built in. */
 export function readType(reader: ByteReader): { readonly id: number; readonly name: string } {
   const [id, schema, name] = [reader.uint32(), reader.text(), reader.text()]
   return { id, name: schema === '' ? name : 'text' }
@@ -68,7 +68,7 @@ function readColumn(reader: ByteReader): LoggedColumn {
   return { isIdentity, name: reader.text(), typeId: reader.uint32(), modifier: reader.int32() }
 }
 
-/** The row before an update or a deletion. An update has it only if the replica identity is the whole row, or has changed. */
+/** The old row of an update or delete. An update has it only if the replica identity is FULL, or its values changed. */
 export function readOldRow(reader: ByteReader, rows: RowReader): Row | null {
   if (reader.bytes[reader.at] === NEW_ROW) return null
   return reader.uint8() === WHOLE_OLD_ROW ? rows.logged(reader, null) : rows.identity(reader)
@@ -79,14 +79,14 @@ export function readNewRow(reader: ByteReader, rows: RowReader, before: Row | nu
   return rows.logged(reader, before)
 }
 
-/** The ids of the tables that a statement has emptied. */
+/** The OIDs of the truncated tables. */
 export function readTruncated(reader: ByteReader): readonly number[] {
   const count = reader.int32()
   reader.skip(1)
   return Array.from({ length: count }, () => reader.uint32())
 }
 
-/** What a program has written into the log with `pg_logical_emit_message`. */
+/** A logical decoding message, written with `pg_logical_emit_message`. */
 export interface LogicalMessage {
   readonly isOfTransaction: boolean
   readonly lsn: number

@@ -1,34 +1,34 @@
 import { progressIn } from '@millrace/cdc'
 import type { SourceMap } from '@millrace/connect'
 
-/** Which database the numbers of a position belong to. */
+/** Identifies the database that a position's LSNs belong to. */
 export interface Identity {
   readonly systemId: string
   readonly timeline: number
 }
 
 /**
- * How far the log of the database was read. Transactions come in the order of their commits, so what counts is the end of the last one that is done, and
- * how much is done of the next one. Positions of single rows cannot be compared: an earlier row may be committed later.
+ * A position in the WAL stream. Transactions arrive in commit order, so it consists of the end of the last completed one and the progress within the
+ * next one. The LSNs of individual rows cannot be compared: an earlier row may be committed later.
  */
 export interface Position {
-  /** All transactions that were committed before this place in the log are done. */
+  /** All transactions that committed before this LSN are processed. */
   readonly committed: number
-  /** The transaction that is done in part, or the last one. */
+  /** The partially processed transaction, or the last one. */
   readonly transaction: number | null
-  /** Its changes before this place are done … */
+  /** Its changes before this LSN are processed … */
   readonly change: number
-  /** … and so many of those at this place: rows of a COPY share one. Null in offsets of older versions of Debezium, which do not have it. */
+  /** … and this many at this LSN: the rows of a COPY share one. Null in offsets of older Debezium versions, which lack it. */
   readonly done: number | null
   /** Null in offsets of Debezium. */
   readonly identity: Identity | null
-  /** When the last change was committed, in microseconds since 1970. */
+  /** When the last change was committed, in microseconds since the epoch. */
   readonly timeMicros: number
-  /** The fields of an incremental snapshot that is not complete. */
+  /** The fields of an incremental snapshot in progress. */
   readonly progress: SourceMap
-  /** The keys of tables whose changes do not tell them, as text; missing if there are none. */
+  /** The serialized keys of tables whose changes do not identify them; absent if there are none. */
   readonly keys?: string | null
-  /** Which table the topic of each name follows, as text; missing in offsets of Debezium and of earlier versions. */
+  /** Which table each topic follows, serialized; absent in offsets of Debezium and of earlier versions. */
   readonly tables?: string | null
 }
 
@@ -63,18 +63,18 @@ export function snapshotOffset(position: Position): SourceMap {
   return { ...rest, snapshot: 'INITIAL', last_snapshot_record: false, snapshot_completed: false }
 }
 
-/** Whether a snapshot of all tables was begun and not finished. Debezium of older versions writes `"snapshot": true`. */
+/** Whether an initial snapshot was started and not completed. Older Debezium versions write `"snapshot": true`. */
 export function isPartOfSnapshot(offset: SourceMap): boolean {
   if (/^incremental$/i.test(String(offset['snapshot']))) return false
   const isOfSnapshot = offset['snapshot'] !== undefined && offset['snapshot'] !== null && offset['snapshot'] !== false
   return isOfSnapshot && offset['last_snapshot_record'] !== true && offset['snapshot_completed'] !== true
 }
 
-/** Reads an offset of this connector or of Debezium. Throws if it has no position in the log. */
+/** Reads an offset of this connector or of Debezium. Throws if it has no LSN. */
 export function positionOf(offset: SourceMap): Position {
   const number = (key: string): number | null => (typeof offset[key] === 'number' ? offset[key] : null)
   const change = number('lsn_proc') ?? number('lsn')
-  // After a snapshot of Debezium, the slot alone knows where the log goes on.
+  // After a Debezium snapshot, only the slot knows where streaming starts.
   const committed = number('lsn_commit') ?? (offset['snapshot'] === undefined ? change : 0)
   if (committed === null || change === null)
     throw new Error('An offset of this connector has the numeric fields lsn, lsn_proc and lsn_commit.')
@@ -95,13 +95,13 @@ export function positionOf(offset: SourceMap): Position {
   }
 }
 
-/** What an offset says about the tables of the topics, also one of a snapshot that is not complete. */
+/** The tables that the topics follow according to an offset, including one of an incomplete snapshot. */
 export function tablesIn(offset: SourceMap | null): string | null {
   const tables = offset?.[TABLES]
   return typeof tables === 'string' ? tables : null
 }
 
-/** A place in the log as PostgreSQL writes it, such as `16/B374D848`. */
+/** An LSN in PostgreSQL's text format, such as `16/B374D848`. */
 export function lsnText(lsn: number): string {
   return `${Math.floor(lsn / 2 ** 32).toString(16)}/${(lsn % 2 ** 32).toString(16)}`.toUpperCase()
 }

@@ -8,14 +8,14 @@ import { lsnText } from './position.ts'
 
 interface ReplicationOptions {
   readonly publications: readonly string[]
-  /** Where the log is to be read from. */
+  /** The LSN to start streaming from. */
   readonly from: number
-  /** What is safe already. It may be less than what was read. */
+  /** The LSN that is already safe to acknowledge. It may be behind what was read. */
   readonly acknowledged: number
   readonly bufferBytes: number
 }
 
-/** Reads the log from a slot, and tells the server how far it need not keep it. */
+/** Streams from a replication slot, and reports to the server how much WAL it may discard. */
 export class Replication {
   private readonly client: Client
   private readonly reader: CopyReader
@@ -30,7 +30,7 @@ export class Replication {
     this.client = client
     this.reader = reader
     this.acknowledged = options.acknowledged
-    // The server ends connections that are silent. This goes on while records wait to be written.
+    // The server closes silent connections. Status updates continue while records wait to be written.
     this.timer = setInterval(() => this.report(), options.intervalMs).unref()
   }
 
@@ -54,31 +54,31 @@ export class Replication {
     return new Replication(client, reader, { acknowledged: options.acknowledged, intervalMs })
   }
 
-  /** The process that serves this connection. */
+  /** The backend process that serves this connection. */
   get pid(): number {
     return pidOf(this.client)
   }
 
-  /** How long the server has been silent. It answers each report. */
+  /** How long the server has been silent. It replies to each status update. */
   get silenceMs(): number {
     return Date.now() - this.reader.lastMessageMs
   }
 
-  /** What has come; an empty array after `timeoutMs` without anything. */
+  /** The messages received; an empty array after `timeoutMs` without any. */
   async next(timeoutMs: number): Promise<readonly Chunk[]> {
     const chunks = await this.reader.next(timeoutMs)
     if (chunks === null) throw new LostConnection('PostgreSQL ended the replication stream.')
     return chunks
   }
 
-  /** Everything that was committed before this place in the log is safe. */
+  /** Everything that was committed before this LSN is safe. */
   acknowledge(lsn: number): void {
     if (lsn <= this.acknowledged) return
     this.acknowledged = lsn
     this.report()
   }
 
-  /** Tells the server the acknowledged place, and asks it for an answer. */
+  /** Sends a status update with the acknowledged LSN, and requests a reply. */
   report(): void {
     const message = Buffer.alloc(34)
     const lsn = BigInt(this.acknowledged)
@@ -98,7 +98,7 @@ export class Replication {
 
 const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 }
 
-/** A time as PostgreSQL shows it, such as `1min`; 0 stands for no limit. */
+/** A duration as PostgreSQL shows it, such as `1min`; 0 means no limit. */
 function millisOf(text: string): number {
   const [, number, unit = 'ms'] = /^(\d+)([a-z]*)$/.exec(text) ?? []
   return Number(number) === 0 || number === undefined ? Infinity : Number(number) * (UNITS[unit] ?? 1)

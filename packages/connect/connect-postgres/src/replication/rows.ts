@@ -16,7 +16,7 @@ const TAB = 0x09
 const BACKSLASH = 0x5c
 const CAPITAL_N = 0x4e
 
-/** Reads rows of one version of a table, from the log and from COPY. Columns that no record has are skipped. */
+/** Decodes rows of one table version, from the WAL stream and from COPY. Columns that are not captured are skipped. */
 export class RowReader {
   private readonly table: string
   private readonly columns: readonly (RowColumn | null)[]
@@ -30,7 +30,7 @@ export class RowReader {
     })
   }
 
-  /** Reads a row from the log. Large values that an update has not changed are taken from the old row. */
+  /** Decodes a row from the stream. Unchanged TOAST values are taken from the old row. */
   logged(reader: ByteReader, old: Row | null): Row {
     const row: Record<string, unknown> = {}
     const count = reader.int16()
@@ -50,21 +50,21 @@ export class RowReader {
     return row
   }
 
-  /** The columns for which a row from the log has the placeholder. */
+  /** The columns for which a row from the stream has the placeholder. */
   unavailableIn(row: Row): readonly string[] {
     return this.columns.flatMap((column) =>
       column?.unavailable !== undefined && row[column.name] === column.unavailable ? [column.name] : [],
     )
   }
 
-  /** Reads the columns of the replica identity. The log has null for all others, whose old values are not known. */
+  /** Reads the columns of the replica identity. The stream has null for all others, whose old values are not known. */
   identity(reader: ByteReader): Row {
     const row = this.logged(reader, null) as Record<string, unknown>
     for (const name of Object.keys(row)) if (row[name] === null) row[name] = undefined
     return row
   }
 
-  /** Reads a line of COPY in its text format: values are separated by tabs, `\N` is null, and a backslash takes away the meaning of the next character. */
+  /** Reads a line of COPY in its text format: values are separated by tabs, `\N` is null, and a backslash escapes the next character. */
   copied(bytes: Buffer, start: number, end: number): Row {
     const row: Record<string, unknown> = {}
     let from = start

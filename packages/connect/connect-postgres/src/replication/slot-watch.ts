@@ -12,7 +12,7 @@ const KEPT = `
     pg_size_bytes(current_setting('max_slot_wal_keep_size', true))::text AS limit
   FROM pg_replication_slots WHERE slot_name = $1`
 
-/** Looks after the slot while the connector works: a slot that is read too slowly fills the disk of the database, or is lost. */
+/** Monitors the slot while the connector runs: a lagging slot fills the database's disk, or is invalidated. */
 export class SlotWatch {
   private readonly context: SourceContext<PostgresConfig>
   private lastMs = 0
@@ -22,7 +22,7 @@ export class SlotWatch {
     this.context = context
   }
 
-  /** Tells how much log the slot keeps. Returns the slot if it was looked at, and undefined if that was a moment ago. */
+  /** Reports how much WAL the slot retains. Returns the slot if it was queried, and undefined if the last query was too recent. */
   async look(sql: Client): Promise<Slot | null | undefined> {
     if (!isOver(this.lastMs + INTERVAL_MS, INTERVAL_MS)) return undefined
     const name = this.context.config['slot.name']

@@ -4,25 +4,25 @@ import { pidOf, quick } from '../server/connection.ts'
 import { LostConnection } from '../server/errors.ts'
 import { type Identity, lsnOf, lsnText, type Position } from './position.ts'
 
-/** A replication slot as it is now. */
+/** The current state of a replication slot. */
 export interface Slot {
   readonly plugin: string
   readonly database: string
   /** The process that reads it; null if it is free. */
   readonly activePid: number | null
-  /** What was committed before this place in the log is not sent again. */
+  /** What was committed before this LSN is not sent again. */
   readonly confirmed: number
-  /** Its creation still waits for transactions, so it has no place in the log yet. */
+  /** Its creation still waits for transactions, so it has no LSN yet. */
   readonly isPending: boolean
-  /** The server has deleted a part of the log that the slot needs. */
+  /** The server has removed WAL that the slot needs. */
   readonly isLost: boolean
-  /** The setting of the server that has made it do so. */
+  /** The server setting that caused the removal. */
   readonly limit: string
-  /** How many bytes of log may still be written before that happens; null without a limit. */
+  /** How many bytes of WAL may still be written before that happens; null without a limit. */
   readonly safeBytes: number | null
 }
 
-/** The server, and the end of its log. */
+/** The server, and the end of its WAL. */
 export interface Server extends Identity {
   readonly end: number
   readonly isStandby: boolean
@@ -49,7 +49,7 @@ export async function findSlot(sql: Client, name: string): Promise<Slot | null> 
   }
 }
 
-/** Keeps a slot that nobody reads yet from its limit. Moving it to where it is counts as use. */
+/** Keeps a slot without a consumer from reaching its idle timeout. Advancing it to its current position resets the timer. */
 export async function keepSlot(sql: Client, name: string): Promise<void> {
   await sql.query(
     quick(
@@ -62,7 +62,7 @@ export async function keepSlot(sql: Client, name: string): Promise<void> {
 }
 
 export async function identify(replication: Client): Promise<Server> {
-  // Asked first, so that the end is never that of a standby which counts as promoted.
+  // Queried first, so that a standby's end of WAL is never attributed to a promoted server.
   const recovery = await replication.query<{ standby: boolean }>('SELECT pg_is_in_recovery() AS standby')
   const isStandby = recovery.rows[0]?.standby === true
   const { rows } = await replication.query<{ systemid: string; timeline: number | string; xlogpos: string }>(
@@ -74,13 +74,13 @@ export async function identify(replication: Client): Promise<Server> {
 }
 
 export interface CreatedSlot {
-  /** The snapshot has what was committed before this place in the log, and the slot sends what is committed after it. */
+  /** The snapshot has what was committed before this LSN, and the slot sends what is committed after it. */
   readonly start: number
-  /** Other transactions can use the snapshot until the connection has its next command. */
+  /** Other transactions can use the snapshot until the connection runs its next command. */
   readonly snapshot: string
 }
 
-/** Creates a slot. It waits until all transactions that write have ended, and the server does not notice meanwhile if the connection is closed. */
+/** Creates a slot. This waits for all open write transactions, and the server does not notice meanwhile if the connection is closed. */
 export async function createSlot(
   replication: Client,
   config: PostgresConfig,
@@ -96,7 +96,7 @@ export async function createSlot(
   return { start: lsnOf(row.consistent_point), snapshot: row.snapshot_name }
 }
 
-/** Tells which transactions another process waits for; null if it does not wait. */
+/** Describes which transactions another process waits for; null if it does not wait. */
 export async function blockersOf(sql: Client, pid: number): Promise<string | null> {
   const { rows } = await sql.query<{ pid: number; since: Date | null }>(
     'SELECT pid, xact_start AS since FROM pg_stat_activity WHERE pid = ANY (pg_blocking_pids($1)) ORDER BY xact_start',
@@ -107,7 +107,7 @@ export async function blockersOf(sql: Client, pid: number): Promise<string | nul
   return `waiting for the transaction of ${each.join(', ')} to end`
 }
 
-/** Why changes after a position are missing in the slot; null if there are all. Rejects with a retriable error while a standby is behind the position. */
+/** Why the slot lacks changes after a position; null if it has them all. Rejects with a retriable error while a standby is behind the position. */
 export async function gapAfter(
   position: Position,
   slot: Slot | null,
@@ -121,11 +121,10 @@ export async function gapAfter(
   if (identity === null) return null
   if (identity.systemId !== server.systemId)
     return `the offset is from the database system ${identity.systemId}, and this is ${server.systemId}`
-  // After a restart, a standby takes connections before it has replayed all that it had sent.
+  // After a restart, a standby accepts connections before it has replayed all that it had sent.
   if (server.end < position.committed && server.isStandby)
     throw new LostConnection(`The standby is at ${lsnText(server.end)}, and has not reached the offset ${at} yet.`)
-  if (server.end < position.committed)
-    return `the WAL ends at ${lsnText(server.end)}, before the offset ${at}`
+  if (server.end < position.committed) return `the WAL ends at ${lsnText(server.end)}, before the offset ${at}`
   if (identity.timeline !== server.timeline && (await hasLeft(position, identity, { server, replication })))
     return `the database was restored to a time before the offset ${at}`
   if (slot.confirmed <= position.committed) return null
@@ -137,14 +136,14 @@ interface ServerLink {
   readonly replication: Client
 }
 
-/** Whether the history of the server has left the timeline of a position before it. */
+/** Whether the server's timeline history branched off a position's timeline before that position. */
 async function hasLeft(
   { committed }: Position,
   { timeline }: Identity,
   { server, replication }: ServerLink,
 ): Promise<boolean> {
   if (server.timeline < timeline) return true
-  // The content is called bytea and is text.
+  // The content is declared as bytea, but is text.
   const query: QueryArrayConfig = {
     text: `TIMELINE_HISTORY ${server.timeline}`,
     rowMode: 'array',

@@ -6,7 +6,7 @@ import { Client, type ClientConfig, type QueryConfig } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { asLostConnection } from './errors.ts'
 
-/** Texts that do not depend on the settings of the server. */
+/** Output formats that do not depend on the server's settings. */
 const SESSION = [
   "SET DateStyle = 'ISO, YMD'",
   "SET IntervalStyle = 'iso_8601'",
@@ -14,9 +14,9 @@ const SESSION = [
   "SET bytea_output = 'hex'",
   'SET extra_float_digits = 1',
   "SET lc_monetary = 'C'",
-  // With many partitions the planner overestimates the search for tables, and would compile it each time.
+  // With many partitions the planner overestimates the search for tables, and would JIT-compile it each time.
   'SET jit = off',
-  // Limits for other programs would end a long snapshot, which would begin again each time. Older versions do not have all of them.
+  // Timeouts meant for applications would abort a long snapshot on every attempt. Older versions do not have all of them.
   `SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN
     ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')`,
 ].join('; ')
@@ -25,7 +25,7 @@ const CLOSE_MS = 1_000
 
 export type ConnectionKind = 'sql' | 'replication'
 
-/** Opens a connection. Its errors are those of its queries; the client emits none that would end the process. */
+/** Opens a connection. Its errors surface through its queries; the client emits none that would crash the process. */
 export async function connect(config: PostgresConfig, kind: ConnectionKind): Promise<Client> {
   const mode = config['database.sslmode']
   const ssl = mode === 'disable' ? false : await tlsOptions(config)
@@ -65,7 +65,7 @@ async function opened(config: PostgresConfig, kind: ConnectionKind, ssl: ClientC
   return client
 }
 
-/** Closes a connection, also one that does not answer. */
+/** Closes a connection, even an unresponsive one. */
 export async function closed(client: Client | null): Promise<void> {
   if (client === null) return
   const ended = client.end().catch(() => undefined)
@@ -73,14 +73,14 @@ export async function closed(client: Client | null): Promise<void> {
   if (isLate === true) client.connection.stream.destroy()
 }
 
-/** The process of the server that serves a connection. */
+/** The backend process of a connection. */
 export function pidOf(client: Client): number {
   return (client as Client & { readonly processID: number }).processID
 }
 
 const ANSWER_MS = 30_000
 
-/** A question that the server answers at once. Without an answer the connection is lost, although nobody has closed it: its host has vanished. */
+/** A query that should return immediately. Without a response the connection is considered lost, although it is still open: its host has vanished. */
 export function quick(text: string, values: readonly unknown[] = []): QueryConfig {
   return { text, values: [...values], query_timeout: ANSWER_MS } as QueryConfig
 }
@@ -95,7 +95,7 @@ async function tlsOptions(config: PostgresConfig): Promise<ClientConfig['ssl']> 
     read(config['database.sslkey']),
   ])
   return {
-    // With a root certificate, the clients of PostgreSQL check it in this mode, too.
+    // With a root certificate, libpq verifies the server in this mode too.
     rejectUnauthorized: mode.startsWith('verify') || (mode === 'require' && ca !== undefined),
     ...(mode !== 'verify-full' && { checkServerIdentity: () => undefined }),
     ...(ca !== undefined && { ca }),

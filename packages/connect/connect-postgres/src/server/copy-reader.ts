@@ -1,6 +1,6 @@
 import type { Connection, Submittable } from 'pg'
 
-/** Messages of a COPY, one after the other in one buffer. */
+/** Consecutive COPY messages in one buffer. */
 export interface Chunk {
   readonly bytes: Buffer
   readonly start: number
@@ -12,17 +12,17 @@ const PAGE_BYTES = 128 * 1024
 const BEGIN_MS = 1_000
 const MAX_BATCH_BYTES = 128 << 10
 
-/** How many bytes of the database are turned into records at once. Records take several times as much memory. */
+/** How many bytes from the database are converted to records per batch. Records take several times as much memory. */
 export function batchBytes({ bufferBytes }: { readonly bufferBytes: number }): number {
   return Math.min(bufferBytes / 16, MAX_BATCH_BYTES)
 }
 
 /**
  * Runs `COPY … TO STDOUT` or `START_REPLICATION` as a query of `pg`. While more than `limitBytes` wait to be read, it reads nothing from the socket. The
- * messages are copied, because `pg` uses its buffer again.
+ * messages are copied, because `pg` reuses its buffer.
  */
 export class CopyReader implements Submittable {
-  /** When the last message came. */
+  /** When the last message arrived. */
   lastMessageMs = Date.now()
   private readonly text: string
   private readonly limitBytes: number
@@ -43,7 +43,7 @@ export class CopyReader implements Submittable {
     this.limitBytes = limitBytes
   }
 
-  /** The messages that have come; an empty array after `timeoutMs` without any, and null at the end. Rejects with the error that ended it. */
+  /** The messages received; an empty array after `timeoutMs` without any, and null at the end. Rejects with the error that ended it. */
   async next(timeoutMs: number): Promise<readonly Chunk[] | null> {
     if (this.waitingBytes === 0 && this.result === null) await this.change(timeoutMs)
     this.closeChunk()
@@ -55,13 +55,13 @@ export class CopyReader implements Submittable {
     return null
   }
 
-  /** Resolves when the server has begun a replication, and rejects with the reason why it refuses to. */
+  /** Resolves when the server has started replication, and rejects with the server's error otherwise. */
   async begun(): Promise<void> {
     while (!this.hasBegun && this.result === null) await this.change(BEGIN_MS)
     if (this.result?.error) throw this.result.error
   }
 
-  /** Ends the wait of `next`, and lets the connection end. */
+  /** Wakes a pending `next`, and lets the connection close. */
   interrupt(): void {
     this.resume()
     this.wake()
@@ -133,7 +133,7 @@ export class CopyReader implements Submittable {
     this.end = 0
   }
 
-  /** Later messages are written into the same page, behind this chunk. */
+  /** Later messages are written into the same page, after this chunk. */
   private closeChunk(): void {
     if (this.ends.length === 0) return
     this.full.push({ bytes: this.page, start: this.start, ends: this.ends })

@@ -2,13 +2,13 @@ import { type Client, DatabaseError } from 'pg'
 import { quick } from './connection.ts'
 import { LOCK_NOT_AVAILABLE } from './errors.ts'
 
-/** Less than `deadlock_timeout`, so that it is never a program that PostgreSQL ends because of the connector. */
+/** Less than `deadlock_timeout`, so that PostgreSQL never aborts an application's transaction because of the connector. */
 export const SHORT_LOCK_MS = 100
 export const SHORT_LOCKS = `SET LOCAL lock_timeout = ${SHORT_LOCK_MS}`
-/** PostgreSQL ends the session of a worker that stands still while programs wait for its locks. The worker connects again. */
+/** PostgreSQL terminates the session of a worker that stalls while applications wait for its locks. The worker reconnects. */
 export const SHORT_PAUSES = 'SET LOCAL idle_in_transaction_session_timeout = 1000'
 
-/** Runs `work` in a transaction that keeps nobody waiting for long, also not for a synchronous standby. Returns null if something is locked. */
+/** Runs `work` in a transaction that blocks nobody for long, not even to wait for a synchronous standby. Returns null if something is locked. */
 export async function unlessLocked<Result>(sql: Client, work: () => Promise<Result>): Promise<Result | null> {
   await sql.query(quick(`BEGIN; ${SHORT_LOCKS}; SET LOCAL synchronous_commit = local`))
   try {

@@ -1,4 +1,4 @@
-// PostgreSQL writes a commit into the log, and waits for the disk and for synchronous standbys, before others see the changes. The transaction keeps its locks until then.
+// PostgreSQL writes a commit to the WAL, and waits for the disk and for synchronous standbys, before the changes become visible. It holds its locks until then.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { quick } from './connection.ts'
@@ -11,13 +11,13 @@ const ATTEMPTS = 200
 export async function unseenTransactions(sql: Client): Promise<(transaction: number) => boolean> {
   const { rows } = await sql.query<{ snapshot: string }>(quick('SELECT txid_current_snapshot()::text AS snapshot'))
   const [, next = '', running = ''] = (rows[0]?.snapshot ?? '').split(':')
-  // The log has only the last 32 bits of the ids.
+  // The WAL has only the low 32 bits of transaction IDs.
   const first = Number(BigInt.asUintN(32, BigInt(next)))
   const open = new Set(running.split(',').map((id) => Number(BigInt.asUintN(32, BigInt(id)))))
   return (transaction) => open.has(transaction) || (transaction - first) >>> 0 < 2 ** 31
 }
 
-/** The transactions that are perhaps in the log already, and that nobody sees yet. Not every user may know what others are doing. */
+/** The transactions that may already be in the WAL but are not visible yet. Not every user has the privilege to see other sessions' activity. */
 export async function committingTransactions(sql: Client): Promise<readonly number[]> {
   const { rows } = await sql.query<{ id: string }>(
     quick(`SELECT backend_xid::text AS id FROM pg_stat_activity
@@ -32,7 +32,7 @@ interface Lock {
   readonly mode: 'RowExclusiveLock' | 'AccessExclusiveLock'
 }
 
-/** Whether one of some transactions still holds a lock of a table. */
+/** Whether any of these transactions still holds a lock on a table. */
 export async function holdsLock(sql: Client, { transactions, table, mode }: Lock): Promise<boolean> {
   if (transactions.length === 0) return false
   const { rowCount } = await sql.query(
@@ -45,7 +45,7 @@ export async function holdsLock(sql: Client, { transactions, table, mode }: Lock
   return rowCount === 1
 }
 
-/** Waits until the catalog has what a transaction of the log has created or altered in a table. */
+/** Waits until the catalog shows the DDL that a streamed transaction ran on a table. */
 export async function untilVisible(sql: Client, transaction: number, table: number): Promise<void> {
   if (!(await unseenTransactions(sql))(transaction)) return
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {

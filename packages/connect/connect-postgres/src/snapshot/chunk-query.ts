@@ -2,7 +2,7 @@ import type { ChunkRequest, RowKey } from '@millrace/cdc'
 import { escapeIdentifier, escapeLiteral } from 'pg'
 import { conditionOf, type PublishedTable, rowsOf } from '../tables/published-tables.ts'
 
-/** The statements that read a table in the order of some of its columns. Their values are compared by the database, as text of it. */
+/** The queries that read a table sorted by some of its columns. The database compares their values, which are passed in its text format. */
 export class ChunkQuery {
   private readonly published: PublishedTable
   private readonly order: readonly string[]
@@ -17,7 +17,7 @@ export class ChunkQuery {
     this.keys = this.order.map((name, at) => `${name}::text AS chunk_key_${at}`).join(', ')
   }
 
-  /** The highest key of all. */
+  /** The maximum key. */
   highest(): string {
     const notNull = this.order.map((name) => `${name} IS NOT NULL`)
     return `SELECT ${this.keys} ${this.from(notNull)} ORDER BY ${this.order.join(' DESC, ')} DESC LIMIT 1`

@@ -46,12 +46,12 @@ interface OpenTable {
 interface Shape {
   /** With all its columns, published or not. */
   readonly table: LoggedTable
-  /** Changes with the publications and with what they say about the table. */
+  /** Changes whenever the publications or their entries for the table change. */
   readonly publications: unknown
 }
 
 interface ChunkParts extends Pick<StartParts, 'context' | 'events' | 'publications' | 'sql'> {
-  /** Transactions that may be in the log before the place where its reader began, so that it does not know them. */
+  /** Transactions that may be in the WAL before the change reader's start position, so that it does not know them. */
   readonly earlier?: readonly number[]
 }
 
@@ -69,7 +69,7 @@ export class PostgresChunks implements ChunkSource {
   private readonly parts: ChunkParts
   private readonly signals: string
   private open: OpenTable | null = null
-  /** The last watermarks, and a place in the log behind them. */
+  /** The last watermarks, and an LSN after them. */
   private written: { readonly id: string; readonly lsn: number } | null = null
 
   constructor(parts: ChunkParts) {
@@ -85,7 +85,7 @@ export class PostgresChunks implements ChunkSource {
     await asked(this.parts.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
   }
 
-  /** Watermarks never come if their table was not published when they were written. The log was read up to `committed`. */
+  /** Watermarks never arrive if their table was not published when they were written. Streaming has reached `committed`. */
   async checkWatermarks(snapshot: IncrementalSnapshot, committed: number): Promise<void> {
     const id = snapshot.awaited
     if (id === null) return
@@ -133,7 +133,7 @@ export class PostgresChunks implements ChunkSource {
     return rows.length === 0 ? null : { path: table.path, events, identity, rows, until, isLast, mayLack }
   }
 
-  /** Locks the table that has a name now. While it stays as it is, its records share their schemas. */
+  /** Locks the table that currently has a name. While it is unchanged, its records share their schemas. */
   private async opened(sql: Client, name: string): Promise<OpenTable> {
     const { context, events } = this.parts
     const known = this.open?.published.path.join('.') === name && (await this.isSame(sql, this.open)) ? this.open : null
@@ -160,14 +160,14 @@ export class PostgresChunks implements ChunkSource {
     if (found === undefined) throw new Error(`${name} is not in the publication ${publications.names.join(' or ')}`)
     // It may have been altered or replaced before the lock was granted.
     if (!(await lock(sql, found))) throw new TableLocked()
-    // The lock lets publications change. The shape is taken first, so that the next chunk notices it.
+    // The lock does not block changes to publications. The shape is read first, so that the next chunk detects them.
     const shape = await this.shapeOf(sql, found)
     const [published] = await publishedTables(sql, publications, found.id)
     if (published === undefined) throw new TableLocked()
     return { published, shape }
   }
 
-  /** Reads as many of the rows as fit into the memory of the task, but at least one. */
+  /** Reads as many rows as fit the task's memory limit, but at least one. */
   private async rowsOf(
     sql: Client,
     statement: string,
@@ -197,7 +197,7 @@ export class PostgresChunks implements ChunkSource {
   }
 }
 
-/** Keeps a table as it is until the transaction ends. Returns false if it has lost its name. */
+/** Locks a table against DDL until the transaction ends. Returns false if it no longer has its name. */
 async function lock(sql: Client, table: PublishedTable): Promise<boolean> {
   if (!(await hasName(sql, table))) return false
   await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)

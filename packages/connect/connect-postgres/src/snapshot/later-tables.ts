@@ -18,16 +18,16 @@ import { markLog, snapshotTable, type TableSnapshot } from './table-snapshot.ts'
 export interface LaterTablesParts extends SearchParts {
   readonly partition: SourceMap
   readonly overlap: Overlap
-  /** The last transaction of the position where the log began; null if it is unknown. */
+  /** The last transaction of the position where streaming started; null if it is unknown. */
   readonly transaction: number | null
-  /** The ids of the tables that existed when the task started. */
+  /** The OIDs of the tables that existed when the task started. */
   readonly oldTables: ReadonlySet<number>
 }
 
 /** A table whose snapshot is taken. */
 interface OpenTable extends TableSnapshot {
   readonly table: PublishedTable & NamedTable
-  /** Null until the log was read up to the snapshot. */
+  /** Null until streaming has reached the snapshot. */
   rows: Snapshot | null
 }
 
@@ -37,7 +37,7 @@ interface Delay {
   /** How often it was locked. */
   readonly attempts: number
   readonly notBeforeMs: number
-  /** Why PostgreSQL has refused it; null if it was locked. */
+  /** Why PostgreSQL rejected it; null if it was locked. */
   readonly reason: string | null
 }
 
@@ -45,38 +45,38 @@ const INTERVAL_MS = 1_000
 const LOCKED_MS = 5_000
 const REFUSED_MS = 10_000
 const LONGEST_LOCK_MS = 2_000
-/** The search takes at most a small part of the time, however many tables there are. */
+/** The search takes at most a small fraction of the time, however many tables there are. */
 const PAUSE_PER_SEARCH = 50
-/** A search also takes long when the worker stands still. */
+/** A search also takes long if the worker stalls. */
 const LONGEST_PAUSE_MS = 30_000
 const WAIT_MS = 1_000
-/** Errors of access rules and names, a limit such as that of slots, and what a standby cannot do. */
+/** Privilege and name errors, an exceeded limit such as that on slots, and operations that a standby does not support. */
 const REFUSED = /^(42|3F|53[34]|25006|55000)/
 /** Undefined table, and undefined schema. */
 const GONE = /^(42P01|3F000)/
 
 /**
- * Reads the rows of tables that were created, got a key or took a name since the connector began. They come at exactly their place in the log:
+ * Snapshots the tables that were created, gained a key or replaced another since the connector started. Their rows are emitted at their exact WAL position:
  *
- * 1. A search finds news in the catalog. The log is read up to its moment, because it may have changes of earlier tables with the same names.
- * 2. For one table after the other, a snapshot is taken, the log is read up to it, and the rows follow.
+ * 1. A search finds changes in the catalog. The WAL is streamed up to that point, because it may have changes of earlier tables with the same names.
+ * 2. For each table in turn, a snapshot is taken, the WAL is streamed up to it, and the rows follow.
  *
- * After a crash the offset, or the comment of the connector's own publication, tells which rows are not in the topics, and they are read again.
+ * After a crash the offset, or the comment of the connector's own publication, records which rows are not in the topics, and they are read again.
  */
 export class LaterTables {
   private readonly parts: LaterTablesParts
   private readonly search: TableSearch
-  /** What waits until the log was read up to it. */
+  /** What is pending until streaming reaches it. */
   private found: { readonly findings: Findings; readonly wanted: readonly Placement[] } | null = null
   private unread: UnreadTable[] = []
   private open: OpenTable | null = null
-  /** Tables whose records are perhaps not in the topics yet. They are when the offset has passed `lsn`. */
+  /** Tables whose records may not be in the topics yet. They are when the offset has passed `lsn`. */
   private unconfirmed: readonly { readonly id: number; readonly lsn: number }[]
   private nextSearchMs = 0
   private hasSearched = false
-  /** A table for signals that was there at the start. It may have old ones, which were followed long ago. */
+  /** A signaling table that existed at startup. It may contain old signals, which were handled long ago. */
   private oldSignals: number | null = null
-  /** By the ids of tables. */
+  /** By table OID. */
   private readonly delays = new Map<number, Delay>()
 
   constructor(parts: LaterTablesParts) {
@@ -86,7 +86,7 @@ export class LaterTables {
     this.unconfirmed = newTables.map((id) => ({ id, lsn }))
   }
 
-  /** The next rows; null if there are none, so that the log can be read. Everything that was committed before `safe` is in the topics. */
+  /** The next rows; null if there are none, so that streaming can continue. Everything that was committed before `safe` is in the topics. */
   async next(safe: number): Promise<readonly SourceItem[] | null> {
     const { log } = this.parts
     if (this.open !== null) return log.isAtLimit ? this.nextRows(this.open) : null
@@ -101,7 +101,7 @@ export class LaterTables {
     return null
   }
 
-  /** What the status says about tables that are locked or refused; empty if there are none. */
+  /** The status text for locked or rejected tables; empty if there are none. */
   get waiting(): string {
     const delays = [...this.delays.values()]
     const refused = delays.map(({ table, reason }) =>
@@ -138,7 +138,7 @@ export class LaterTables {
     log.stopAt(await markLog(sql))
   }
 
-  /** Once the log has gone on behind the rows of a table, they are in the topic. */
+  /** Once the offset has advanced past a table's rows, they are in the topic. */
   private async noteSafe(safe: number): Promise<void> {
     const { publications, sql } = this.parts
     const done = this.unconfirmed.filter(({ lsn }) => lsn <= safe).map(({ id }) => id)
@@ -147,7 +147,7 @@ export class LaterTables {
     this.unconfirmed = this.unconfirmed.filter(({ id }) => !done.includes(id))
   }
 
-  /** Puts the tables that need no rows where they belong, and returns the others. */
+  /** Publishes the tables that need no snapshot, and returns the others. */
   private async place({ misplaced: all }: Findings): Promise<readonly Placement[]> {
     const { publications, sql } = this.parts
     const { own } = publications
@@ -158,21 +158,21 @@ export class LaterTables {
     const tables = misplaced.filter((table) => this.needsRows(table, own.names[0]))
     for (const table of misplaced)
       if (!tables.includes(table) && this.isDue(table.id)) await this.attempt(table, () => own.place(sql, [table]))
-    // Signals may order the rows of the other tables.
+    // Signals can trigger snapshots of the other tables.
     const [signals = [], others = []] = [true, false].map((is) => tables.filter((one) => this.isForSignals(one) === is))
     if (!this.hasSearched) this.oldSignals = signals.find((one) => this.isOld(one))?.id ?? null
     this.hasSearched = true
     return [...others, ...signals]
   }
 
-  /** A table without a key has sent its new rows before, and sends no more from now on. */
+  /** A table without a key has already streamed its inserts, and streams no more from now on. */
   private needsRows(table: Placement, whole: string): boolean {
     const { context, log } = this.parts
     const { path, wanted, present, isUnread } = table
     if (wanted === null || (present === whole && !isUnread)) return false
     if (this.isForSignals(table)) return isUnread || present === null
     if (!this.isOld(table) || log.tables.topics.has(keyOf(path))) return true
-    // These modes never read what was there before. Tables that are found at the start may be old ones that are included since.
+    // These modes never read existing rows. Tables that are found at startup may be old ones that were included since.
     return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
   }
 
@@ -189,7 +189,7 @@ export class LaterTables {
     return isOver(this.delays.get(id)?.notBeforeMs ?? 0, REFUSED_MS)
   }
 
-  /** Leaves out tables that are gone, and for a while those that are locked or that PostgreSQL refuses. */
+  /** Skips tables that are gone, and temporarily those that are locked or that PostgreSQL rejects. */
   private async attempt({ id, path }: UnreadTable['table'], place: () => Promise<boolean>): Promise<void> {
     const { log } = this.parts.context
     const table = path.join('.')
@@ -200,7 +200,10 @@ export class LaterTables {
       this.delays.set(id, { table, attempts, notBeforeMs: Date.now() + LOCKED_MS, reason: null })
       if (attempts === 1) log.info({ table }, 'a new table is locked, and will be read later')
       if (lockMs(attempts) === LONGEST_LOCK_MS)
-        log.warn({ table, attempts }, 'a new table is not read yet, because transactions that write to it are still open')
+        log.warn(
+          { table, attempts },
+          'a new table is not read yet, because transactions that write to it are still open',
+        )
     } catch (error) {
       if (!(error instanceof DatabaseError) || !REFUSED.test(error.code ?? '')) throw error
       if (GONE.test(error.code ?? '')) return
@@ -211,7 +214,7 @@ export class LaterTables {
     }
   }
 
-  /** Takes the snapshot of the next table that is not locked, and lets the log be read up to it. */
+  /** Takes the snapshot of the next table that is not locked, and lets streaming advance to it. */
   private async openNext(): Promise<void> {
     while (this.open === null && this.unread.length > 0) {
       const next = this.unread.shift() as UnreadTable
@@ -234,7 +237,7 @@ export class LaterTables {
         this.unconfirmed = [...this.unconfirmed, { id, lsn }]
         return true
       }
-      // Which columns and rows are published can depend on settings that somebody has given the publication.
+      // The published columns and rows can depend on options that the user set on the publication.
       const [published] = (await unlessLocked(sql, () => publishedTables(sql, publications, id))) ?? []
       if (published === undefined) return false
       this.open = { reader, lsn, table: { ...published, path, partitions: await partitionsOf(reader, id) }, rows: null }
@@ -252,7 +255,7 @@ export class LaterTables {
     if (items !== null) return items
     log.tables.topics.follow(open.table)
     log.noteTables()
-    // Offsets before the last row have the same place in the log as the one behind it.
+    // Offsets before the last row have the same LSN as the one after it.
     this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
     await this.close()
     await markLog(sql)
@@ -289,7 +292,7 @@ export class LaterTables {
     })
   }
 
-  /** Follows the signals that came before their table was published. The log has those that came later, and all watermarks. */
+  /** Handles the signals that predate the publication of their table. The stream has the later ones, and all watermarks. */
   private async followSignals(reader: Client, table: UnreadTable['table']): Promise<void> {
     const { events, log, transaction } = this.parts
     const since = transaction === null ? 'false' : `age(xmin) <= age('${transaction}'::xid)`
@@ -306,8 +309,8 @@ export class LaterTables {
 }
 
 /**
- * How long an attempt waits for the programs that write into a table. New ones wait behind it, so a table that is never free comes when those that are writing have
- * ended. Long waits are the 4th attempt, the 8th, the 16th and so on.
+ * The lock timeout of an attempt, which waits for a table's writers. New writers queue behind it, so a table that is never idle is locked once the current
+ * writers finish. The 4th attempt, the 8th, the 16th and so on wait long.
  */
 function lockMs(attempt: number): number {
   const isPowerOfTwo = (attempt & (attempt - 1)) === 0

@@ -39,9 +39,9 @@ interface CommonParts {
   readonly properties: Properties
   readonly events: ChangeEvents
   readonly partition: SourceMap
-  /** Where the log goes on after the snapshot. */
+  /** Where streaming starts after the snapshot. */
   readonly position: Position
-  /** A connection for the snapshot alone. */
+  /** A dedicated connection for the snapshot. */
   readonly sql: Client
   /** Sees the database as it is now. */
   readonly present: Client
@@ -49,7 +49,7 @@ interface CommonParts {
   readonly log: Logger
   /** The offset of all records but the last. */
   readonly offset: SourceMap
-  /** The ids of the tables whose topics may have rows of other tables, and get a truncation. */
+  /** The OIDs of the tables whose topics may have rows of other tables, and get a truncate event. */
   readonly truncated: readonly number[]
 }
 
@@ -75,13 +75,13 @@ interface OpenTable {
   readonly own: Client | null
 }
 
-/** Reads all rows as they were at one moment, table by table. What is in memory is limited by `bufferBytes`. */
+/** Reads all rows as of one point in time, table by table. `bufferBytes` limits its memory. */
 export class Snapshot {
-  /** What it reads, for people. */
+  /** The task status: what it is reading. */
   status = 'starting the snapshot'
   /** All rows were returned. */
   isComplete = false
-  /** Where the log goes on. */
+  /** Where streaming starts. */
   readonly position: Position
   private readonly parts: SnapshotParts
   private readonly info: SourceInfo
@@ -98,7 +98,7 @@ export class Snapshot {
     this.moment = momentOf(position.timeMicros, position.transaction)
   }
 
-  /** The next records, or none yet after `timeoutMs`. The last ones have the position where the log goes on. Returns null when there are no more. */
+  /** The next records, or none yet after `timeoutMs`. The last ones have the position where streaming starts. Returns null when there are no more. */
   async next(timeoutMs: number): Promise<readonly SourceItem[] | null> {
     if (this.isComplete) return null
     this.tables ??= await this.chosenTables()
@@ -129,7 +129,7 @@ export class Snapshot {
     }
   }
 
-  /** Releases the lock of the last table, for which its migrations wait. */
+  /** Releases the lock on the last table, which blocks its migrations. */
   private async unlock(): Promise<readonly SourceItem[]> {
     await this.parts.sql.query('ROLLBACK TO SAVEPOINT one_table')
     return []
@@ -181,7 +181,7 @@ export class Snapshot {
     return [...inSnapshotOrder(included.filter(snapshotFilter(config, events)), config)]
   }
 
-  /** Begins with a table. It may have changed since the snapshot was taken, but not while it is read. Returns null if it is left out, or tried again. */
+  /** Starts a table. It may have changed since the snapshot was taken, but cannot while it is read. Returns null if it is skipped or retried. */
   private async open(chosen: PublishedTable): Promise<OpenTable | null> {
     const { config, events, sql, present, bufferBytes, log } = this.parts
     const published = await this.locked(chosen)
@@ -189,7 +189,7 @@ export class Snapshot {
       log.warn({ table: chosen.path.join('.') }, 'the snapshot skips a table that was dropped since it began')
       return null
     }
-    // The statement of the user names the table, and would read another one now, or none.
+    // The custom SELECT names the table, and would now read a different one, or none.
     if (nameOf(published) !== nameOf(chosen) && overriddenRows(this.parts.properties, chosen.path) !== null) {
       log.warn(
         { table: chosen.path.join('.') },
@@ -197,13 +197,13 @@ export class Snapshot {
       )
       return null
     }
-    // The rows belong to the name that the table had at the moment of the snapshot. A later name gets them when the log has come to it.
+    // The rows belong to the name that the table had at the snapshot. A later name gets them when streaming reaches the rename.
     const { path } = chosen
     this.status = `snapshot: reading ${path.join('.')} after ${this.marked.count} rows`
     const described = await describedTable(present, chosen)
     const table = await readableTable(present, config, described)
     const own = events.table(table)
-    // PostgreSQL shows no old snapshot the rows of a table that was rewritten. The log repeats what has changed in them since.
+    // The rows of a rewritten table are invisible to older snapshots. The stream replays what has changed in them since.
     const isRewritten = (await filesOf(sql, published)) !== (await filesOf(present, published))
     const reading = isRewritten ? await presentReader(config, published) : null
     if (isRewritten && reading === null) {
@@ -215,7 +215,7 @@ export class Snapshot {
     return { path, events: own, rows: new RowReader(table, own, ''), copy, own: reading }
   }
 
-  /** Keeps others from changing the columns of a table while it is read. Returns it with its present name, and null if it was dropped. */
+  /** Locks a table against DDL while it is read. Returns it with its current name, or null if it was dropped. */
   private async locked(chosen: PublishedTable): Promise<PublishedTable | null> {
     const { sql, present } = this.parts
     await sql.query('SAVEPOINT one_table')
@@ -263,15 +263,15 @@ export class Snapshot {
   }
 }
 
-/** Rows that a policy would hide are an error, as for pg_dump: the log has their changes. */
+/** Rows that row-level security would hide are an error, as for pg_dump: the WAL has their changes. */
 export const ALL_ROWS = 'SET row_security = off'
 
-/** Begins a transaction that sees what an exported snapshot has. */
+/** Begins a transaction that imports an exported snapshot. */
 export function beginWith(snapshot: string): string {
   return `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '${snapshot}'; ${ALL_ROWS}`
 }
 
-/** A connection that sees a table as it is now; null if a migration waits for the lock of the snapshot, so that it would wait behind it for ever. */
+/** A connection that sees a table's current state; null if a migration is waiting for the snapshot's lock, behind which it would block forever. */
 async function presentReader(config: PostgresConfig, table: PublishedTable): Promise<Client | null> {
   const reader = await connect(config, 'sql')
   try {

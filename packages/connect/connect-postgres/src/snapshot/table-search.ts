@@ -22,10 +22,10 @@ export interface SearchParts {
   readonly log: ChangeReader
 }
 
-/** What the catalog had at one moment. */
+/** The state of the catalog at one point in time. */
 export interface Findings {
   readonly all: readonly PresentTable[]
-  /** Those that the settings choose. */
+  /** The captured tables. */
   readonly tables: readonly PresentTable[]
   readonly rules: PartitionRules
   /** What the connector's own publications lack. */
@@ -35,7 +35,7 @@ export interface Findings {
 /** A table whose rows are to be read. */
 export type UnreadTable = Pick<TableRequest, 'table' | 'publish'>
 
-/** Compares the tables of the database with those that the topics follow, and says whose rows are missing. */
+/** Compares the tables of the database with those that the topics follow, and determines whose rows are missing. */
 export class TableSearch {
   private readonly parts: SearchParts
   private readonly topics: TopicTables
@@ -57,12 +57,12 @@ export class TableSearch {
     })
   }
 
-  /** Whether names and tables belong together in another way than the reader of the log knows. */
+  /** Whether the mapping of names to tables differs from the one that the change reader knows. */
   isNews({ all, tables, rules }: Findings): boolean {
     return this.topics.differs(tables, rules) || this.parts.log.tables.hasOldSchemas(all)
   }
 
-  /** Takes findings when the log was read up to their moment. */
+  /** Applies findings once streaming has reached their position. */
   async apply({ all, tables, rules }: Findings): Promise<void> {
     const { log, warnings } = this.parts
     for (const name of this.topics.compare(tables, rules)) warnings.lostPartition(name)
@@ -101,7 +101,7 @@ export class TableSearch {
     return { table, publish }
   }
 
-  /** With `filtered` the connector adds tables, but while it runs none whose rows programs could not update then. */
+  /** With `filtered` the connector adds tables, but at run time none on which updates would then fail. */
   private mayPublish({ hasIdentity, isPartitioned }: PresentTable): boolean {
     const { config } = this.parts.context
     const isLogged = !isPartitioned || config['publish.via.partition.root']

@@ -10,9 +10,9 @@ import { beginWith } from './snapshot.ts'
 
 export interface TableRequest {
   readonly table: Pick<PublishedTable, 'id' | 'path' | 'isPartitioned'>
-  /** How long to wait for the transactions that are writing. */
+  /** How long to wait for open write transactions. */
   readonly lockMs: number
-  /** Makes the log have the changes of the table; null if it has them. */
+  /** Publishes the table; null if it is already published. */
   readonly publish: (() => Promise<void>) | null
 }
 
@@ -22,12 +22,12 @@ export interface TableSnapshot {
   readonly lsn: number
 }
 
-/** A standby refuses the lock with these codes: read-only transaction, and object not in prerequisite state. */
+/** A standby rejects the lock with these codes: read-only transaction, and object not in prerequisite state. */
 const NO_LOCK: ReadonlySet<string> = new Set([INSUFFICIENT_PRIVILEGE, '25006', '55000'])
-/** On a standby, a new slot waits for a record of the primary, which no `lock_timeout` limits. */
+/** On a standby, a new slot waits for a WAL record from the primary, which no `lock_timeout` limits. */
 const SLOT_MS = 30_000
 
-/** Takes a snapshot of one table at a known place in the log. Returns null if the table is locked, or has lost its name. */
+/** Takes a snapshot of one table at a known LSN. Returns null if the table is locked, or no longer has its name. */
 export async function snapshotTable(
   sql: Client,
   config: PostgresConfig,
@@ -35,10 +35,10 @@ export async function snapshotTable(
 ): Promise<TableSnapshot | null> {
   const reader = await connect(config, 'sql')
   const begin = async (snapshot: string): Promise<boolean> => {
-    // All changes would have to wait for a lock that somebody gets before the rows are read.
+    // Streaming would be blocked by a lock that another session acquires before the rows are read.
     await reader.query(`${beginWith(snapshot)}; ${SHORT_LOCKS}`)
     await reader.query(`LOCK TABLE ${rowsOf(request.table)} IN ACCESS SHARE MODE`)
-    // A missing right is found before the topic gets a truncation.
+    // A missing privilege is detected before the topic gets a truncate event.
     await reader.query(`SELECT FROM ${rowsOf(request.table)} LIMIT 0`)
     return hasName(reader, request.table)
   }
@@ -59,12 +59,12 @@ export async function snapshotTable(
 type Begin = (snapshot: string) => Promise<boolean>
 
 /**
- * Programs that write into the table have to wait for some milliseconds. A transaction keeps its locks until others see its changes, so with the lock no commit is in
- * the log that the snapshot lacks.
+ * Blocks the table's writers for a few milliseconds. A transaction holds its locks until its changes are visible, so under the lock the WAL has no commit
+ * that the snapshot lacks.
  */
 function underLock(sql: Client, { table, lockMs, publish }: TableRequest, begin: Begin): Promise<number | null> {
   return unlessLocked(sql, async () => {
-    // Nobody can wait for this transaction yet, so a long wait ends no program. The lock of a partitioned table is one of many.
+    // Nobody can be waiting for this transaction yet, so a long wait aborts no application. The lock on a partitioned table is one of many.
     if (!table.isPartitioned) await sql.query(quick(`SET LOCAL lock_timeout = ${lockMs}`))
     await sql.query(quick(`${SHORT_PAUSES}; LOCK TABLE ${rowsOf(table)} IN SHARE ROW EXCLUSIVE MODE; ${SHORT_LOCKS}`))
     const { rows } = await sql.query<{ snapshot: string }>(quick('SELECT pg_export_snapshot() AS snapshot'))
@@ -75,7 +75,7 @@ function underLock(sql: Client, { table, lockMs, publish }: TableRequest, begin:
   })
 }
 
-/** For a user who may only read the table, and on a standby. A new slot waits for all transactions of the server that are writing. */
+/** For a user who may only read the table, and on a standby. A new slot waits for all write transactions on the server. */
 async function fromSlot(config: PostgresConfig, { lockMs }: TableRequest, begin: Begin): Promise<number | null> {
   const replication = await connect(config, 'replication')
   const timer = setTimeout(() => void closed(replication), SLOT_MS)
@@ -92,7 +92,7 @@ async function fromSlot(config: PostgresConfig, { lockMs }: TableRequest, begin:
   }
 }
 
-/** Returns the end of the log. It may be in the midst of what is not flushed yet, so the transaction gets an id: its commit makes the log go on. */
+/** Returns the end of the WAL. It may not be flushed yet, so the transaction is assigned an ID: its commit advances the WAL. */
 export async function markLog(sql: Client): Promise<number> {
   const { rows } = await sql.query<{ lsn: string }>(
     quick(`SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()

@@ -5,22 +5,22 @@ import { type ColumnType, columnType, type PostgresType } from './column-types.t
 import { defaultOf } from './defaults.ts'
 import { type CatalogKey, keysOf } from './table-keys.ts'
 
-/** A column as the log of the database describes it. */
+/** A column as a Relation message describes it. */
 export interface LoggedColumn {
   readonly name: string
   /** It is part of the replica identity. */
   readonly isIdentity: boolean
   readonly typeId: number
   readonly modifier: number
-  /** What the log calls a type that is not built in; for a domain its base type. */
+  /** The name that a Type message gives a custom type; for a domain, its base type. */
   readonly typeName?: string | undefined
 }
 
-/** A table as the log describes it before its first change, and again after each change of its shape. */
+/** A table as a Relation message describes it: before its first change, and again after each schema change. */
 export interface LoggedTable {
   readonly id: number
   readonly path: readonly [string, string]
-  /** Which old values the log has: `d` those of the primary key, `i` of an index, `f` all, `n` none. */
+  /** The replica identity: `d` the primary key, `i` an index, `f` all columns, `n` nothing. */
   readonly identity: string
   readonly columns: readonly LoggedColumn[]
 }
@@ -30,7 +30,7 @@ export interface EarlierKey {
   readonly columns: readonly string[]
   /** The transaction whose change is read now. */
   readonly transaction: number
-  /** The log has not described the table since. */
+  /** No Relation message has described the table since. */
   readonly isFirst: boolean
 }
 
@@ -40,7 +40,7 @@ export interface ReadableTable extends Table {
   readonly types: readonly ColumnType[]
 }
 
-/** Tables that can be published, and are not those of PostgreSQL itself. */
+/** Tables that can be published, except system tables. */
 export const IS_USER_TABLE = "relpersistence = 'p' AND nspname !~ '^pg_' AND nspname <> 'information_schema'"
 
 interface ColumnRow {
@@ -51,7 +51,7 @@ interface ColumnRow {
   readonly default: string | null
 }
 
-/** With the id of the table, `pg_get_expr` would wait behind a migration, which may wait for a snapshot of the connector. Defaults name no columns. */
+/** With the table's OID, `pg_get_expr` would wait behind a migration, which may wait for a snapshot of the connector. Defaults name no columns. */
 const COLUMNS = `
   SELECT attname AS name, atttypid AS type, attnotnull AS required, attgenerated <> '' AS generated,
     CASE attgenerated WHEN '' THEN pg_get_expr(adbin, 0) END AS default
@@ -59,7 +59,7 @@ const COLUMNS = `
   WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
   ORDER BY attnum`
 
-/** Domains stand for their base types, arrays have the types of their elements. Types such as `int2vector` have elements, too, but not the text of an array. */
+/** Domains resolve to their base types, and arrays have element types. Types such as `int2vector` have elements too, but not the text format of an array. */
 const TYPES = `
   WITH RECURSIVE needed AS (
     SELECT oid, typname, typdelim, typinput, typelem, typbasetype, typtypmod FROM pg_type WHERE oid = ANY ($1)
@@ -78,14 +78,14 @@ interface TypeRow {
   readonly base: number
   readonly modifier: number
   readonly element: number
-  /** What stands between two values of the type in an array. */
+  /** The delimiter between values of the type in an array. */
   readonly delimiter: string
   readonly labels: readonly string[] | null
 }
 
 /**
- * Completes what the log tells about a table by what the catalog knows now: which columns may be null, their defaults and the order of the key. Columns that
- * have changed since may be null and have no default.
+ * Completes a Relation message from the current catalog: nullability, defaults and the order of the key columns. Columns that have
+ * changed since are nullable and have no default.
  */
 export async function readableTable(
   sql: Client,
@@ -134,7 +134,7 @@ function columnOf(name: string, type: PostgresType, own: ColumnType, { now, isKe
   }
 }
 
-/** Whether the log marks the columns of the key as it was. It marks all columns if it has whole old rows. */
+/** Whether the Relation message flags the key columns of that time. With REPLICA IDENTITY FULL it flags all columns. */
 export function marksKey({ identity, columns }: LoggedTable): boolean {
   return (identity === 'd' || identity === 'i') && columns.some(({ isIdentity }) => isIdentity)
 }
@@ -147,7 +147,7 @@ interface Present {
   readonly isGone: boolean
 }
 
-/** Where the log marks the key, only the order of its columns comes from the catalog. */
+/** If the Relation message flags the key, only the order of its columns comes from the catalog. */
 function keyOf(table: LoggedTable, present: Present, earlier: EarlierKey | undefined): readonly string[] {
   const now = present.key?.columns ?? []
   const names = new Set(table.columns.map(({ name }) => name))
@@ -164,10 +164,10 @@ function keyOf(table: LoggedTable, present: Present, earlier: EarlierKey | undef
   return keys.find((key) => key.every((name) => names.has(name))) ?? []
 }
 
-/** Whether a change was made before the table got its present key, or lost it. Ids of transactions begin again after 32 bits. */
+/** Whether a change was made before the table got its current key, or lost it. Transaction IDs wrap around at 32 bits. */
 function isValid({ transaction, isFirst }: EarlierKey, { key, isGone }: Present): boolean {
   if (isGone || key === undefined) return isGone || isFirst
-  // A transaction that changes the key describes the table again afterwards.
+  // A transaction that changes the key sends a new Relation message afterwards.
   if (key.since === transaction) return isFirst
   return key.since !== null && ((transaction - key.since) | 0) < 0
 }

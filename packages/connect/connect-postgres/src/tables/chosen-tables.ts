@@ -5,7 +5,7 @@ import { quick } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
 import type { PresentTable } from './present-tables.ts'
 
-/** Whether the settings choose a table. */
+/** Whether a table is captured. */
 export function tableFilter(
   config: PostgresConfig,
   events: ChangeEvents,
@@ -14,7 +14,7 @@ export function tableFilter(
   return (path) => events.includes(path) && (includesSchema(path[0]) || events.signals.has(path))
 }
 
-/** The tables that the settings choose, without the one for signals. */
+/** The captured tables, without the signaling table. */
 export function capturedOf(
   tables: readonly PresentTable[],
   config: PostgresConfig,
@@ -24,12 +24,12 @@ export function capturedOf(
   return tables.filter(({ path }) => includes(path) && !events.signals.has(path))
 }
 
-/** Whether topics get truncations. */
+/** Whether topics get truncate events. */
 export function hasTruncations(config: PostgresConfig): boolean {
   return !config['skipped.operations'].includes('t')
 }
 
-/** The lists, by what their regular expressions match. */
+/** The include and exclude lists, by what their regular expressions match. */
 const LISTS = {
   schema: ['schema.include.list', 'schema.exclude.list'],
   table: ['table.include.list', 'table.exclude.list'],
@@ -46,12 +46,12 @@ const NAMES = {
 }
 
 export function missingTables(config: PostgresConfig): MissingTables<keyof typeof LISTS> {
-  // The database may stand before the name.
+  // The name may be prefixed with the database.
   const signals = config['signal.data.collection']?.split('.').slice(-2).join('.') ?? null
   return new MissingTables({ config, lists: LISTS, signals })
 }
 
-/** The whole names of schemas, tables or columns, such as `public.orders.total`. */
+/** The fully qualified names of schemas, tables or columns, such as `public.orders.total`. */
 export function namesIn(sql: Client): NamesOf<keyof typeof LISTS> {
   return async (kind, most) => {
     const { rows } = await sql.query<{ name: string }>(quick(`${NAMES[kind]} LIMIT ${most}`))

@@ -12,19 +12,19 @@ export interface PostgresType {
   readonly labels?: readonly string[]
   /** The type of the elements of an array. */
   readonly element?: PostgresType
-  /** What stands between the elements: a comma, but a semicolon between boxes. */
+  /** The element delimiter: a comma, but a semicolon between boxes. */
   readonly delimiter?: string
 }
 
 export interface ColumnType {
-  /** Of a column that is never null. */
+  /** The schema of a NOT NULL column. */
   readonly schema: Schema
   readonly read: Reader
   readonly length?: number
   readonly scale?: number
 }
 
-/** Makes the types of columns. `modifier` is what is in parentheses after the type, as `pg_attribute.atttypmod` has it; -1 for nothing. */
+/** Maps column types. `modifier` is the type modifier in parentheses after the type, as in `pg_attribute.atttypmod`; -1 for none. */
 export function columnType(config: PostgresConfig, type: PostgresType, modifier: number): ColumnType {
   if (type.element !== undefined) return arrayType(columnType(config, type.element, modifier), type)
   if (type.labels !== undefined)
@@ -45,7 +45,7 @@ function ofType(type: Schema['type'], read: Reader): () => ColumnType {
   return () => ({ schema, read })
 }
 
-/** Text with a limit of characters. */
+/** Text with a maximum length. */
 function limitedText(_: PostgresConfig, modifier: number): ColumnType {
   return { schema: STRING, read: values.readText, ...(modifier >= 0 && { length: modifier - 4 }) }
 }
@@ -59,7 +59,7 @@ function namedText(name: string): () => ColumnType {
   return () => ({ schema, read: values.readText })
 }
 
-/** A type whose text is read first, and then converted as the configuration says. */
+/** A type whose text is parsed first, and then converted according to the configuration. */
 function converted<Raw>({ schema, convert }: ValueType<Raw>, read: (text: string) => Raw): ColumnType {
   return { schema, read: (bytes, start, end) => convert(read(bytes.toString('latin1', start, end))) }
 }
@@ -94,7 +94,7 @@ function bytea(config: PostgresConfig): ColumnType {
   return { schema, read: (bytes, start, end) => convert(values.readHex(bytes, start, end)) }
 }
 
-/** What Java makes of infinity, so that consumers of Debezium find the same numbers. */
+/** Java's values for infinity, so that consumers get the same numbers as from Debezium. */
 const ENDLESS_DAYS: readonly [number, number] = [2_146_033_979, -2_147_472_691]
 const ENDLESS_MILLIS: readonly [bigint, bigint] = [9_223_372_036_825_200_000n, -9_223_372_036_832_400_000n]
 const ENDLESS: readonly [bigint, bigint] = [2n ** 63n - 1n, -(2n ** 63n)]
@@ -158,7 +158,7 @@ function hstore(config: PostgresConfig): ColumnType {
   return { schema: JSON_TEXT, read: (...at) => JSON.stringify(Object.fromEntries(pairs(...at))) }
 }
 
-/** A vector of the extension pgvector. */
+/** A pgvector vector. */
 function vector(name: string, type: 'float32' | 'float64'): () => ColumnType {
   const schema: Schema = Object.freeze({ ...logical('array', `io.debezium.data.${name}`), values: { type } })
   return () => ({ schema, read: (bytes, start, end) => JSON.parse(bytes.toString('latin1', start, end)) as number[] })
@@ -215,8 +215,7 @@ function arrayType({ schema, read }: ColumnType, { delimiter }: PostgresType): C
 }
 
 /**
- * What stands for a value of a column that an update has not changed, and that the log does not have. Returns undefined for types without a place for the
- * placeholder.
+ * The placeholder for an unchanged TOAST value, which the WAL omits. Returns undefined for types that cannot represent the placeholder.
  */
 export function unavailableValue({ type, values: element, name, fields = [] }: Schema, placeholder: string): unknown {
   if (type === 'string') return placeholder
@@ -229,7 +228,7 @@ export function unavailableValue({ type, values: element, name, fields = [] }: S
   return type === 'array' && element !== undefined ? unavailableList(element, placeholder) : undefined
 }
 
-/** Lists of numbers have the bytes of the placeholder, and lists of booleans its bits. */
+/** Arrays of numbers hold the bytes of the placeholder, and arrays of booleans its bits. */
 function unavailableList(element: Schema, placeholder: string): readonly unknown[] | undefined {
   const bytes = [...Buffer.from(placeholder)]
   if (/^(int|float)/.test(element.type)) return bytes

@@ -1,11 +1,11 @@
 import { isDecimal, unscaledText } from '@millrace/connect'
 import type { ColumnType, PostgresType } from './column-types.ts'
 
-/** A quoted text or a number, with nothing but casts. */
+/** A string literal or a number, with nothing but casts. */
 const CONSTANT = /^\(*(?:'((?:[^']|'')*)'|(-?[\d.]+))\)*(?:::(?:[\w. ]|"[^"]*"|\([\d,]+\))+\)*)*$/
 const FUNCTION = /^\(?[\w.]+\(.*\)|^(?:current_(?:timestamp|time|date)|localtime(?:stamp)?)$/is
 
-/** What stands in a schema for a default that the database computes, such as `now()` or the next number of a sequence, as in Debezium. */
+/** The schema default for a computed column default, such as `now()` or the next number of a sequence, as in Debezium. */
 const COMPUTED: Readonly<Record<string, string>> = {
   bool: 'f',
   int2: '0',
@@ -39,7 +39,7 @@ const WRITTEN: Readonly<Record<string, RegExp>> = {
   interval: /^P|infinity$/,
 }
 
-/** Reads the default of a column from its expression. Returns undefined if a schema cannot have it. */
+/** Parses the default of a column from its expression. Returns undefined if a schema cannot have it. */
 export function defaultOf(expression: string, type: PostgresType, { schema, read, scale }: ColumnType): unknown {
   if (schema.type === 'struct' || schema.type === 'array' || schema.type === 'map') return undefined
   if (type.labels === undefined && COMPUTED[type.name] === undefined) return undefined

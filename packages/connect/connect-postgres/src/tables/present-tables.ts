@@ -8,17 +8,17 @@ export interface PresentTable {
   readonly id: number
   readonly path: readonly [string, string]
   readonly isPartitioned: boolean
-  /** The log has its changes under its name. */
+  /** Its changes are published under its name. */
   readonly isPublished: boolean
-  /** Programs could update and delete its rows if it were published. */
+  /** Applications could update and delete its rows if it were published. */
   readonly hasIdentity: boolean
-  /** It was lately renamed, moved or attached, so it may have rows that the log does not have under its name. */
+  /** It was recently renamed, moved or attached, so it may have rows that were not streamed under its name. */
   readonly isMoved: boolean
   /** The partitions whose changes are published under its name. */
   readonly partitions: readonly Partition[]
 }
 
-/** The id of a partition and the transactions that have attached it, such as `16390.812`. One that is attached again is another one: it may have changed meanwhile. */
+/** The OID of a partition and the transactions that attached it, such as `16390.812`. A reattached partition is a different one: it may have changed meanwhile. */
 export type Partition = string
 
 const PARTITIONS = (id: string): string => `WITH RECURSIVE tree (id, attached) AS (
@@ -31,14 +31,14 @@ const PARTITIONS = (id: string): string => `WITH RECURSIVE tree (id, attached) A
 const IS_RECENT = (row: string): string =>
   `age(${row}.xmin) BETWEEN 0 AND (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = $1)`
 
-/** Nothing changes the system columns of a table, so their rows tell which command has created it. */
+/** Nothing changes the system columns of a table, so their rows show which command created it. */
 const CREATION = 'JOIN pg_attribute creation ON creation.attrelid = c.oid AND creation.attnum = -1'
 
 /** `ATTACH PARTITION` changes all columns of a table, and `PARTITION OF` does not. */
 const WAS_ATTACHED = `NOT EXISTS (SELECT 1 FROM pg_attribute a
   WHERE a.attrelid = c.oid AND a.attnum > 0 AND a.xmin = creation.xmin AND a.cmin = creation.cmin)`
 
-/** A table shares its name and schema with its row type, which other changes leave alone. A GRANT changes the row of a schema, too, so such schemas do not count. */
+/** A table shares its name and schema with its row type, which other changes leave alone. A GRANT changes the row of a schema, too, so such schemas are ignored. */
 const IS_MOVED = `coalesce(
   EXISTS (SELECT 1 FROM pg_type t WHERE t.oid = reltype AND NOT t.xmin = creation.xmin AND ${IS_RECENT('t')})
   OR (nspacl IS NULL AND age(n.xmin) < age(creation.xmin) AND ${IS_RECENT('n')})
@@ -62,13 +62,13 @@ export async function presentTables(
   return (await sql.query<PresentTable>(quick(TABLES, [slot, publications]))).rows
 }
 
-/** The ids of all tables. The query waits for no lock of a table. */
+/** The OIDs of all tables. The query waits for no table lock. */
 export async function tableIds(sql: Client): Promise<ReadonlySet<number>> {
   const { rows } = await sql.query<{ id: number }>(quick("SELECT oid AS id FROM pg_class WHERE relkind IN ('r', 'p')"))
   return new Set(rows.map(({ id }) => id))
 }
 
-/** Whether a table has got its present name lately, and this is `path`. */
+/** Whether a table recently got its current name, and that name is `path`. */
 export async function wasMovedTo(
   sql: Client,
   slot: string,
@@ -78,7 +78,7 @@ export async function wasMovedTo(
   return (await sql.query(quick(text, [slot, id, ...path]))).rowCount === 1
 }
 
-/** Those of some partitions that were tables of their own before, and are not empty. */
+/** Those of the given partitions that were standalone tables before, and are not empty. */
 export async function filledPartitions(sql: Client, partitions: readonly Partition[]): Promise<ReadonlySet<Partition>> {
   if (partitions.length === 0) return new Set()
   // A partition of a table that is attached as a whole is older than its place in the tree, too.

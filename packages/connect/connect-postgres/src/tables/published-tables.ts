@@ -1,24 +1,24 @@
 import { type Client, DatabaseError, escapeIdentifier, escapeLiteral } from 'pg'
 import type { LoggedTable } from './catalog.ts'
 
-/** A table that a publication has. */
+/** A table in a publication. */
 export interface PublishedTable {
   readonly id: number
   readonly path: readonly [string, string]
   readonly isPartitioned: boolean
   /** The numbers of the published columns, which stay when they are renamed; null for all. */
   readonly columns: readonly number[] | null
-  /** Only rows for which this expression is true are published. */
+  /** The row filter: only rows for which it is true are published. */
   readonly condition: string | null
 }
 
-/** The tables of the publications, by name: all of them, or the one with an id. */
+/** The tables of the publications, by name: all of them, or the one with an OID. */
 export async function publishedTables(
   sql: Client,
   { names }: { readonly names: readonly string[] },
   id: number | null = null,
 ): Promise<readonly PublishedTable[]> {
-  // The columns and the condition exist since PostgreSQL 15.
+  // Column lists and row filters exist since PostgreSQL 15.
   const { rows } = await sql.query<{
     id: number
     schema: string
@@ -64,7 +64,7 @@ const COLUMNS = `
     AND (attgenerated = '' OR current_setting('server_version_num')::integer >= 180000)
   ORDER BY attnum`
 
-/** Describes a table as the log would do it now, so that its rows have the same keys there and in snapshots. */
+/** Describes a table as a Relation message would now, so that its rows have the same keys in the stream and in snapshots. */
 export async function describedTable(sql: Client, { id, path, columns }: PublishedTable): Promise<LoggedTable> {
   const { rows } = await sql.query<ColumnRow>(COLUMNS, [id])
   return {
@@ -77,7 +77,7 @@ export async function describedTable(sql: Client, { id, path, columns }: Publish
   }
 }
 
-/** What follows FROM to read the rows that the log would have. */
+/** The FROM clause that reads the published rows. */
 export function rowsOf(table: Pick<PublishedTable, 'path' | 'isPartitioned'>): string {
   return `${table.isPartitioned ? '' : 'ONLY '}${nameOf(table)}`
 }
@@ -85,7 +85,7 @@ export function rowsOf(table: Pick<PublishedTable, 'path' | 'isPartitioned'>): s
 const OTHER_TABLE = 'another table has the name'
 
 /**
- * What follows WHERE to read the rows that the log would have. No lock keeps a schema from being renamed, so the statement itself fails, while it is planned, if it names
+ * The WHERE clause that reads the published rows. No lock keeps a schema from being renamed, so the statement itself fails during planning if it resolves to
  * another table.
  */
 export function conditionOf(table: PublishedTable): string {
@@ -99,13 +99,13 @@ export function isOfOtherTable(error: unknown): boolean {
   return error instanceof DatabaseError && error.message.includes(OTHER_TABLE)
 }
 
-/** Whether a table has its name now, whatever the snapshot of the connection shows. */
+/** Whether a table currently has its name, regardless of the connection's snapshot. */
 export async function hasName(sql: Client, table: Pick<PublishedTable, 'id' | 'path'>): Promise<boolean> {
   const { rows } = await sql.query<{ id: number | null }>('SELECT to_regclass($1)::oid AS id', [nameOf(table)])
   return rows[0]?.id === table.id
 }
 
-/** A query for the partitions of a table that have rows. Unlike `pg_partition_tree` it waits for no lock, and sees what the snapshot has. */
+/** A query for the leaf partitions of a table. Unlike `pg_partition_tree` it waits for no lock, and sees what the snapshot has. */
 export function leavesOf(id: string): string {
   return `WITH RECURSIVE tree (id) AS (
       SELECT inhrelid FROM pg_inherits WHERE inhparent = ${id} UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)

@@ -2,12 +2,12 @@ import { type Pattern, patternOf } from '@millrace/cdc'
 import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 
-/** An index that names the rows of a table in the log. */
+/** An index that identifies a table's rows in the WAL. */
 export const IDENTITY_INDEX = (table: string): string =>
   `EXISTS (SELECT 1 FROM pg_index WHERE indrelid = ${table}.oid AND indisvalid AND indimmediate
      AND CASE ${table}.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident ELSE false END)`
 
-/** Whether PostgreSQL lets programs update and delete rows of a published table. */
+/** Whether PostgreSQL allows updates and deletes on a published table. */
 export const HAS_IDENTITY = (table: string): string => `(${table}.relreplident = 'f' OR ${IDENTITY_INDEX(table)})`
 
 const IDENTITIES: Readonly<Record<string, string>> = { DEFAULT: 'd', FULL: 'f', NOTHING: 'n', INDEX: 'i' }
@@ -18,7 +18,7 @@ interface IdentityRule {
   readonly identity: string
 }
 
-/** Reads `TABLE:IDENTITY,TABLE:IDENTITY`, where tables are regular expressions. */
+/** Parses `TABLE:IDENTITY,TABLE:IDENTITY`, where tables are regular expressions. */
 export function identityRules(list: readonly string[]): readonly IdentityRule[] {
   return list.map((entry) => {
     const [, table, word = '', index] = /^(.+):\s*(\w+)(?:\s+(\S+))?$/.exec(entry) ?? []
@@ -29,7 +29,7 @@ export function identityRules(list: readonly string[]): readonly IdentityRule[] 
   })
 }
 
-/** Sets the replica identity of the tables that `replica.identity.autoset.values` names, where it is another one. */
+/** Sets the replica identity of the tables that `replica.identity.autoset.values` names, where it differs. */
 export async function setIdentities(
   sql: Client,
   config: PostgresConfig,

@@ -5,11 +5,11 @@ import { IDENTITY_INDEX } from './replica-identity.ts'
 /** The key of a table as the catalog has it. */
 export interface CatalogKey {
   readonly columns: readonly string[]
-  /** The transaction that has made it; null if that is long ago. */
+  /** The transaction that created it; null if that was long ago. */
   readonly since: number | null
 }
 
-/** The primary key, else the index of the replica identity, else another unique index whose columns are never null. */
+/** The primary key, else the index of the replica identity, else another unique index on NOT NULL columns. */
 const KEYS = `
   SELECT DISTINCT ON (indrelid) indrelid AS id, columns, since FROM (
     SELECT indrelid, indexrelid, indisprimary, indisreplident, array_agg(attname::text ORDER BY place) AS columns,
@@ -29,14 +29,14 @@ export async function keysOf(sql: Client, tables: readonly number[]): Promise<Re
 type Keys = Readonly<Record<string, readonly string[]>>
 
 /**
- * The keys of tables whose changes do not tell which columns belong to them, such as those with `REPLICA IDENTITY FULL`. The catalog has only the present key, and
- * nothing of a table that was dropped, so offsets say what was true at their position.
+ * The keys of tables whose changes do not identify the key columns, such as those with `REPLICA IDENTITY FULL`. The catalog has only the current key, and
+ * nothing about a dropped table, so offsets record what was true at their position.
  */
 export class RememberedKeys {
-  /** The field of offsets; null for none. */
+  /** The offset field; null for none. */
   text: string | null
   private readonly keys: Map<number, readonly string[]>
-  /** Tables that were dropped before this place in the log. */
+  /** Tables that were dropped before this LSN. */
   private gone: { readonly ids: readonly number[]; readonly lsn: number } | null = null
 
   constructor(text: string | null) {
@@ -78,7 +78,7 @@ export class RememberedKeys {
     this.gone = row?.ids ? { ids: row.ids.map(Number), lsn: lsnOf(row.lsn) } : null
   }
 
-  /** Everything that was committed before a place in the log was read. */
+  /** Everything that was committed before an LSN was read. */
   passed(lsn: number): void {
     if (this.gone === null || lsn <= this.gone.lsn) return
     for (const id of this.gone.ids) this.keys.delete(id)

@@ -1,9 +1,9 @@
 import type { Logger } from '@millrace/connect'
 
-/** So many tables are named in the status. */
+/** The maximum number of tables named in the status. */
 const MAX_NAMES = 10
 
-/** Says in the log and in the status which topics do not rebuild their tables. */
+/** Warns in the log and the status about topics whose replay would not reproduce their tables. */
 export class TableWarnings {
   private readonly log: Logger
   private former: readonly string[] = []
@@ -14,7 +14,7 @@ export class TableWarnings {
     this.log = log
   }
 
-  /** The end of a status; empty if all is well. */
+  /** A suffix for the task status; empty without warnings. */
   get status(): string {
     const { former, deleted, missing } = this
     const parts = [
@@ -28,7 +28,7 @@ export class TableWarnings {
     return parts.map((part) => (part === false ? '' : `; warning: ${part}`)).join('')
   }
 
-  /** A name has got another table, and its topic gets no truncation. */
+  /** A table was replaced, and its topic gets no truncate event. */
   replaced(table: string): void {
     this.former = this.stay(this.former, table, 'a table was replaced, and rows of the former table stay in the topic')
   }
@@ -37,7 +37,7 @@ export class TableWarnings {
     this.former = this.stay(this.former, table, 'a partition was detached or dropped, and its rows stay in the topic')
   }
 
-  /** A table is read again after a time whose deletions the log lacks, and its topic gets no truncation. */
+  /** A table is read again after a gap whose deletes were not streamed, and its topic gets no truncate event. */
   missedDeletions(table: string): void {
     this.deleted = this.stay(
       this.deleted,

@@ -1,4 +1,4 @@
-/** What PostgreSQL sends as text: `bytes` from `start` to `end`, with the settings that `connection.ts` makes. */
+/** What PostgreSQL sends as text: `bytes` from `start` to `end`, with the settings from `connection.ts`. */
 export type Reader = (bytes: Buffer, start: number, end: number) => unknown
 
 const ZERO = 0x30
@@ -35,7 +35,7 @@ export function readHex(bytes: Buffer, start: number, end: number): Buffer {
   return Buffer.from(bytes.toString('latin1', start + 2, end), 'hex')
 }
 
-/** The bits as Java's `BitSet` writes them: the last one first, eight in a byte, without zeros at the end. */
+/** The bits as Java's `BitSet` writes them: the last one first, eight in a byte, without trailing zeros. */
 export function readBits(bytes: Buffer, start: number, end: number): Uint8Array {
   const bits = Buffer.alloc(Math.ceil((end - start) / 8))
   let used = 0
@@ -47,7 +47,7 @@ export function readBits(bytes: Buffer, start: number, end: number): Uint8Array 
   return bits.subarray(0, used)
 }
 
-/** An amount such as `-$1,234.56`, without its signs for people. */
+/** An amount such as `-$1,234.56`, without the currency symbol and separators. */
 export function readMoney(bytes: Buffer, start: number, end: number): string {
   return bytes.toString('latin1', start, end).replaceAll(/[^\d.-]/g, '')
 }
@@ -55,7 +55,7 @@ export function readMoney(bytes: Buffer, start: number, end: number): string {
 const DATE_TIME = /^(\d+)-(\d\d)-(\d\d)(?: (\d\d):(\d\d):(\d\d)(?:\.(\d+))?)?(?:\+00)?( BC)?$/
 
 interface DateTime {
-  /** Since 1970. */
+  /** Since the epoch. */
   readonly days: number
   /** Since midnight. */
   readonly micros: number
@@ -70,7 +70,7 @@ export function dateTimeOf(text: string): DateTime | null {
   return { days, micros: seconds * 1_000_000 + Number(fraction.padEnd(6, '0')) }
 }
 
-/** Days since 1970 in the calendar of today, whose years begin in March for this count, so that the leap day is the last one. */
+/** Days since the epoch in the proleptic Gregorian calendar. Years begin in March for this count, so that the leap day comes last. */
 function daysOf(year: number, month: number, day: number): number {
   const shifted = month > 2 ? year : year - 1
   const era = Math.floor(shifted / 400)
@@ -81,7 +81,7 @@ function daysOf(year: number, month: number, day: number): number {
 
 const DAY_MICROS = 86_400_000_000
 
-/** Microseconds since 1970. Returns null for infinity. */
+/** Microseconds since the epoch. Returns null for infinity. */
 export function microsOf(text: string): number | bigint | null {
   const parts = dateTimeOf(text)
   if (parts === null) return null
@@ -96,16 +96,16 @@ export function readTime(bytes: Buffer, start: number, end: number): number {
   return seconds * 1_000_000 + Number(text.slice(9).padEnd(6, '0'))
 }
 
-/** A point in time as ISO 8601 has it, in UTC and with as many digits as the column. */
+/** An ISO 8601 timestamp in UTC, with the column's precision. */
 export function zonedTimestamp(text: string, digits: number): string {
   if (text.endsWith('infinity')) return text
-  // Nearly all times have a year of four digits. They are cut at fixed places.
+  // Nearly all timestamps have a four-digit year. They are sliced at fixed offsets.
   if (text[4] === '-' && text.endsWith('+00')) return `${text.slice(0, 10)}T${clock(text, 11, digits)}Z`
   const [date = '', time = ''] = text.split(' ')
   return `${isoYear(date, text.endsWith('BC'))}T${clock(time, 0, digits)}Z`
 }
 
-/** The time from a place in a text that goes on with its zone, `+00`. */
+/** The time at an offset in a text that continues with its time zone, `+00`. */
 function clock(text: string, from: number, digits: number): string {
   const end = text.indexOf('+', from)
   if (digits === 0) return text.slice(from, end)
@@ -140,7 +140,7 @@ const INTERVAL = /^P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(
 const MONTH_DAYS = 365.25 / 12
 const LONG = 2n ** 63n
 
-/** An interval in microseconds, with months of average length, up to the limits of 64 bits. These also stand for infinity, which PostgreSQL has since version 17. */
+/** An interval in microseconds, with months of average length, clamped to 64 bits. The limits also represent infinity, which PostgreSQL has since version 17. */
 export function intervalMicros(text: string): number | bigint {
   if (text.endsWith('infinity')) return text.startsWith('-') ? -LONG : LONG - 1n
   const [years, months, days, hours, minutes, seconds] = intervalParts(text).map(Number) as [
@@ -186,7 +186,7 @@ export function pairsOf(text: string): ReadonlyMap<string, string | null> {
   return pairs
 }
 
-/** The elements of an array as text, null for NULL. Arrays with several dimensions become one list, because topics have no type for them. */
+/** The elements of an array as text, null for NULL. Multidimensional arrays are flattened, because topics have no type for them. */
 export function elementsOf(text: string, delimiter = ','): readonly (string | null)[] {
   const elements: (string | null)[] = []
   for (let at = text.indexOf('{'); at < text.length; at++) {

@@ -10,18 +10,18 @@ export type NamedTable = Pick<PresentTable, 'id' | 'path' | 'partitions'>
  * | entry | meaning |
  * |---|---|
  * | `[id, ...partitions]` | it follows this table |
- * | `[-id]` | it has rows of this table, which it follows no longer |
+ * | `[-id]` | it has rows of this table, which it no longer follows |
  * | `[0]` | it lacks rows, and has none that are wrong |
  */
 type Entry = readonly [number, ...Partition[]]
 
-/** So many names are remembered that have no table any more. */
+/** The maximum number of tracked names that no longer have a table. */
 const MAX_GONE = 1_000
-/** Longer texts are compressed, because each commit of offsets writes them. */
+/** Longer texts are compressed, because every offset commit writes them. */
 const MAX_PLAIN = 2_000
 
 /**
- * Which table the topic of each name follows. A name can get another table without a trace in the log, so offsets say what was true at their position, and the log and
+ * Which table the topic of each name follows. A table can be replaced without a trace in the stream, so offsets record what was true at their position, and the stream and
  * the catalog are compared with it. The rows of a table are read if the topic of its name does not follow it.
  */
 export class TopicTables {
@@ -30,7 +30,7 @@ export class TopicTables {
   private readonly names = new Map<number, string>()
   private written: string | null
 
-  /** Offsets of Debezium and of earlier versions have no text. Their tables are taken as they are found. */
+  /** Offsets of Debezium and of earlier versions have no text. Their tables are accepted as they are found. */
   constructor(text: string | null) {
     this.written = text
     const json = text === null || text.startsWith('{') ? text : inflateSync(Buffer.from(text, 'base64')).toString()
@@ -39,7 +39,7 @@ export class TopicTables {
       if (!this.names.has(Math.abs(id)) || id > 0) this.names.set(Math.abs(id), name)
   }
 
-  /** The field of offsets. */
+  /** The offset field. */
   get text(): string {
     if (this.written !== null) return this.written
     const json = JSON.stringify(Object.fromEntries(this.entries))
@@ -78,7 +78,7 @@ export class TopicTables {
     this.set(name, [id, ...partitions])
   }
 
-  /** The log has a change of a table under a name; null for a name that is not captured. */
+  /** The stream has a change of a table under a name; null for a name that is not captured. */
   meet(id: number, name: string | null, { isMoved }: Pick<PresentTable, 'isMoved'>): void {
     const known = name === null ? undefined : this.entries.get(name)?.[0]
     if (known === id) return
@@ -106,7 +106,7 @@ export class TopicTables {
     })
   }
 
-  /** Takes the captured tables of the catalog. Returns the names of those that have lost partitions, and are not read again for it. */
+  /** Applies the captured tables of the catalog. Returns the names of those that have lost partitions, and are not read again for it. */
   compare(tables: readonly PresentTable[], rules: PartitionRules): readonly string[] {
     const present = new Map(tables.map((table) => [keyOf(table.path), table]))
     for (const [name, [id]] of new Map(this.entries))
@@ -134,7 +134,7 @@ export class TopicTables {
     else if (table.isPublished) this.follow(table)
   }
 
-  /** The log has nothing of the rows that come and go with a partition. Returns whether some stay in the topic. */
+  /** The stream has no events for rows that are attached or detached with a partition. Returns whether some stay in the topic. */
   private comparePartitions(table: PresentTable, [id, ...known]: Entry, rules: PartitionRules): boolean {
     const name = keyOf(table.path)
     const present = new Set(table.partitions)
@@ -145,7 +145,7 @@ export class TopicTables {
     return isShrunk && !rules.hasTruncations
   }
 
-  /** The topic of a name follows its table no longer. */
+  /** The topic of a name no longer follows its table. */
   release(name: string): void {
     const id = this.entries.get(name)?.[0] ?? 0
     if (id > 0) this.set(name, [-id])
@@ -168,7 +168,7 @@ export class TopicTables {
 export interface PartitionRules {
   /** New partitions that have brought rows. */
   readonly filled: ReadonlySet<Partition>
-  /** Only a truncation can take the rows of a partition out of a topic. */
+  /** Only a truncate event can remove a partition's rows from a topic. */
   readonly hasTruncations: boolean
 }
 

@@ -14,7 +14,7 @@ import { tableFilter } from '../tables/chosen-tables.ts'
 import { publishedTables } from '../tables/published-tables.ts'
 import { keyOf, TopicTables } from '../tables/topic-tables.ts'
 
-/** Transactions that have written to one of the tables, and may have their commit in the log although nobody sees it yet. They keep their locks until everybody does. */
+/** Transactions that wrote to one of the tables, and may have their commit in the WAL although it is not visible yet. They hold their locks until it is. */
 const WRITERS = `
   SELECT DISTINCT virtualtransaction AS id, pid FROM pg_locks JOIN pg_stat_activity USING (pid)
   WHERE mode IN ('RowExclusiveLock', 'AccessExclusiveLock') AND granted AND datname = current_database()
@@ -57,7 +57,7 @@ export class PostgresVerifier implements SourceVerifier {
     const names = new Set(published.map(({ path }) => path.join('.')))
     this.ids = published.map(({ id }) => id)
     const database = this.database(publications)
-    // Without a list, a publication of the user is the list.
+    // Without an include list, a publication that the user manages serves as the list.
     const isListed = publications.own !== null || this.context.config['table.include.list'].length > 0
     const { rows } = await this.sql.query<{ schema: string; name: string }>(quick(PLAIN_TABLES))
     for (const { schema, name } of rows) if (isListed && this.isRead([schema, name])) names.add(`${schema}.${name}`)
@@ -91,7 +91,7 @@ export class PostgresVerifier implements SourceVerifier {
     return closed(this.sql)
   }
 
-  /** A table that is new, or has taken the name of another one. The log does not tell of it. */
+  /** A table that is new, or has replaced another one. The stream does not show it. */
   private async unreadTable(topics: TopicTables): Promise<string | null> {
     const publications = await this.publications()
     const misplaced = (await publications.own?.misplaced(this.sql))?.find(({ wanted }) => wanted !== null)
