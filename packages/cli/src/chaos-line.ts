@@ -24,7 +24,7 @@ export class ChaosLine {
   private perSecond = 0
   private mostLateMs = 0
   private shown = ''
-  private shownMs = 0
+  private timestampMs = 0
 
   readonly show = (progress: ChaosProgress): void => {
     const what = presentText(progress)
@@ -32,9 +32,9 @@ export class ChaosLine {
     const rate = String(this.perSecond).padStart(4)
     const text = `${stopwatchText(progress.elapsedMs).padStart(5, '0')}  ${countText(progress.operations).padStart(9)} operations  ${rate}/s  ${what}`
     if (this.isTerminal) this.stderr.write(`\r\x1b[K${text.slice(0, this.stderr.columns - 1)}`)
-    else if (what !== this.shown || progress.elapsedMs - this.shownMs >= QUIET_MS) {
+    else if (what !== this.shown || progress.elapsedMs - this.timestampMs >= QUIET_MS) {
       this.stderr.write(`${text}\n`)
-      this.shownMs = progress.elapsedMs
+      this.timestampMs = progress.elapsedMs
     }
     this.shown = what
   }

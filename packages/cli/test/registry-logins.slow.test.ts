@@ -89,7 +89,7 @@ it('new rules count within seconds, also when the time was set back', async () =
   const { client, bootstrap, authority } = cluster
   const sasl = { mechanism: 'PLAIN', username: 'registry', password: USERS.registry } as const
   const connection = { bootstrap, sasl, tls: { ca: authority ?? '' } }
-  const settings = { superUsers: [], allowWithoutRules: false }
+  const settings = { superUsers: [], allowWithoutAcls: false }
   const access = await ClusterAccess.open({ client, log: new MemoryLogger(), settings }, connection)
   const mayWrite = async (): Promise<boolean> => {
     const authorization = `Basic ${Buffer.from(`bob:${USERS.bob}`).toString('base64')}`

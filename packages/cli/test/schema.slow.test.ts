@@ -1,4 +1,4 @@
-import { createAuthority } from '@millrace/certificates'
+import { createCa } from '@millrace/certificates'
 import type { Registry } from '@millrace/registry-server'
 import { freePorts } from '@millrace/testing'
 import { once } from 'node:events'
@@ -371,7 +371,7 @@ describe('the registry', () => {
   })
 
   it('can have a certificate of an own authority', async () => {
-    const authority = createAuthority({ name: 'authority' })
+    const authority = createCa({ name: 'authority' })
     const { certificate: cert, key } = authority.issue({ name: 'registry', hosts: ['127.0.0.1'] })
     const server = createSecureServer({ cert, key }, (_, response) => void response.end('[]'))
     await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -5,12 +5,12 @@ import { get } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TLSSocket } from 'node:tls'
-import { createAuthority } from '@millrace/certificates'
+import { createCa } from '@millrace/certificates'
 import { MemoryLogger } from '@millrace/runtime'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { secureServe } from '../src/serving/secure-serve.ts'
 
-const authority = createAuthority({ name: 'Test' })
+const authority = createCa({ name: 'Test' })
 let folder: string
 let file: string
 
@@ -75,7 +75,7 @@ it('serves in plain text without a key, and refuses one that cannot be read', as
   expect(await secureServe(new Map([['super.users', 'User:a']]), new MemoryLogger())).toBeNull()
   const settings = new Map([['ssl.keystore.location', join(folder, 'none.pem')]])
   await expect(secureServe(settings, new MemoryLogger())).rejects.toThrow(/ssl.keystore.location cannot be read/)
-  const { certificate } = createAuthority({ name: 'Another' })
+  const { certificate } = createCa({ name: 'Another' })
   writeFileSync(file, issue('registry').key + certificate)
   await expect(secureServe(new Map([['ssl.keystore.location', file]]), new MemoryLogger())).rejects.toThrow(
     /key or its certificate cannot be used/,

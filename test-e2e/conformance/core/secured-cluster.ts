@@ -2,7 +2,7 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { join } from 'node:path'
-import { createAuthority } from '@millrace/certificates'
+import { createCa } from '@millrace/certificates'
 import { freePorts } from '@millrace/testing'
 import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
 import { ReferenceClient } from './reference-client.ts'
@@ -75,7 +75,7 @@ export class SecuredCluster {
 }
 
 function secureLines(folder: string, ports: Readonly<Record<'plain' | 'peer' | 'secure', number>>): string {
-  const authority = createAuthority({ name: 'Conformance' })
+  const authority = createCa({ name: 'Conformance' })
   const { certificate, key } = authority.issue({ name: 'node-1', hosts: ['localhost', '127.0.0.1'] })
   writeFileSync(join(folder, 'authority.pem'), authority.certificate)
   writeFileSync(join(folder, 'node.pem'), key + certificate)

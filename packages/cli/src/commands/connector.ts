@@ -1,4 +1,4 @@
-import { commandText, loginInUrl, MillraceError } from '@millrace/base'
+import { commandText, credentialsInUrl, MillraceError } from '@millrace/base'
 import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable, shown } from '../output.ts'
@@ -228,7 +228,7 @@ export async function request({ url }: WorkerOptions, question: Question): Promi
   if (!URL.canParse(base))
     throw new UsageError(`--url: "${url}" is no address`, 'Use the address of a worker, such as http://127.0.0.1:8083.')
   const parsed = new URL(base)
-  const login = loginInUrl(parsed)
+  const login = credentialsInUrl(parsed)
   const init = {
     method,
     signal,

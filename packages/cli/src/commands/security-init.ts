@@ -1,4 +1,4 @@
-import { type Authority, createAuthority, type KeyPair, loadAuthority } from '@millrace/certificates'
+import { type CertificateAuthority, createCa, type KeyPair, loadCa } from '@millrace/certificates'
 import { commandText, MillraceError, parseProperties, pemText } from '@millrace/base'
 import { parseJaas } from '@millrace/security'
 import { randomBytes } from 'node:crypto'
@@ -179,11 +179,11 @@ function listIn(text: string): string[] {
   return text.split(',').map((one) => one.trim())
 }
 
-function authorityIn(path: string): Authority {
+function authorityIn(path: string): CertificateAuthority {
   const [certificate, key] = [join(path, AUTHORITY), join(path, AUTHORITY_KEY)]
-  if (!existsSync(certificate)) return createAuthority({ name: 'Millrace authority' })
+  if (!existsSync(certificate)) return createCa({ name: 'Millrace authority' })
   try {
-    return loadAuthority({ certificate: pemText(readText(certificate)), key: pemText(readText(key)) })
+    return loadCa({ certificate: pemText(readText(certificate)), key: pemText(readText(key)) })
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `The authority in ${path} cannot be used: ${(error as Error).message}`, {
       fix: `Give another folder, or put ${AUTHORITY_KEY} back to issue new certificates.`,

@@ -24,7 +24,7 @@ export async function authorizerSettings(
     superUsers: valueOf(SUPER_USERS)
       .split(';')
       .map((user) => user.trim()),
-    allowWithoutRules: valueOf(WITHOUT_RULES).toLowerCase() === 'true',
+    allowWithoutAcls: valueOf(WITHOUT_RULES).toLowerCase() === 'true',
   }
 }
 

@@ -1,6 +1,6 @@
-import { doubled, type Random } from '@millrace/base'
+import { exponentialBackoff, type Random } from '@millrace/base'
 
-const DELAY_US = { first: 50_000, longest: 1_000_000 }
+const DELAY_US = { first: 50_000, max: 1_000_000 }
 
 /** Delays between connection attempts: they double from 50 ms to 1 s. Each is shortened at random by up to a quarter, so that nodes don't reconnect all at once. */
 export class Backoff {
@@ -13,7 +13,7 @@ export class Backoff {
 
   /** The delay before the next attempt, in microseconds. */
   nextUs(): number {
-    const delay = doubled(DELAY_US, this.failures++)
+    const delay = exponentialBackoff(DELAY_US, this.failures++)
     return delay - this.random.below(Math.floor(delay / 4))
   }
 

@@ -127,7 +127,7 @@ export class PeriodicTasks {
 
   private applyRetention(): void {
     const now = this.retentionClock.nowMs()
-    for (const replica of this.parts.replicas.all()) replica.applyRetention(now, this.retentionClock.rightMs)
+    for (const replica of this.parts.replicas.all()) replica.applyRetention(now, this.retentionClock.correctTimestamp)
   }
 
   /** Does one step in each turn. A pass that is still in progress when the next one is due continues instead. */

@@ -15,7 +15,7 @@ interface LatePeriod {
 /**
  * The clock for retention and compaction. It follows the wall clock, but ignores a forward jump for an hour, so that a temporarily wrong clock
  * deletes nothing. If the wall clock is still ahead then, it is assumed to be correct now and to have been behind before the jump. The
- * timestamps that this broker assigned before the jump are then too early, and `rightMs` corrects them.
+ * timestamps that this broker assigned before the jump are then too early, and `correctTimestamp` corrects them.
  */
 export class RetentionClock {
   private readonly clock: Clock
@@ -55,9 +55,9 @@ export class RetentionClock {
   }
 
   /** Corrects a timestamp that was read from the wall clock. */
-  readonly rightMs = (shownMs: number): number => {
-    const period = this.late.find(({ fromMs, toMs }) => shownMs >= fromMs && shownMs <= toMs)
-    return period === undefined ? shownMs : shownMs + period.byMs
+  readonly correctTimestamp = (timestampMs: number): number => {
+    const period = this.late.find(({ fromMs, toMs }) => timestampMs >= fromMs && timestampMs <= toMs)
+    return period === undefined ? timestampMs : timestampMs + period.byMs
   }
 
   private corrected(wallMs: number, byMs: number): void {

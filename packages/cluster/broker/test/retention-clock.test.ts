@@ -52,14 +52,15 @@ describe('the time by which old records are deleted', () => {
     const endMs = T0 + monotonicMs
     aheadMs = 8 * DAY_MS
     time.nowMs()
-    expect(time.rightMs(startMs)).toBe(startMs)
+    expect(time.correctTimestamp(startMs)).toBe(startMs)
     errorAfter(HOUR_MS)
-    expect([startMs, endMs].map(time.rightMs)).toEqual([startMs + aheadMs, endMs + aheadMs])
-    for (const other of [-1, beforeMs, endMs + 1, endMs + aheadMs, Infinity]) expect(time.rightMs(other)).toBe(other)
+    expect([startMs, endMs].map(time.correctTimestamp)).toEqual([startMs + aheadMs, endMs + aheadMs])
+    for (const other of [-1, beforeMs, endMs + 1, endMs + aheadMs, Infinity])
+      expect(time.correctTimestamp(other)).toBe(other)
     // It was right before, after all.
     aheadMs = 0
     time.nowMs()
-    expect(time.rightMs(startMs)).toBe(startMs)
+    expect(time.correctTimestamp(startMs)).toBe(startMs)
   })
 
   it('follows a wall clock that is set back at once, because nothing is deleted too early then', () => {

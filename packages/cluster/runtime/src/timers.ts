@@ -1,6 +1,6 @@
 // Imported, because application tests replace the globals with fake timers, and the nodes must keep running.
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from 'node:timers'
-import { type Clock, LONGEST_TIMER_MS, type Timer, type Timers } from '@millrace/base'
+import { type Clock, MAX_TIMER_MS, type Timer, type Timers } from '@millrace/base'
 
 /** How often callbacks can extend a turn by registering new callbacks, before the event loop reads input again. */
 const ROUNDS_PER_TURN = 16
@@ -84,7 +84,7 @@ class SystemTimer implements Timer {
   private arm(): NodeJS.Timeout {
     const delayMs = Math.ceil((this.dueUs - this.clock.monotonicUs()) / 1000)
     // A longer delay needs several timeouts.
-    return setTimeout(this.fire, Math.min(Math.max(delayMs, 1), LONGEST_TIMER_MS))
+    return setTimeout(this.fire, Math.min(Math.max(delayMs, 1), MAX_TIMER_MS))
   }
 
   private readonly fire = (): void => {

@@ -243,7 +243,7 @@ export interface PartitionLog {
 
 export interface RetentionOptions {
   /** Corrects a timestamp that was taken while the wall clock was wrong. */
-  readonly rightMs?: ((shownMs: number) => number) | undefined
+  readonly correctTimestamp?: ((timestampMs: number) => number) | undefined
   /** Whether the replica leads. Others keep what their leader has. Default true. */
   readonly isLeader?: boolean
   /**

@@ -24,7 +24,7 @@ export const SMALL: LogConfig = {
 /** For odd seeds of a random test: background work pauses after very few steps, so that anything can happen between them. */
 export function shortTurnsFor(seed: number): Disposable {
   const few = 1 + (seed % 3)
-  return overrideLimits(seed % 2 === 0 ? {} : { backgroundSteps: few, removedSegments: few, removedFolderFiles: 0 })
+  return overrideLimits(seed % 2 === 0 ? {} : { backgroundSteps: few, removedSegments: few, removedDirectoryFiles: 0 })
 }
 
 /** Records the events of a log. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { LONGEST_TIMER_MS, timerMs } from '@millrace/base'
+import { MAX_TIMER_MS, timerMs } from '@millrace/base'
 
 export interface PauseOptions {
   /** Ends the pause early. */
@@ -13,8 +13,8 @@ export interface PauseOptions {
  * Node timer: it would fire immediately.
  */
 export async function pause(ms: number, options: PauseOptions = {}): Promise<void> {
-  for (let leftMs = ms; ; leftMs -= LONGEST_TIMER_MS) {
+  for (let leftMs = ms; ; leftMs -= MAX_TIMER_MS) {
     await sleep(timerMs(leftMs), undefined, options).catch(() => undefined)
-    if (leftMs <= LONGEST_TIMER_MS || options.signal?.aborted === true) return
+    if (leftMs <= MAX_TIMER_MS || options.signal?.aborted === true) return
   }
 }

@@ -31,19 +31,19 @@ export function signedCertificate(content: CertificateContent, { key, certificat
   if (algorithm === undefined) throw new RangeError(`a key of type ${key.asymmetricKeyType} cannot sign certificates`)
   const subject = der(TAG.sequence, der(TAG.set, der(TAG.sequence, objectId('2.5.4.3'), utf8(content.name))))
   const publicKey = content.publicKey.export({ type: 'spki', format: 'der' })
-  const isAuthority = certificate === null
-  const issuerKey = isAuthority ? publicKey : certificate.publicKey.export({ type: 'spki', format: 'der' })
+  const isCa = certificate === null
+  const issuerKey = isCa ? publicKey : certificate.publicKey.export({ type: 'spki', format: 'der' })
   const fields = der(
     TAG.sequence,
     part(0, der(TAG.integer, Buffer.of(2))),
     der(TAG.integer, serialNumber()),
     algorithm,
     // Copied byte for byte, because some implementations compare names that way.
-    isAuthority ? subject : subjectNameOf(certificate.raw).raw,
+    isCa ? subject : subjectNameOf(certificate.raw).raw,
     der(TAG.sequence, time(content.from), time(content.until)),
     subject,
     publicKey,
-    part(3, der(TAG.sequence, ...extensions(content.hosts, { isAuthority, publicKey, issuerKey }))),
+    part(3, der(TAG.sequence, ...extensions(content.hosts, { isCa, publicKey, issuerKey }))),
   )
   const signature = sign('sha256', fields, key)
   return pem('CERTIFICATE', der(TAG.sequence, fields, algorithm, bits(0, signature)))
@@ -65,17 +65,17 @@ function serialNumber(): Buffer {
 }
 
 interface Keys {
-  readonly isAuthority: boolean
+  readonly isCa: boolean
   readonly publicKey: Buffer
   readonly issuerKey: Buffer
 }
 
-function extensions(hosts: readonly string[], { isAuthority, publicKey, issuerKey }: Keys): readonly Buffer[] {
+function extensions(hosts: readonly string[], { isCa, publicKey, issuerKey }: Keys): readonly Buffer[] {
   const ids = [
     extension('2.5.29.14', der(TAG.octetString, identifier(publicKey))),
     extension('2.5.29.35', der(TAG.sequence, Buffer.concat([Buffer.of(0x80, 20), identifier(issuerKey)]))),
   ]
-  if (isAuthority)
+  if (isCa)
     return [
       extension('2.5.29.19', der(TAG.sequence, TRUE), 'critical'),
       // Key usage: keyCertSign and cRLSign.

@@ -25,11 +25,11 @@ export interface Subject {
 }
 
 /** A CA. Peers must have its certificate in their truststore. */
-export interface Authority extends KeyPair {
+export interface CertificateAuthority extends KeyPair {
   issue(subject: Subject): KeyPair
 }
 
-const AUTHORITY_DAYS = 3_650
+const CA_DAYS = 3_650
 const DAYS = 825
 const DAY_MS = 86_400_000
 /** Other machines may have a clock that is behind. */
@@ -40,13 +40,13 @@ const LONG_LENGTH = 0x81
 const NAME = /^[\w][\w .-]*$/
 
 /** Creates a CA with a new key. Throws `RangeError` for an invalid name. */
-export function createAuthority({ days = AUTHORITY_DAYS, ...subject }: Omit<Subject, 'hosts'>): Authority {
+export function createCa({ days = CA_DAYS, ...subject }: Omit<Subject, 'hosts'>): CertificateAuthority {
   const pair = signed({ ...subject, days }, null)
   return { ...pair, issue: (other) => signed(other, pair) }
 }
 
 /** Loads a CA from its stored certificate and key. Throws if they cannot be read. */
-export function loadAuthority(pair: KeyPair): Authority {
+export function loadCa(pair: KeyPair): CertificateAuthority {
   if (!new X509Certificate(pair.certificate).checkPrivateKey(createPrivateKey(pair.key)))
     throw new RangeError('the certificate and the key do not match')
   return { ...pair, issue: (subject) => signed(subject, pair) }

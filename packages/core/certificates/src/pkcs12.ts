@@ -95,12 +95,12 @@ function checkMac(mac: DerValue, content: Buffer, password: string): void {
   const old = { salt: octetsOf(salt), iterations: rounds === undefined ? 1 : numberOf(rounds) }
   // An empty password can also mean none.
   const passwords = password === '' ? ['', null] : [password]
-  const isRight = passwords.some((one) => {
+  const isValid = passwords.some((one) => {
     const expected =
       id === PBMAC1 ? newMac(parameters, content, one ?? '') : oldMac(id, content, { ...old, password: one })
     return expected.length === right.length && timingSafeEqual(expected, right)
   })
-  if (!isRight) throw new RangeError('the password is wrong')
+  if (!isValid) throw new RangeError('the password is wrong')
 }
 
 function oldMac(

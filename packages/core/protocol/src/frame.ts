@@ -94,7 +94,7 @@ export function decodeResponse<R>(
 ): { readonly correlationId: number; readonly value: R } {
   const reader = new Reader(frame, RESPONSE_LIMITS)
   const correlationId = readResponseHeader(reader, api, version)
-  const value = decodeFrom(api.response, answeredVersion(api, version, frame), reader)
+  const value = decodeFrom(api.response, responseVersion(api, version, frame), reader)
   reader.expectEnd()
   return { correlationId, value }
 }
@@ -114,7 +114,7 @@ export function encodeUnsupportedApiVersions(correlationId: number): Uint8Array[
   return encodeResponse(ApiVersionsApi, 0, correlationId, value)
 }
 
-function answeredVersion(api: Api, version: number, frame: Uint8Array): number {
+function responseVersion(api: Api, version: number, frame: Uint8Array): number {
   if (api.key !== ApiVersionsApi.key || frame.length < 6) return version
   const errorCode = (((frame[4] as number) << 24) | ((frame[5] as number) << 16)) >> 16
   return errorCode === ErrorCode.UNSUPPORTED_VERSION ? 0 : version

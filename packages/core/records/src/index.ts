@@ -49,7 +49,7 @@ export {
 } from './header.ts'
 export type { BatchHeader, ProducerFields } from './header.ts'
 export { readInt16, readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64 } from './integers.ts'
-export { mendCompacted } from './mend.ts'
+export { repairCompacted } from './repair.ts'
 export { optionsOf, RecordFilter } from './record-filter.ts'
 export { readRecords, RecordReader } from './record-reader.ts'
 export type { BatchRecord, RecordHeader } from './record-reader.ts'

@@ -13,7 +13,7 @@ export interface Acls extends Iterable<Acl> {
 }
 
 /** The ACLs of one type of resource, by the name of their pattern. The lists are replaced and never modified. */
-interface TypeRules {
+interface TypeIndex {
   readonly literal: Map<string, readonly Acl[]>
   readonly prefixed: Map<string, readonly Acl[]>
   /** How many prefixes there are of each length, so that a lookup tries only these lengths. */
@@ -26,7 +26,7 @@ const NONE: readonly Acl[] = Object.freeze([])
 export class AclTable implements Acls {
   size = 0
   version = 0
-  private readonly types = new Map<ResourceType, TypeRules>()
+  private readonly types = new Map<ResourceType, TypeIndex>()
 
   has(acl: Acl): boolean {
     const listed = this.types.get(acl.resourceType)?.[acl.pattern].get(acl.resourceName) ?? NONE
@@ -38,29 +38,29 @@ export class AclTable implements Acls {
   }
 
   *ofType(type: ResourceType): Iterable<Acl> {
-    const rules = this.types.get(type)
-    if (rules === undefined) return
-    for (const acls of rules.literal.values()) yield* acls
-    for (const acls of rules.prefixed.values()) yield* acls
+    const index = this.types.get(type)
+    if (index === undefined) return
+    for (const acls of index.literal.values()) yield* acls
+    for (const acls of index.prefixed.values()) yield* acls
   }
 
   matching(type: ResourceType, name: string): readonly Acl[] {
-    const rules = this.types.get(type)
-    if (rules === undefined) return NONE
-    const found = [...(rules.literal.get(name) ?? NONE)]
-    if (name !== WILDCARD) found.push(...(rules.literal.get(WILDCARD) ?? NONE))
-    for (const length of rules.lengths.keys())
-      if (length <= name.length) found.push(...(rules.prefixed.get(name.slice(0, length)) ?? NONE))
+    const index = this.types.get(type)
+    if (index === undefined) return NONE
+    const found = [...(index.literal.get(name) ?? NONE)]
+    if (name !== WILDCARD) found.push(...(index.literal.get(WILDCARD) ?? NONE))
+    for (const length of index.lengths.keys())
+      if (length <= name.length) found.push(...(index.prefixed.get(name.slice(0, length)) ?? NONE))
     return found
   }
 
   /** Does nothing if the table has the ACL. */
   add(acl: Acl): void {
     if (this.has(acl)) return
-    const rules = this.rulesOf(acl.resourceType)
-    const listed = rules[acl.pattern].get(acl.resourceName)
-    rules[acl.pattern].set(acl.resourceName, listed === undefined ? [acl] : [...listed, acl])
-    if (listed === undefined && acl.pattern === 'prefixed') count(rules.lengths, acl.resourceName.length, 1)
+    const index = this.indexOfType(acl.resourceType)
+    const listed = index[acl.pattern].get(acl.resourceName)
+    index[acl.pattern].set(acl.resourceName, listed === undefined ? [acl] : [...listed, acl])
+    if (listed === undefined && acl.pattern === 'prefixed') count(index.lengths, acl.resourceName.length, 1)
     this.size++
     this.version++
   }
@@ -68,13 +68,13 @@ export class AclTable implements Acls {
   /** Does nothing if the table does not have the ACL. */
   remove(acl: Acl): void {
     if (!this.has(acl)) return
-    const rules = this.rulesOf(acl.resourceType)
-    const listed = rules[acl.pattern].get(acl.resourceName) ?? NONE
+    const index = this.indexOfType(acl.resourceType)
+    const listed = index[acl.pattern].get(acl.resourceName) ?? NONE
     const rest = listed.filter((one) => !isSame(one, acl))
-    if (rest.length > 0) rules[acl.pattern].set(acl.resourceName, rest)
+    if (rest.length > 0) index[acl.pattern].set(acl.resourceName, rest)
     else {
-      rules[acl.pattern].delete(acl.resourceName)
-      if (acl.pattern === 'prefixed') count(rules.lengths, acl.resourceName.length, -1)
+      index[acl.pattern].delete(acl.resourceName)
+      if (acl.pattern === 'prefixed') count(index.lengths, acl.resourceName.length, -1)
     }
     this.size--
     this.version++
@@ -95,7 +95,7 @@ export class AclTable implements Acls {
     return copy
   }
 
-  private rulesOf(type: ResourceType): TypeRules {
+  private indexOfType(type: ResourceType): TypeIndex {
     const known = this.types.get(type)
     if (known !== undefined) return known
     const created = { literal: new Map(), prefixed: new Map(), lengths: new Map() }

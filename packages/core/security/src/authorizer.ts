@@ -23,6 +23,6 @@ export function createAuthorizer(properties: Properties, acls: Acls): Authorizer
   if (!AUTHORIZER_CLASSES.includes(name)) throw new Error(`authorizer.class.name: unknown class ${name}`)
   return new StandardAuthorizer(acls, {
     superUsers: (properties.get('super.users') ?? '').split(';').map((one) => one.trim()),
-    allowWithoutRules: properties.get('allow.everyone.if.no.acl.found')?.trim().toLowerCase() === 'true',
+    allowWithoutAcls: properties.get('allow.everyone.if.no.acl.found')?.trim().toLowerCase() === 'true',
   })
 }

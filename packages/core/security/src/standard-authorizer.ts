@@ -8,7 +8,7 @@ export interface StandardAuthorizerOptions {
   /** Principals such as `User:admin` that are authorized for all operations. */
   readonly superUsers: readonly string[]
   /** Whether everything is allowed on a resource to which no ACL applies. */
-  readonly allowWithoutRules: boolean
+  readonly allowWithoutAcls: boolean
 }
 
 const EVERYTHING = 0xffff
@@ -52,7 +52,7 @@ class Decisions {
 export class StandardAuthorizer implements Authorizer {
   private readonly acls: Acls
   private readonly superUsers: ReadonlySet<string>
-  private readonly withoutRules: number
+  private readonly withoutAcls: number
   /** Finds the decisions of a connection without building a text for each request. */
   private readonly callers = new WeakMap<Caller, Decisions>()
   /** By principal and address, the oldest first. */
@@ -62,10 +62,10 @@ export class StandardAuthorizer implements Authorizer {
   /** The ACL version of the cached decisions. */
   private version = Number.NaN
 
-  constructor(acls: Acls, { superUsers, allowWithoutRules }: StandardAuthorizerOptions) {
+  constructor(acls: Acls, { superUsers, allowWithoutAcls }: StandardAuthorizerOptions) {
     this.acls = acls
     this.superUsers = new Set(superUsers)
-    this.withoutRules = allowWithoutRules ? EVERYTHING : 0
+    this.withoutAcls = allowWithoutAcls ? EVERYTHING : 0
   }
 
   /** The estimated size of the cache. */
@@ -157,7 +157,7 @@ export class StandardAuthorizer implements Authorizer {
 
   private decide(caller: Caller, type: ResourceType, name: string): number {
     const acls = this.acls.matching(type, name)
-    if (acls.length === 0) return this.withoutRules
+    if (acls.length === 0) return this.withoutAcls
     let allowed = 0
     let denied = 0
     const principal = nameOf(caller)

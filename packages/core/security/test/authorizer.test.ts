@@ -37,11 +37,11 @@ const caller = (name: string, host = '10.0.0.1'): Caller => ({ principal: { type
 const ANN = caller('ann')
 
 function may(rules: readonly string[], operation: Operation, name = 'orders', who = ANN): boolean {
-  const authorizer = new StandardAuthorizer(tableOf(rules), { superUsers: ['User:root'], allowWithoutRules: false })
+  const authorizer = new StandardAuthorizer(tableOf(rules), { superUsers: ['User:root'], allowWithoutAcls: false })
   return authorizer.isAllowed(who, operation, TOPIC, name)
 }
 
-describe('a rule', () => {
+describe('an ACL', () => {
   test('is for its principal, its operation and its resource only', () => {
     const rules = ['allow User:ann READ topic orders']
     expect(may(rules, READ)).toBe(true)
@@ -90,17 +90,17 @@ test('a super user may do everything, whatever is denied', () => {
   expect(may(['deny User:* ALL topic *'], DELETE, 'orders', caller('root'))).toBe(true)
 })
 
-test('what no rule allows is denied, unless everything is allowed on resources without rules', () => {
+test('what no ACL allows is denied, unless everything is allowed on resources without ACLs', () => {
   const table = tableOf(['allow User:bob READ topic orders'])
-  const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutRules: true })
+  const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutAcls: true })
   expect(authorizer.isAllowed(ANN, WRITE, TOPIC, 'other')).toBe(true)
   expect(authorizer.isAllowed(ANN, WRITE, TOPIC, 'orders')).toBe(false)
   expect(may([], READ)).toBe(false)
 })
 
-test('a changed rule counts at once', () => {
+test('a changed ACL applies at once', () => {
   const table = tableOf([])
-  const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutRules: false })
+  const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutAcls: false })
   const mayRead = (): boolean => authorizer.isAllowed(ANN, READ, TOPIC, 'orders')
   const allow = rule('allow User:ann READ topic or*')
   expect(mayRead()).toBe(false)
@@ -127,8 +127,8 @@ test.each([
   [['allow User:ann WRITE topic or*', 'deny User:ann WRITE topic orders'], true],
   [['allow User:ann WRITE topic or*', 'deny User:ann WRITE topic o*'], false],
   [['allow User:ann WRITE topic or*', 'deny User:* ALL topic *'], false],
-])('with the rules %j writing to any topic is allowed: %s', (rules, expected) => {
-  const authorizer = new StandardAuthorizer(tableOf(rules), { superUsers: [], allowWithoutRules: false })
+])('with the ACLs %j writing to any topic is allowed: %s', (rules, expected) => {
+  const authorizer = new StandardAuthorizer(tableOf(rules), { superUsers: [], allowWithoutAcls: false })
   expect(authorizer.isAllowedOnAny(ANN, WRITE, TOPIC)).toBe(expected)
 })
 
@@ -138,7 +138,7 @@ test('the allowed operations of a resource are bits', () => {
     'allow User:ann DELETE group *',
     'deny User:ann DELETE group g',
   ])
-  const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutRules: false })
+  const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutAcls: false })
   expect(authorizer.allowedOperations(ANN, GROUP, 'g')).toBe((1 << READ) | (1 << DESCRIBE))
   expect(authorizer.allowedOperations(ANN, GROUP, 'h')).toBe((1 << DELETE) | (1 << DESCRIBE))
   expect(authorizer.allowedOperations(ANN, GROUP, 'g') & (1 << ALL)).toBe(0)
@@ -161,7 +161,7 @@ test('the authorizer is configured as in Kafka, and never missing because of a m
 describe('the memory for decisions has a limit', () => {
   const MIB = 1024 * 1024
   const create = (): StandardAuthorizer =>
-    new StandardAuthorizer(tableOf(['allow User:* READ topic a*']), { superUsers: [], allowWithoutRules: false })
+    new StandardAuthorizer(tableOf(['allow User:* READ topic a*']), { superUsers: [], allowWithoutAcls: false })
 
   test('however many names a client asks about', () => {
     const authorizer = create()
@@ -189,9 +189,9 @@ describe('the memory for decisions has a limit', () => {
     for (const one of callers) expect(authorizer.isAllowed(one, READ, TOPIC, 'a')).toBe(true)
   })
 
-  test('and a change of the rules frees that of callers who are gone', () => {
+  test('and a change of the ACLs frees that of callers who are gone', () => {
     const table = tableOf([])
-    const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutRules: false })
+    const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutAcls: false })
     authorizer.isAllowed(ANN, READ, TOPIC, 'a')
     const before = authorizer.keptBytes
     authorizer.isAllowed(caller('bob'), READ, TOPIC, 'a')

@@ -25,8 +25,8 @@ export interface GroupTimes {
 export function effectiveGroupTimes(overrides: Properties, brokerProperties: Properties): GroupTimes {
   const whole = (name: string): number => {
     const set = parseWhole(overrides.get(name) ?? brokerConfigValue(brokerProperties, brokerKeyOf(name)))
-    const [least, most] = boundsOf(name, brokerProperties)
-    return Math.max(least.value, Math.min(most.value, set))
+    const [min, max] = boundsOf(name, brokerProperties)
+    return Math.max(min.value, Math.min(max.value, set))
   }
   return {
     sessionTimeoutMs: whole(SESSION_TIMEOUT),
@@ -42,9 +42,9 @@ export function groupConfigProblem(name: string, value: string, brokerProperties
   const problem = key.problem(value)
   if (problem !== null) return `${name}=${value.slice(0, 200)}: ${problem}`
   const given = parseWhole(value)
-  const [least, most] = boundsOf(name, brokerProperties)
-  if (given < least.value) return `${name}=${value}: must be at least ${least.value} (${least.key} of the broker)`
-  if (given > most.value) return `${name}=${value}: must be at most ${most.value} (${most.key} of the broker)`
+  const [min, max] = boundsOf(name, brokerProperties)
+  if (given < min.value) return `${name}=${value}: must be at least ${min.value} (${min.key} of the broker)`
+  if (given > max.value) return `${name}=${value}: must be at most ${max.value} (${max.key} of the broker)`
   return null
 }
 
@@ -54,7 +54,7 @@ interface Bound {
 }
 
 /** The minimum and maximum that the broker allows. If a limit is not configured, the broker's own value for all groups is always allowed. */
-function boundsOf(name: string, brokerProperties: Properties): readonly [least: Bound, most: Bound] {
+function boundsOf(name: string, brokerProperties: Properties): readonly [min: Bound, max: Bound] {
   const ofAll = brokerKeyOf(name)
   const bound = (which: 'min' | 'max'): Bound => {
     const key = ofAll.replace('group.consumer.', `group.consumer.${which}.`)

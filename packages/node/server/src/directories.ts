@@ -31,7 +31,7 @@ export interface FormattedDirectory {
 }
 
 /** Locks a folder against other processes, or rejects with a `MillraceError` DIRECTORY_LOCKED. */
-export type LockFolder = (path: string) => Promise<unknown>
+export type LockDirectory = (path: string) => Promise<unknown>
 
 /** Rejects with an `IoError` if work on a folder takes too long. */
 export type LimitWait = <T>(path: string, work: Promise<T>) => Promise<T>
@@ -75,7 +75,7 @@ export async function openDirectories(
   world: World,
   paths: readonly string[],
   nodeId: number,
-  lock: LockFolder = async () => undefined,
+  lock: LockDirectory = async () => undefined,
   limit: LimitWait = (_, work) => work,
 ): Promise<readonly FormattedDirectory[]> {
   return new DirectoryStart(world, nodeId, { lock, limit }).run(paths)
@@ -85,7 +85,7 @@ class DirectoryStart {
   private readonly world: World
   private readonly disk: Disk
   private readonly nodeId: number
-  private readonly lock: LockFolder
+  private readonly lock: LockDirectory
   private readonly limit: LimitWait
   /** The directories of the last start, from the meta.properties of the readable ones. */
   private known: readonly KnownDirectory[] = []
@@ -93,7 +93,7 @@ class DirectoryStart {
   /** Another folder says which node this is. Then the metadata log may have been moved into a new one. */
   private isFormatted = false
 
-  constructor(world: World, nodeId: number, { lock, limit }: { lock: LockFolder; limit: LimitWait }) {
+  constructor(world: World, nodeId: number, { lock, limit }: { lock: LockDirectory; limit: LimitWait }) {
     this.world = world
     this.disk = world.disk
     this.nodeId = nodeId

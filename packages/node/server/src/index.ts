@@ -1,6 +1,6 @@
 export type { NodeCluster } from './cluster/node-cluster.ts'
 export { NodeRefusal } from './cluster/node-request.ts'
-export { openDirectories, type FormattedDirectory, type LockFolder } from './directories.ts'
+export { openDirectories, type FormattedDirectory, type LockDirectory } from './directories.ts'
 export { environmentSettings, type EnvironmentSettings, settingOf, variableOf } from './environment.ts'
 export { type HttpCaller, usesHttps } from './http/access.ts'
 export { type Answer, problem } from './http/answers.ts'

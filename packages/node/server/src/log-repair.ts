@@ -1,12 +1,12 @@
 import { MillraceError, parentOf } from '@millrace/base'
 import { type RepairOutcome, repairLog, type RepairRequest } from '@millrace/storage'
-import type { LockFolder } from './directories.ts'
+import type { LockDirectory } from './directories.ts'
 import { promised } from './promised.ts'
 
 export type LogRepair = Exclude<RepairOutcome, { readonly kind: 'open' }>
 
 /** Repairs the damaged log of a partition whose node is stopped. Rejects if the node runs, or was not stopped cleanly. */
-export async function repairPartitionLog(request: RepairRequest, lock: LockFolder): Promise<LogRepair> {
+export async function repairPartitionLog(request: RepairRequest, lock: LockDirectory): Promise<LogRepair> {
   const directory = parentOf(request.dir)
   await lock(directory)
   const outcome = await promised<RepairOutcome>((done) => repairLog(request, done))

@@ -1,5 +1,5 @@
 import { IoError, MillraceError, type Timers, type World } from '@millrace/base'
-import { type FormattedDirectory, type LimitWait, type LockFolder, openDirectories } from './directories.ts'
+import { type FormattedDirectory, type LimitWait, type LockDirectory, openDirectories } from './directories.ts'
 import { findMetadataLog } from './metadata-log.ts'
 import type { NodeConfig } from './node-config.ts'
 
@@ -10,7 +10,7 @@ const SECONDS = 20
 export async function openNodeDirectories(
   world: World,
   config: NodeConfig,
-  lock?: LockFolder,
+  lock?: LockDirectory,
 ): Promise<{ readonly directories: readonly FormattedDirectory[]; readonly metadataDir: string }> {
   const limit: LimitWait = (path, work) => unlessHanging(world.timers, path, work)
   const metadataDir = config.controller

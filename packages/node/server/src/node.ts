@@ -20,7 +20,7 @@ import { Hello, RpcDecodeError } from '@millrace/rpc'
 import { type Caller, CLUSTER_NAME, createAuthorizer, Operation, ResourceType } from '@millrace/security'
 import { ChangeLog } from './changes/change-log.ts'
 import type { NodeCluster } from './cluster/node-cluster.ts'
-import { type FormattedDirectory, type LockFolder, writeClusterId } from './directories.ts'
+import { type FormattedDirectory, type LockDirectory, writeClusterId } from './directories.ts'
 import { HttpAccess, HttpLogins, httpProtection } from './http/access.ts'
 import { type Answer, answerTo } from './http/answers.ts'
 import { HttpEndpoint } from './http/endpoint.ts'
@@ -56,7 +56,7 @@ export interface Node {
 /** Options of {@link startNode}. */
 export interface StartOptions {
   /** Locks a folder. Called for every folder before anything in it is changed; not needed for folders in memory. */
-  readonly lock?: LockFolder
+  readonly lock?: LockDirectory
   /** No other node can know this one yet. So it can create a cluster at once, and does not wait until others had time to call it. */
   readonly isNew?: boolean
   /** Opens a client of the cluster from which topics are copied. By default `migration.source.config` says how to reach it. */

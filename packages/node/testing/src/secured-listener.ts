@@ -1,5 +1,5 @@
 import { propertyText } from '@millrace/base'
-import { type Authority, createAuthority } from '@millrace/certificates'
+import { type CertificateAuthority, createCa } from '@millrace/certificates'
 import type { ClientOptions } from '@millrace/client'
 import { randomBytes } from 'node:crypto'
 
@@ -19,7 +19,8 @@ const MODULE = 'org.apache.kafka.common.security.plain.PlainLoginModule'
 const AUTHORIZER = 'authorizer.class.name'
 
 /** One for all clusters of the process, because a new key takes long. */
-let shared: { readonly authority: Authority; readonly keystore: Readonly<Record<string, string>> } | null = null
+let shared: { readonly authority: CertificateAuthority; readonly keystore: Readonly<Record<string, string>> } | null =
+  null
 
 /** Enables SASL/PLAIN authentication for the users. `properties` are those that the test gives. */
 export function securedListener(
@@ -51,7 +52,7 @@ function escaped(properties: Readonly<Record<string, string>>): Readonly<Record<
 }
 
 function createKeys(): NonNullable<typeof shared> {
-  const authority = createAuthority({ name: 'Test cluster' })
+  const authority = createCa({ name: 'Test cluster' })
   const { certificate, key } = authority.issue({ name: 'node', hosts: ['localhost', '127.0.0.1', '::1'] })
   return {
     authority,

@@ -1,4 +1,4 @@
-import { type Address, LONGEST_TIMER_MS, timerMs } from '@millrace/base'
+import { type Address, MAX_TIMER_MS, timerMs } from '@millrace/base'
 import { compressAsync } from '@millrace/records'
 import { randomUUID } from 'node:crypto'
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
@@ -19,7 +19,7 @@ export const PROCESS: ClientWorld = {
   random: () => Math.random(),
   uuid: () => randomUUID(),
   after: (ms, run) => new ProcessTimer(setTimeout(run, timerMs(ms))),
-  every: (ms, run) => new ProcessTimer(setInterval(run, Math.min(ms, LONGEST_TIMER_MS))),
+  every: (ms, run) => new ProcessTimer(setInterval(run, Math.min(ms, MAX_TIMER_MS))),
   afterReading: (run) => new ProcessTimer(setImmediate(run)),
   compress: (codec, bytes, level) =>
     new Promise((resolve, reject) =>

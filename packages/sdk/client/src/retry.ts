@@ -1,4 +1,4 @@
-import { growingPause, isRetriable } from '@millrace/base'
+import { jitteredBackoff, isRetriable } from '@millrace/base'
 import { ClosedError, KafkaError, TimeoutError } from './errors.ts'
 import { type ClientWorld, sleep } from './world.ts'
 
@@ -20,8 +20,8 @@ export interface RetryPolicy extends BackoffPolicy {
 
 /** The backoff after `tries` failed retries, with up to 20 % jitter so that clients do not retry at the same time. */
 export function backoff(rules: BackoffPolicy, tries: number): number {
-  const { backoffMs: first, backoffMaxMs: longest, world } = rules
-  return growingPause({ first, longest }, tries, () => world.random())
+  const { backoffMs: first, backoffMaxMs: max, world } = rules
+  return jitteredBackoff({ first, max }, tries, () => world.random())
 }
 
 /**

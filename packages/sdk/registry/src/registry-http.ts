@@ -1,4 +1,4 @@
-import { loginInUrl, MillraceError, timerMs, growingPause } from '@millrace/base'
+import { credentialsInUrl, MillraceError, timerMs, jitteredBackoff } from '@millrace/base'
 import type { TlsOptions } from '@millrace/client'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isForbidden, isTemporary, reason, RegistryError } from './errors.ts'
@@ -28,7 +28,7 @@ interface Server {
   readonly auth: string | null
 }
 
-const PAUSE_MS = { first: 100, longest: Infinity, spread: 1 }
+const PAUSE_MS = { first: 100, max: Infinity, jitter: 1 }
 const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
 
 /** The registry's HTTP API. After a retriable failure the next URL is tried, with a backoff after the last one. */
@@ -52,7 +52,7 @@ export class RegistryHttp {
     const rounds = 1 + (this.options.retries ?? 3)
     let failure: unknown
     for (let round = 0; round < rounds; round++) {
-      if (round > 0) await sleep(growingPause(PAUSE_MS, round - 1, Math.random))
+      if (round > 0) await sleep(jitteredBackoff(PAUSE_MS, round - 1, Math.random))
       for (const [at, server] of this.inTurn()) {
         try {
           const response = parsed(what, server, await this.attempt(server, what, method, path, body), member) as T
@@ -127,7 +127,7 @@ function parseServer(text: string): Server {
     throw new MillraceError('CONFIG_INVALID', `schemaRegistry: url ${JSON.stringify(text)} is not an HTTP URL`, {
       fix: 'Write it as http://127.0.0.1:8081.',
     })
-  const credentials = loginInUrl(url)
+  const credentials = credentialsInUrl(url)
   return {
     base: `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, '')}`,
     auth: credentials === null ? null : basic(credentials),

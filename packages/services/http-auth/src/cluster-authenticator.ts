@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { ErrorCode, type HttpLogin, readHttpLogin } from '@millrace/base'
+import { ErrorCode, type HttpCredentials, readHttpCredentials } from '@millrace/base'
 import { type ClientOptions, createClient, KafkaError, type SaslOptions } from '@millrace/client'
 
 /** How long a successful authentication is cached, and so how long an old password keeps working. */
@@ -32,12 +32,12 @@ export class ClusterAuthenticator {
 
   /** Checks the `Authorization` header of a request. Rejects if the cluster is unavailable. */
   async check(authorization: string | undefined): Promise<AuthenticationResult> {
-    const login = readHttpLogin(authorization, (text) => Buffer.from(text, 'base64').toString())
+    const login = readHttpCredentials(authorization, (text) => Buffer.from(text, 'base64').toString())
     return login === null ? { problem: 'needs login' } : this.checkLogin(login)
   }
 
   /** Checks credentials from another source, such as a form. Rejects if the cluster is unavailable. */
-  async checkLogin(login: HttpLogin): Promise<AuthenticationResult> {
+  async checkLogin(login: HttpCredentials): Promise<AuthenticationResult> {
     const sasl = this.saslOf(login)
     if (sasl === null) return { problem: 'needs login' }
     const valid = this.isValid(JSON.stringify(login), sasl)
@@ -83,7 +83,7 @@ export class ClusterAuthenticator {
   }
 
   /** Null if the credentials map to no SASL mechanism of the cluster. */
-  private saslOf(login: HttpLogin): SaslOptions | null {
+  private saslOf(login: HttpCredentials): SaslOptions | null {
     const { mechanism } = this.parts.connection.sasl
     if (login.scheme === 'bearer') return { mechanism: 'OAUTHBEARER', token: () => login.token }
     if (login.scheme !== 'basic' || mechanism === 'OAUTHBEARER' || login.user === '' || login.password === '')
@@ -95,7 +95,7 @@ export class ClusterAuthenticator {
 const REJECTED: readonly ErrorCode[] = [ErrorCode.SASL_AUTHENTICATION_FAILED, ErrorCode.UNSUPPORTED_SASL_MECHANISM]
 
 /** The name in a token is trusted only because the cluster has accepted the token. */
-function userOf(login: HttpLogin, claim: string): string {
+function userOf(login: HttpCredentials, claim: string): string {
   if (login.scheme === 'basic') return login.user
   if (login.scheme !== 'bearer') return ''
   try {

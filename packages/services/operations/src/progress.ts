@@ -4,7 +4,7 @@ export class MoveProgress {
   totalBytes = 0
   private readonly intervalMs: number
   private readonly createdMs = performance.now()
-  private shownMs = this.createdMs
+  private timestampMs = this.createdMs
   private readonly done = { partitions: 0, bytes: 0 }
   /** What the group of moves in progress has done so far. */
   private running = { partitions: 0, bytes: 0 }
@@ -34,7 +34,7 @@ export class MoveProgress {
 
   /** Whether it is time to call `show`. */
   get isDue(): boolean {
-    return performance.now() - this.shownMs >= this.intervalMs
+    return performance.now() - this.timestampMs >= this.intervalMs
   }
 
   /** Adds work that was planned. */
@@ -52,7 +52,7 @@ export class MoveProgress {
 
   /** Counts what the group of moves in progress has done so far. */
   show(running: { readonly partitions: number; readonly bytes: number }): void {
-    this.shownMs = performance.now()
+    this.timestampMs = performance.now()
     this.running = running
   }
 }

@@ -2,7 +2,7 @@
 // Takes some minutes. Needs Linux, Java and KAFKA_LIBS.
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createAuthority } from '@millrace/certificates'
+import { createCa } from '@millrace/certificates'
 import { createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
@@ -61,7 +61,7 @@ async function start(system: 'Kafka' | 'Millrace'): Promise<readonly Column[]> {
 async function addTls(cluster: ProcessCluster): Promise<Target> {
   const { port, peerPort, configFile } = cluster.node(1)
   const [securePort] = await freePorts(1)
-  const authority = createAuthority({ name: 'Benchmark' })
+  const authority = createCa({ name: 'Benchmark' })
   const { certificate, key } = authority.issue({ name: 'node-1', hosts: ['127.0.0.1'] })
   const file = (name: string, content: string): string => {
     const path = join(cluster.folder, name)

@@ -1,6 +1,6 @@
 import {
   type Address,
-  doubled,
+  exponentialBackoff,
   ErrorCode,
   type Logger,
   type PeerHandler,
@@ -48,7 +48,7 @@ export interface ControllerSessionHandler {
 type Phase = 'idle' | 'registering' | 'active' | 'ended'
 
 /** If a controller takes longer than this to respond to the hello, the next one is tried. Doubled while none responds. */
-const HELLO_TIMEOUT_US = { first: 1_000_000, longest: 8_000_000 }
+const HELLO_TIMEOUT_US = { first: 1_000_000, max: 8_000_000 }
 const REGISTER_TIMEOUT_US = 5_000_000
 
 /**
@@ -180,7 +180,7 @@ export class ControllerSession {
       this.streamHandler(connection),
     )
     this.stream.send(BrokerFrame.encode({ kind: 'register', ...this.handler.register() }))
-    this.waitFor(doubled(HELLO_TIMEOUT_US, this.failures))
+    this.waitFor(exponentialBackoff(HELLO_TIMEOUT_US, this.failures))
   }
 
   private waitFor(timeoutUs: number): void {

@@ -325,13 +325,13 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.step({ kind: 'fromLeader', from, message })
   }
 
-  applyRetention(nowMs: number, rightMs?: (shownMs: number) => number): void {
+  applyRetention(nowMs: number, correctTimestamp?: (timestampMs: number) => number): void {
     if (this.ended !== ErrorCode.NONE) return
     const before = this.log.logStart
     const options = {
-      rightMs,
+      correctTimestamp,
       isLeader: this.machine.role === 'leader',
-      again: () => this.applyRetention(nowMs, rightMs),
+      again: () => this.applyRetention(nowMs, correctTimestamp),
     }
     this.guardedLog.change(() => this.log.applyRetention(this.machine.highWatermark, nowMs, options))
     if (this.log.logStart > before) this.step({ kind: 'logStart', offset: this.log.logStart })

@@ -1,5 +1,5 @@
 import {
-  doubled,
+  exponentialBackoff,
   type Accepted,
   type Address,
   type PeerHandler,
@@ -209,7 +209,7 @@ export class PeerLink {
   #retryLater(): void {
     if (this.#stopped || this.#addresses.length === 0) return
     const isRoundOver = this.#attempts % this.#addresses.length === 0
-    const quick = doubled({ first: FIRST_DELAY_US, longest: MAX_DELAY_US }, this.#failures)
+    const quick = exponentialBackoff({ first: FIRST_DELAY_US, max: MAX_DELAY_US }, this.#failures)
     const delay = isRoundOver ? (this.#eager ? quick : FALLBACK_DELAY_US) : FIRST_DELAY_US
     if (isRoundOver) this.#failures++
     // Half of the delay is random, so that nodes which lost each other do not all connect at the same moment.

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { createAuthority, subjectNameOf } from '@millrace/certificates'
+import { createCa, subjectNameOf } from '@millrace/certificates'
 import { expect, test } from 'vitest'
 import { subjectOf } from '../../src/tls/distinguished-name.ts'
 
@@ -12,7 +12,7 @@ test('the subject of a certificate is written as Java writes it', () => {
 })
 
 test('a subject is also read in an encoding that only OpenSSL accepts, so that no client can end the node with one', () => {
-  const { raw } = new X509Certificate(createAuthority({ name: 'node-1' }).certificate)
+  const { raw } = new X509Certificate(createCa({ name: 'node-1' }).certificate)
   const name = subjectNameOf(raw)
   const at = raw.lastIndexOf(name.raw)
   const longLength = Buffer.of(0x30, 0x85, 0, 0, 0, 0, name.content.length)

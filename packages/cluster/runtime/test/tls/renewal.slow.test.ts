@@ -2,7 +2,7 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { NodeCertificates, TlsSettings } from '@millrace/base'
-import { createAuthority, type KeyPair, type Subject } from '@millrace/certificates'
+import { createCa, type KeyPair, type Subject } from '@millrace/certificates'
 import { afterAll, describe, expect, test, vi } from 'vitest'
 import { MemoryLogger, untilReal } from '../../src/index.ts'
 import { KeyWatch } from '../../src/tls/key-watch.ts'
@@ -13,8 +13,8 @@ const HOUR_MS = 3_600_000
 const folder = mkdtempSync(join(tmpdir(), 'millrace-renewal-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
-const authority = createAuthority({ name: 'Authority' })
-const stranger = createAuthority({ name: 'Stranger' })
+const authority = createCa({ name: 'Authority' })
+const stranger = createCa({ name: 'Stranger' })
 const hosts = ['node-1.example', '127.0.0.1']
 const issue = (change: Partial<Subject> = {}, by = authority): KeyPair => by.issue({ name: 'node', hosts, ...change })
 const pem = ({ key, certificate }: KeyPair): string => key + certificate
@@ -59,7 +59,7 @@ describe.each([
     [
       'comes with an issuer that has expired',
       () => {
-        const old = createAuthority({ name: 'Old', from: daysAgo(10), days: 5 })
+        const old = createCa({ name: 'Old', from: daysAgo(10), days: 5 })
         return pem(issue({}, old)) + old.certificate
       },
       /Old expired on/,

@@ -11,7 +11,7 @@ import {
   lastOffset,
   lastOffsetDelta,
   maxTimestamp,
-  mendCompacted,
+  repairCompacted,
   optionsOf,
   producerId,
   recordCount,
@@ -129,7 +129,7 @@ export class Cleaning implements BatchVisitor {
   header(batch: Uint8Array): boolean {
     const { options } = this
     const isDone = baseOffset(batch, 0) > options.map.latest
-    this.repaired = mendCompacted(batch, 0)
+    this.repaired = repairCompacted(batch, 0)
     if (isGap(batch, 0)) options.removed(batch)
     else if (isControl(batch, 0)) this.marker(batch, isDone)
     else if (recordCount(batch, 0) === 0) this.emptied(batch, false)

@@ -1,5 +1,5 @@
 import { type Disk, type Done, IoError } from '@millrace/base'
-import { baseOffset, leaderEpoch, mendCompacted, nextOffset, splitBatches } from '@millrace/records'
+import { baseOffset, leaderEpoch, repairCompacted, nextOffset, splitBatches } from '@millrace/records'
 import type { LogSlice } from '../types.ts'
 import { attempted, type Step } from '../disk/flow.ts'
 import type { JournalPiece, LogChanges } from '../journal/changes.ts'
@@ -64,7 +64,7 @@ class LogReplay {
           nextOffset(batch, 0) <= piece.end && nextOffset(batch, 0) > Math.max(this.log.logStart, this.settled),
       )
       // Reads see the log the same way, and it must not appear to have other records.
-      for (const batch of batches) mendCompacted(batch, 0)
+      for (const batch of batches) repairCompacted(batch, 0)
       this.compare(piece, batches, () => this.replay(index + 1))
     })
   }

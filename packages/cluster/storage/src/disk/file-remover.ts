@@ -80,7 +80,7 @@ export class FileRemover {
     this.world.disk.list(path, (error, entries) => {
       if (error !== null) return this.removed(path, error, done)
       // Removing a directory starts the removal of all its files at once.
-      if (entries.length <= LIMITS.removedFolderFiles && entries.every(isOwn)) return this.remove(path, done)
+      if (entries.length <= LIMITS.removedDirectoryFiles && entries.every(isOwn)) return this.remove(path, done)
       const foreign: string[] = []
       const one = (entry: DirEntry, ended: Done<void>): void => {
         if (this.ended || isOwn(entry)) return this.remove(`${path}/${entry.name}`, ended)

@@ -9,7 +9,7 @@ import {
   isLogAppendTime,
   leaderEpoch,
   maxTimestamp,
-  mendCompacted,
+  repairCompacted,
   recordCount,
   RecordReader,
   recordsSection,
@@ -47,7 +47,7 @@ export function searchBatch(
     readSegment(file, place.position, bytes, (failed) => {
       if (failed !== null) return done(failed, null)
       if (batchBytes(bytes, 0) !== place.size) return done(null, null)
-      mendCompacted(bytes, 0)
+      repairCompacted(bytes, 0)
       inflate(log, bytes, { wanted, isSure: place.isSure }, done)
     })
   })

@@ -1,5 +1,5 @@
 import { type Done, IoError, type Uuid } from '@millrace/base'
-import { mendCompacted } from '@millrace/records'
+import { repairCompacted } from '@millrace/records'
 import type {
   BatchObserver,
   EpochEnd,
@@ -218,7 +218,7 @@ export class SegmentedLog implements PartitionLog {
     if (this.services.space.full)
       throw new IoError('ENOSPC', this.dir, 'the disk has less free space than log.dir.min.free.bytes')
     // A leader of an older release may send such batches to its followers.
-    for (const batch of batches) mendCompacted(batch, 0)
+    for (const batch of batches) repairCompacted(batch, 0)
     this.writer.append(batches, nowMs, atOnce)
   }
 

@@ -6,7 +6,7 @@ import {
   crcMatches,
   isGap,
   lastOffset,
-  mendCompacted,
+  repairCompacted,
   nextOffset,
   restOfGap,
 } from '@millrace/records'
@@ -241,7 +241,7 @@ export class LogReads {
         // The index shows later reads where large batches end. They need not wait for it.
         if (bytes.length - found.to >= LIMITS.wastedReadBytes && !isIndexInMemory(window.segment, found.nextOffset))
           this.loadIndex(window.segment)
-        for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) mendCompacted(bytes, at)
+        for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) repairCompacted(bytes, at)
         return request.done(null, sliceOf(bytes, found, request.memory))
       case 'more':
         return this.open(request, { ...window, position: found.position, claimed: -1 }, found.bytes)

@@ -33,7 +33,7 @@ type Age = 'young' | 'expired' | 'unread'
 export class LogRetention {
   private readonly log: SegmentedLog
   private warnedMs = Number.NEGATIVE_INFINITY
-  private rightMs = (shownMs: number): number => shownMs
+  private correctTimestamp = (timestampMs: number): number => timestampMs
   private makesRoom = false
   private again: (() => void) | undefined
   private isSurveying = false
@@ -43,7 +43,11 @@ export class LogRetention {
   }
 
   /** Returns the log's start afterwards. Throws `IoError`. */
-  apply(highWatermark: number, nowMs: number, { rightMs, isLeader = true, again }: RetentionOptions = {}): number {
+  apply(
+    highWatermark: number,
+    nowMs: number,
+    { correctTimestamp, isLeader = true, again }: RetentionOptions = {},
+  ): number {
     const { log } = this
     const { space, background } = log.services
     if (again !== undefined && !background.mayContinue()) {
@@ -52,7 +56,7 @@ export class LogRetention {
     }
     const { full } = space
     this.again = again
-    this.rightMs = rightMs ?? ((shownMs) => shownMs)
+    this.correctTimestamp = correctTimestamp ?? ((timestampMs) => timestampMs)
     log.mustShrink &&= full
     this.makesRoom = log.mustShrink && isLeader
     const rejected = attempted(() => log.writer.writeOut())
@@ -118,7 +122,7 @@ export class LogRetention {
   private ageOf(segment: Segment, nowMs: number): Age {
     const { config, services } = this.log
     const { disk } = services.world
-    const isOld = (timeMs: number): boolean => nowMs - this.rightMs(timeMs) > config.retentionMs
+    const isOld = (timeMs: number): boolean => nowMs - this.correctTimestamp(timeMs) > config.retentionMs
     // In a segment too small for an index entry the last batches are all batches, so the log file alone gives its age.
     const isTiny = segment.index.offsets.count === 0 && segment.size <= config.indexIntervalBytes
     const last = isTiny && isOld(segment.modifiedMs) ? this.lastTimestamp(segment) : -1

@@ -83,7 +83,7 @@ describe('a log with many segments', () => {
       backgroundSteps: 8,
       removedSegments: 4,
       mergedSegments: 4,
-      removedFolderFiles: 8,
+      removedDirectoryFiles: 8,
       producerSnapshotRemovals: 4,
     })
     return () => limits[Symbol.dispose]()

@@ -143,9 +143,9 @@ describe('delete retention', () => {
       const opened = openDirectory(new SimWorld(1))
       const { log } = createLog(opened, { ...FOREVER, retentionMs: 5000 })
       for (let i = 0; i < 30; i++) log.append([batchAt({ at: i, bytes: 600, timestamp })], 5)
-      const rightMs = (shownMs: number): number => (shownMs === 5 ? T0 : shownMs)
-      expect(log.applyRetention(30, T0 + 4000, { rightMs })).toBe(0)
-      expect(log.applyRetention(30, T0 + 6000, { rightMs })).toBe(30)
+      const correctTimestamp = (timestampMs: number): number => (timestampMs === 5 ? T0 : timestampMs)
+      expect(log.applyRetention(30, T0 + 4000, { correctTimestamp })).toBe(0)
+      expect(log.applyRetention(30, T0 + 6000, { correctTimestamp })).toBe(30)
     },
   )
 

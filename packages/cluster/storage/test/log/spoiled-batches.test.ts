@@ -1,4 +1,4 @@
-import { codec, crcMatches, encodeGap, mendCompacted, setBaseOffset } from '@millrace/records'
+import { codec, crcMatches, encodeGap, repairCompacted, setBaseOffset } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import type { PartitionLog } from '../../src/index.ts'
 import { createLog, type Opened, openDirectory, readAll, readLog } from '../log-fixture.ts'
@@ -87,7 +87,7 @@ describe('batches that an earlier version spoiled', () => {
   it('stay as they are if they are damaged, too', () => {
     const damaged = Uint8Array.from(EMPTY_BUT_COMPRESSED)
     damaged[30]! ^= 1
-    expect(mendCompacted(damaged, 0)).toBe(false)
+    expect(repairCompacted(damaged, 0)).toBe(false)
     expect(crcMatches(damaged, 0)).toBe(false)
   })
 })

@@ -1,10 +1,10 @@
-import { doubled } from '@millrace/base'
+import { exponentialBackoff } from '@millrace/base'
 import type { S3Client } from '@aws-sdk/client-s3'
 import { pause } from '@millrace/connect'
 import { isTemporary, reasonOf } from '../connection.ts'
 
 const MAX_REQUESTS = 8
-const PAUSE_MS = { first: 100, longest: 10_000 }
+const PAUSE_MS = { first: 100, max: 10_000 }
 
 /** The request timeout. */
 export interface Patience {
@@ -89,7 +89,7 @@ export class Uploads {
         this.trouble = new Error(`S3 cannot be reached: ${reasonOf(error)}`, { cause: error })
         this.parts.failed(this.trouble.message)
         this.changed()
-        await pause(doubled(PAUSE_MS, failures), { signal: retries })
+        await pause(exponentialBackoff(PAUSE_MS, failures), { signal: retries })
       }
   }
 

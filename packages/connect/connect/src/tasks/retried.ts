@@ -1,4 +1,4 @@
-import { growingPause, isRetriable } from '@millrace/base'
+import { jitteredBackoff, isRetriable } from '@millrace/base'
 import { pause } from '../pause.ts'
 
 const FIRST_PAUSE_MS = 100
@@ -15,7 +15,7 @@ export interface Retrying {
 
 /** The backoff after `failures` consecutive failures. Jitter spreads out tasks that failed together. */
 export function pauseAfter(failures: number, longest = LONGEST_PAUSE_MS): number {
-  return growingPause({ first: FIRST_PAUSE_MS, longest }, failures, Math.random)
+  return jitteredBackoff({ first: FIRST_PAUSE_MS, max: longest }, failures, Math.random)
 }
 
 /** Retries a step with exponential backoff while it throws errors whose `retriable` is true. */

@@ -1,4 +1,4 @@
-import { doubled, type Logger } from '@millrace/base'
+import { exponentialBackoff, type Logger } from '@millrace/base'
 import type { Properties } from '../connector.ts'
 import { pause } from '../pause.ts'
 import { validConfig } from '../settings/config-values.ts'
@@ -7,7 +7,7 @@ import { SinkRun } from './sink-run.ts'
 import { SourceRun } from './source-run.ts'
 import { type TaskCounts, type TaskResources, type TaskRunParts, WorkerContext } from './task-context.ts'
 
-const RESTART_MS = { first: 1_000, longest: 300_000 }
+const RESTART_MS = { first: 1_000, max: 300_000 }
 /** A task that has run this long is treated as healthy: its backoff is reset. */
 const SOUND_MS = 60_000
 /** After a failure a task must run this long before it is reported as running. */
@@ -109,7 +109,7 @@ export class TaskRunner {
       if (signal.aborted) return
       failures = Date.now() - begunMs > SOUND_MS ? 1 : failures + 1
       this.failures++
-      const pauseMs = doubled(RESTART_MS, failures - 1)
+      const pauseMs = exponentialBackoff(RESTART_MS, failures - 1)
       this.parts.log.error({ error, restartInMs: pauseMs }, 'task failed')
       this.trace = traceOf(error)
       this.detail = `starts again at ${new Date(Date.now() + pauseMs).toISOString()}`

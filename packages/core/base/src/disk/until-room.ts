@@ -5,28 +5,28 @@ import type { Done, Timers } from '../world/world.ts'
 const RETRY_US = 1_000_000
 
 /**
- * Retries a call every second while it fails with an error for which `goesOn` returns true. The call must be safe to retry after such an error.
+ * Retries a call every second while it fails with an error for which `shouldRetry` returns true. The call must be safe to retry after such an error.
  */
 export function repeated<T>(
   timers: Timers,
-  goesOn: (error: IoError) => boolean,
+  shouldRetry: (error: IoError) => boolean,
   call: (done: Done<T>) => void,
 ): (done: Done<T>) => void {
   return (done) => {
     const attempt = (): void =>
       call((error, value) => {
-        if (error !== null && goesOn(error)) timers.after(RETRY_US, attempt)
+        if (error !== null && shouldRetry(error)) timers.after(RETRY_US, attempt)
         else done(error, value)
       })
     attempt()
   }
 }
 
-/** Retries a call every second while the disk is full (ENOSPC) and `goesOn` returns true. */
+/** Retries a call every second while the disk is full (ENOSPC) and `shouldRetry` returns true. */
 export function untilRoom<T>(
   timers: Timers,
-  goesOn: () => boolean,
+  shouldRetry: () => boolean,
   call: (done: Done<T>) => void,
 ): (done: Done<T>) => void {
-  return repeated(timers, ({ code }) => code === 'ENOSPC' && goesOn(), call)
+  return repeated(timers, ({ code }) => code === 'ENOSPC' && shouldRetry(), call)
 }

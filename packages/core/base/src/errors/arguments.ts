@@ -101,18 +101,18 @@ export const simple: Kind = {
   fits: (value) => ['string', 'number', 'boolean'].includes(typeof value),
 }
 
-/** Any number of at least `least`, including infinity. */
-export function numberFrom(least: number): Kind {
-  return { expected: `a number of at least ${least}`, fits: (value) => typeof value === 'number' && value >= least }
+/** Any number of at least `min`, including infinity. */
+export function numberFrom(min: number): Kind {
+  return { expected: `a number of at least ${min}`, fits: (value) => typeof value === 'number' && value >= min }
 }
 
 /** For numbers whose range is checked elsewhere. */
 export const whole: Kind = { expected: 'an integer', fits: (value) => Number.isSafeInteger(value) }
 
-export function wholeFrom(least: number): Kind {
+export function wholeFrom(min: number): Kind {
   return {
-    expected: `an integer of at least ${least}`,
-    fits: (value) => Number.isSafeInteger(value) && (value as number) >= least,
+    expected: `an integer of at least ${min}`,
+    fits: (value) => Number.isSafeInteger(value) && (value as number) >= min,
   }
 }
 

@@ -9,10 +9,10 @@ export interface Limit {
   /** The value in production. */
   readonly value: number
   /** The minimum value at which a node still works, however slowly. */
-  readonly least: number
+  readonly min: number
 }
 
-const limit = (value: number, least: number): Limit => ({ value, least })
+const limit = (value: number, min: number): Limit => ({ value, min })
 
 /**
  * The internal limits of a node: windows, caches, sizes of files, work per turn and intervals. They are not settings, and clients notice them
@@ -105,7 +105,7 @@ export const LIMIT_TABLE = {
   /** The segments of a log whose files are renamed in one turn, to remove them. */
   removedSegments: limit(64, 1),
   /** The directory of a deleted log is removed file by file if it has more than this many. */
-  removedFolderFiles: limit(256, 0),
+  removedDirectoryFiles: limit(256, 0),
   /** Bytes that are read at once to look at the records of a segment. */
   recordChunkBytes: limit(512 * KIB, 512),
   /** Bytes that compaction collects before it writes them. */
@@ -230,8 +230,8 @@ export const LIMITS = current as { readonly [Name in keyof typeof LIMIT_TABLE]: 
 export function overrideLimits(values: LimitValues): Disposable {
   for (const [name, value] of Object.entries(values)) {
     assert(Object.hasOwn(LIMIT_TABLE, name), `there is no limit ${name}`)
-    const { least } = LIMIT_TABLE[name as LimitName]
-    assert(value >= least, `the limit ${name} must be at least ${least}, not ${value}`)
+    const { min } = LIMIT_TABLE[name as LimitName]
+    assert(value >= min, `the limit ${name} must be at least ${min}, not ${value}`)
   }
   const before = Object.fromEntries(Object.keys(values).map((name) => [name, current[name]]))
   Object.assign(current, values)

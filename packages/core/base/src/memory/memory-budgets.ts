@@ -38,12 +38,12 @@ const FETCH_BUFFER_BYTES = LIMIT_TABLE.fetchPieceBytes.value
 const SESSION_PARTITION_BYTES = 400
 /** A parsed schema takes about this much for each character of its text. */
 const PARSED_CHARACTER_BYTES = 16
-const QUERY = { count: 4, bytes: 500e6, leastBytes: 250e6 }
+const QUERY = { count: 4, bytes: 500e6, minBytes: 250e6 }
 /** The size of a query's process includes Node's program, which it shares with the console. */
 const SHARED_PROGRAM_BYTES = 40e6
-const RESULT = { count: 100, bytes: 5e6, leastBytes: 2.5e6 }
+const RESULT = { count: 100, bytes: 5e6, minBytes: 2.5e6 }
 /** Searches, queries and pages. */
-const READER = { count: 16, bytes: 32 * MIB, leastBytes: 2 * MIB }
+const READER = { count: 16, bytes: 32 * MIB, minBytes: 2 * MIB }
 const PAGE_BYTES = 8e6
 
 const POOLS = {
@@ -185,11 +185,11 @@ function budgetsOf(pools: MemoryPools): Budgets {
 }
 
 /** A small pool has fewer parts, so that each is still of use. */
-function split(poolBytes: number, most: typeof QUERY, leastCount: number): { count: number; bytes: number } {
-  const count = within(leastCount, poolBytes / most.leastBytes, most.count)
-  return { count, bytes: Math.min(most.bytes, Math.floor(poolBytes / count)) }
+function split(poolBytes: number, max: typeof QUERY, minCount: number): { count: number; bytes: number } {
+  const count = within(minCount, poolBytes / max.minBytes, max.count)
+  return { count, bytes: Math.min(max.bytes, Math.floor(poolBytes / count)) }
 }
 
-function within(least: number, value: number, most: number): number {
-  return Math.floor(Math.min(most, Math.max(least, value)))
+function within(min: number, value: number, max: number): number {
+  return Math.floor(Math.min(max, Math.max(min, value)))
 }

@@ -2,14 +2,14 @@
 const KNOWN = new Map<string, string>()
 const MAX_KNOWN = 10_000
 /** The maximum length of an address, including a zone. */
-const LONGEST = 100
+const MAX_LENGTH = 100
 
 /**
  * The canonical form of an IP address, as sockets report it: `::1` for `0:0:0:0:0:0:0:1`, which is how Java writes it, and `10.0.0.7` for
  * `::ffff:10.0.0.7`. Other text is returned as it is.
  */
 export function plainAddress(text: string): string {
-  if (!text.includes(':') || text.length > LONGEST) return text
+  if (!text.includes(':') || text.length > MAX_LENGTH) return text
   let plain = KNOWN.get(text)
   if (plain !== undefined) return plain
   plain = rewritten(text)

@@ -27,13 +27,13 @@ export function patternCost(text: string): number {
   for (let at = 0, next = 0; at < text.length; at = next) {
     const group = groups.at(-1) as Group
     next = endOfPart(text, at)
-    const [, least, comma, most] = text[at] === '{' ? (REPEATED.exec(text.slice(at, next)) ?? []) : []
+    const [, min, comma, max] = text[at] === '{' ? (REPEATED.exec(text.slice(at, next)) ?? []) : []
     if (text[at] === '(') groups.push({ cost: 0, last: 0 })
     else if (text[at] === ')') {
       // If there is no opening parenthesis, compiling the expression reports the error.
       add(groups.length > 1 ? (groups.pop() as Group).cost + 1 : 1)
-    } else if (least !== undefined) {
-      const times = Math.max(Number(least), Number(most ?? 0))
+    } else if (min !== undefined) {
+      const times = Math.max(Number(min), Number(max ?? 0))
       repeat(group, group.last * times + (comma === undefined ? 0 : REPETITION * times))
     } else if ('*+?'.includes(text[at] as string)) repeat(group, group.last + REPETITION)
     else add(costOfPart(text.slice(at, next)))

@@ -8,9 +8,9 @@ export class Draw {
     this.random = random
   }
 
-  /** An integer from `least` to `most`. */
-  between(least: number, most: number): number {
-    return least + this.random.below(most - least + 1)
+  /** An integer from `min` to `max`. */
+  between(min: number, max: number): number {
+    return min + this.random.below(max - min + 1)
   }
 
   /** Returns true in `percent` of 100 cases. */
@@ -38,11 +38,11 @@ export class Draw {
     return (entries[0] as [T, number])[0]
   }
 
-  /** Returns 0 in `percent` of 100 cases, otherwise up to `most`. Small and large orders of magnitude are equally likely. */
-  rate(percent: number, most: number): number {
+  /** Returns 0 in `percent` of 100 cases, otherwise up to `max`. Small and large orders of magnitude are equally likely. */
+  rate(percent: number, max: number): number {
     if (this.chance(percent)) return 0
-    const bits = Math.ceil(Math.log2(most + 1))
-    return Math.min(most, this.between(0, 2 ** this.between(1, bits)))
+    const bits = Math.ceil(Math.log2(max + 1))
+    return Math.min(max, this.between(0, 2 ** this.between(1, bits)))
   }
 
   /** A duration from a tenth of the mean to three times the mean. */

@@ -38,11 +38,11 @@ export interface Clock {
 }
 
 /** The longest delay of `setTimeout`, about 25 days. Node fires longer ones, such as `Infinity`, after a millisecond. */
-export const LONGEST_TIMER_MS = 2 ** 31 - 1
+export const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** Converts a duration from an application to integer milliseconds for a Node timer. */
 export function timerMs(ms: number): number {
-  return Math.min(Math.ceil(ms), LONGEST_TIMER_MS)
+  return Math.min(Math.ceil(ms), MAX_TIMER_MS)
 }
 
 export interface Timers {

@@ -4,7 +4,7 @@ import { LIMIT_TABLE, LIMITS, overrideLimits } from '../../src/index.ts'
 describe('the internal limits', () => {
   it('are whole numbers that can be made smaller', () => {
     const wrong = Object.entries(LIMIT_TABLE).filter(
-      ([, { value, least }]) => !Number.isInteger(value) || !Number.isInteger(least) || least > value,
+      ([, { value, min }]) => !Number.isInteger(value) || !Number.isInteger(min) || min > value,
     )
     expect(wrong).toEqual([])
   })
@@ -18,7 +18,7 @@ describe('the internal limits', () => {
     expect(LIMITS.openFiles).toBe(LIMIT_TABLE.openFiles.value)
   })
 
-  it('stay as they are if a value is below the least one', () => {
+  it('stay as they are if a value is below the min one', () => {
     expect(() => overrideLimits({ parallelLogs: 2, openFiles: 0 })).toThrow('openFiles must be at least 1, not 0')
     expect(LIMITS.parallelLogs).toBe(LIMIT_TABLE.parallelLogs.value)
   })

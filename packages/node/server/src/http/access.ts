@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { HTTP_CHALLENGE, type HttpLogin, readHttpLogin, type TlsSettings } from '@millrace/base'
+import { HTTP_CHALLENGE, type HttpCredentials, readHttpCredentials, type TlsSettings } from '@millrace/base'
 import type { Authenticator, ListenerSecurity } from '@millrace/kafka-api'
 import { ANONYMOUS, type Caller } from '@millrace/security'
 import type { NodeConfig } from '../node-config.ts'
@@ -80,7 +80,7 @@ export class HttpLogins {
 
   /** The name of the user; null if the request has no valid credentials. */
   private async loggedIn(authenticator: Authenticator, { headers, host }: HttpCaller): Promise<string | null> {
-    const login = readHttpLogin(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
+    const login = readHttpCredentials(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
     if (login === null) return null
     const { user, reason } = await check(authenticator, login)
     if (reason === null) return user
@@ -118,7 +118,7 @@ interface Checked {
   readonly reason: string | null
 }
 
-async function check(authenticator: Authenticator, login: HttpLogin): Promise<Checked> {
+async function check(authenticator: Authenticator, login: HttpCredentials): Promise<Checked> {
   const { verifyToken } = authenticator.settings
   if (login.scheme === 'basic') {
     const { user, password } = login

@@ -1,5 +1,5 @@
-// Sends the requests of `requests.ts` under each of the rules of `rules.ts`, to Millrace or to Apache Kafka. Nobody logs in, so rules tell clients apart
-// by their address: each set of rules has a client with an address of its own, and all of them ask at the same time.
+// Sends the requests of `requests.ts` under each of the ACLs of `ACLs.ts`, to Millrace or to Apache Kafka. Nobody logs in, so ACLs tell clients apart
+// by their address: each set of ACLs has a client with an address of its own, and all of them ask at the same time.
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -30,7 +30,7 @@ import {
 } from './requests.ts'
 import { EVERYTHING, RULE_SETS, type RuleSet } from './rules.ts'
 
-/** The settings of a node for the matrix. Without any rule everything is allowed, so that the operator can begin. */
+/** The settings of a node for the matrix. Without any ACL everything is allowed, so that the operator can begin. */
 export const PROPERTIES = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'allow.everyone.if.no.acl.found': 'true',
@@ -93,7 +93,7 @@ class Peer {
   }
 }
 
-/** A client with its own rules. */
+/** A client with its own ACLs. */
 interface Client {
   readonly peer: Peer
   readonly host: string
@@ -101,7 +101,7 @@ interface Client {
   readonly answers: Map<string, string>
 }
 
-/** Prepares the rules and the state of the cluster for the clients. */
+/** Prepares the ACLs and the state of the cluster for the clients. */
 class Operator {
   private readonly peer: Peer
 
@@ -188,7 +188,7 @@ async function until(what: string, isDone: () => Promise<boolean>): Promise<void
   }
 }
 
-/** By rule set and request, what a response says about access. */
+/** By ACL set and request, what a response says about access. */
 export type Answers = ReadonlyMap<string, ReadonlyMap<string, string>>
 
 export interface MatrixOptions {
@@ -197,7 +197,7 @@ export interface MatrixOptions {
   readonly answered?: () => void
 }
 
-/** Asks the node at this port under the given rule sets. */
+/** Asks the node at this port under the given ACL sets. */
 export async function answersOf(port: number, options: MatrixOptions = {}): Promise<Answers> {
   const { ruleSets = RULE_SETS, answered = () => {} } = options
   const operator = await Peer.open(port, OPERATOR)
@@ -238,7 +238,7 @@ async function prepareAndAsk(
   }
 }
 
-/** The answers as text: for each request its different answers, each with the rule sets that lead to it. */
+/** The answers as text: for each request its different answers, each with the ACL sets that lead to it. */
 export function report(answers: Answers): string {
   const lines: string[] = []
   for (const { name } of REQUESTS) {

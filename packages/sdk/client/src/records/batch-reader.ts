@@ -8,7 +8,7 @@ import {
   isTransactional,
   leaderEpoch,
   MALFORMED,
-  mendCompacted,
+  repairCompacted,
   nextOffset,
   producerId,
   readControl,
@@ -105,7 +105,7 @@ export class BatchReader {
     try {
       if (!crcMatches(batch, 0)) throw new Error('wrong checksum')
       // Brokers of an earlier version serve such batches as they are.
-      mendCompacted(batch, 0)
+      repairCompacted(batch, 0)
       if (isControl(batch, 0)) this.filter.marker(batch)
       else if (!this.filter.drops(batch)) this.readRecords(batch, records)
     } catch (error) {

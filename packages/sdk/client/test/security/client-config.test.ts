@@ -1,4 +1,4 @@
-import { createAuthority } from '@millrace/certificates'
+import { createCa } from '@millrace/certificates'
 import { X509Certificate } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { clientConfig, createClient } from '../../src/index.ts'
 const folder = mkdtempSync(join(tmpdir(), 'millrace-config-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-const authority = createAuthority({ name: 'Test authority' })
+const authority = createCa({ name: 'Test authority' })
 const alice = authority.issue({ name: 'alice' })
 /** As many tools write a certificate into one line. */
 const oneLine = (pem: string): string => pem.trim().replaceAll('\n', ' ')
@@ -141,7 +141,7 @@ it('settings of servers mean nothing in the file of a client', async () => {
 
 it('certificates are used however their file was saved', async () => {
   const path = join(folder, 'authorities.pem')
-  const other = createAuthority({ name: 'Other authority' })
+  const other = createCa({ name: 'Other authority' })
   const both = authority.certificate + other.certificate
   const saved = [`\uFEFF${both}`, oneLine(both), authority.certificate.trim() + other.certificate]
   for (const text of saved) {

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { createAuthority } from '@millrace/certificates'
+import { createCa } from '@millrace/certificates'
 import { SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
 import { createServer } from 'node:net'
 import { inspect } from 'node:util'
@@ -10,7 +10,7 @@ import { failureOf } from '../promises.ts'
 
 const PASSWORD = 'correct-horse-battery'
 const sasl = { mechanism: 'PLAIN', username: 'alice', password: PASSWORD } as const
-const authority = createAuthority({ name: 'Test authority' })
+const authority = createCa({ name: 'Test authority' })
 const node = authority.issue({ name: 'node-1', hosts: ['localhost', '127.0.0.1'] })
 const tls = { ca: authority.certificate }
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ErrorCode, doubled, isRetriable } from '@millrace/base'
+import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
 import { KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
 import { nameOfPart, type Part } from '../graph/topology.ts'
 import type { Lates } from '../task/task-options.ts'
@@ -41,11 +41,11 @@ export interface RunnerParts extends TaskSurroundings, Versions {
   readonly failed: (error: Error) => void
 }
 
-const PAUSE_MS = { first: 100, longest: 5_000 }
+const PAUSE_MS = { first: 100, max: 5_000 }
 
 /** The backoff before the next attempt, by the number of failures before the last one. */
 export function pauseAfter(failures: number): number {
-  return doubled(PAUSE_MS, failures)
+  return exponentialBackoff(PAUSE_MS, failures)
 }
 
 /** Keeps a task running while this worker owns it. After a retriable error it restarts from the last commit. */

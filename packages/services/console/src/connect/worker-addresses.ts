@@ -1,5 +1,5 @@
 import { isIP } from 'node:net'
-import { loginInUrl } from '@millrace/base'
+import { credentialsInUrl } from '@millrace/base'
 import type { Client, Coordinator, GroupMember } from '@millrace/client'
 
 /** Where a worker of Kafka Connect answers. */
@@ -15,7 +15,7 @@ export interface WorkerAddress {
 /** Addresses from the settings of the console, such as `http://ada:PASSWORD@connect-1:8083`. */
 export function givenAddress(text: string): WorkerAddress {
   const url = new URL(text)
-  const login = loginInUrl(url)
+  const login = credentialsInUrl(url)
   url.username = ''
   url.password = ''
   return { url, host: null, login }

@@ -1,4 +1,4 @@
-import { LONGEST_TIMER_MS } from '@millrace/base'
+import { MAX_TIMER_MS } from '@millrace/base'
 
 /** The clocks and timers of a watch. */
 export interface WatchWorld {
@@ -14,7 +14,7 @@ export const PROCESS: WatchWorld = {
   now: () => performance.now(),
   wallMs: () => Date.now(),
   after: (ms, run) => {
-    const timer = setTimeout(run, Math.min(ms, LONGEST_TIMER_MS)).unref()
+    const timer = setTimeout(run, Math.min(ms, MAX_TIMER_MS)).unref()
     return () => clearTimeout(timer)
   },
 }

@@ -1,6 +1,6 @@
 import type { AddressInfo } from 'node:net'
 import { createServer } from 'node:tls'
-import { createAuthority } from '@millrace/certificates'
+import { createCa } from '@millrace/certificates'
 import type { Client } from '@millrace/client'
 import { expect, it } from 'vitest'
 import type { Finding } from '../../src/finding.ts'
@@ -10,7 +10,7 @@ it.each([
   [10, ['The certificate of broker 2 ends in 9 days']],
   [300, []],
 ])('tells of a certificate that is valid for %d days: %s', async (days, messages) => {
-  const authority = createAuthority({ name: 'test' })
+  const authority = createCa({ name: 'test' })
   const { key, certificate } = authority.issue({ name: 'broker', hosts: ['127.0.0.1'], days })
   const server = createServer({ key, cert: certificate })
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))

@@ -1,4 +1,4 @@
-import { ErrorCode, growingPause } from '@millrace/base'
+import { ErrorCode, jitteredBackoff } from '@millrace/base'
 import {
   type BatchReader,
   type ClientWorld,
@@ -37,7 +37,7 @@ export interface CopyParts {
   readonly warn: (warning: string) => void
 }
 
-const PAUSE = { first: 100, longest: 5_000 }
+const PAUSE = { first: 100, max: 5_000 }
 const BUSY_MS = 20
 /** A source that has no new records answers twice a second. */
 const SILENT_MS = 5_000
@@ -119,7 +119,7 @@ export class PartitionCopy {
         // Meanwhile the source may have become another one.
         this.isProven = false
         this.backlog.failed(this.parts.clock.now())
-        await this.pause(growingPause(PAUSE, this.failures++, () => this.parts.clock.random()))
+        await this.pause(jitteredBackoff(PAUSE, this.failures++, () => this.parts.clock.random()))
       }
     }
   }

@@ -11,7 +11,7 @@ const VALID_MS = 10_000
 /** What the authorizer of the nodes knows beside its ACLs. */
 export interface AuthorizerSettings {
   readonly superUsers: readonly string[]
-  readonly allowWithoutRules: boolean
+  readonly allowWithoutAcls: boolean
 }
 
 interface ClusterAccessParts {

@@ -1,4 +1,4 @@
-import { LONGEST_TIMER_MS } from '@millrace/base'
+import { MAX_TIMER_MS } from '@millrace/base'
 import type { Clock } from './clock.ts'
 
 const SHORTEST_MS = 1_000
@@ -36,7 +36,7 @@ export class Absence {
   private begin(): void {
     this.stop()
     this.isLong = false
-    const ms = Math.min(Math.max(this.retentionMs / 2, this.shortestMs), LONGEST_TIMER_MS)
+    const ms = Math.min(Math.max(this.retentionMs / 2, this.shortestMs), MAX_TIMER_MS)
     this.timer = this.clock.after(ms, () => (this.isLong = true))
   }
 }

@@ -1,4 +1,4 @@
-import { LONGEST_TIMER_MS, type PauseRules, growingPause } from '@millrace/base'
+import { MAX_TIMER_MS, type BackoffOptions, jitteredBackoff } from '@millrace/base'
 
 /** Timers and randomness. The log has no others, so that a simulator can run it on virtual time. */
 export interface Clock {
@@ -10,7 +10,7 @@ export interface Clock {
 /** The clock of this process. */
 export const PROCESS_CLOCK: Clock = {
   after: (ms, run) => {
-    const timer = setTimeout(run, Math.min(ms, LONGEST_TIMER_MS))
+    const timer = setTimeout(run, Math.min(ms, MAX_TIMER_MS))
     return { cancel: () => clearTimeout(timer) }
   },
   random: () => Math.random(),
@@ -31,10 +31,10 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<vo
 }
 
 /** The backoff after this many consecutive failures. */
-export function pauseAfter(clock: Clock, rules: PauseRules, failures: number, signal: AbortSignal): Promise<void> {
+export function pauseAfter(clock: Clock, rules: BackoffOptions, failures: number, signal: AbortSignal): Promise<void> {
   return pause(
     clock,
-    growingPause(rules, failures, () => clock.random()),
+    jitteredBackoff(rules, failures, () => clock.random()),
     signal,
   )
 }

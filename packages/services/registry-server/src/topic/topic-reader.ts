@@ -1,4 +1,4 @@
-import { doubled, ErrorCode, isRetriable, type Logger, MillraceError, detachedBytes } from '@millrace/base'
+import { exponentialBackoff, ErrorCode, isRetriable, type Logger, MillraceError, detachedBytes } from '@millrace/base'
 import { type Client, type ConsumedRecord, type Consumer, KafkaError } from '@millrace/client'
 import { Absence } from './absence.ts'
 import { type Clock, pause, pauseAfter, unlessAborted } from './clock.ts'
@@ -26,11 +26,11 @@ export interface ReaderParts {
 }
 
 /** The backoff after a failed read. The client itself retries retriable errors. */
-const PAUSES = { first: 100, longest: 5_000 }
+const PAUSES = { first: 100, max: 5_000 }
 /** The backoff after a failed request for the end offset, while a caller waits for it. */
-const SHORT_PAUSES = { first: 20, longest: 1_000 }
+const SHORT_PAUSES = { first: 20, max: 1_000 }
 /** How often the position is polled while a caller waits for it: the client skips transaction markers silently. */
-const LOOKS = { first: 5, longest: 200 }
+const LOOKS = { first: 5, max: 200 }
 /** How often the end offset is requested again while a caller waits for it. A response may come from a broker that has missed the latest changes. */
 const ASK_AGAIN_MS = 1_000
 /** After this timeout the request is retried, because its broker may have died. */
@@ -121,7 +121,7 @@ export class TopicReader {
     for (let looks = 0; !isTrue(); looks++) {
       signal.throwIfAborted()
       if (this.lastError !== null && !isRetriable(this.lastError)) throw this.lastError
-      await this.change(doubled(LOOKS, looks), signal)
+      await this.change(exponentialBackoff(LOOKS, looks), signal)
     }
   }
 

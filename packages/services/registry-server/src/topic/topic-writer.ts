@@ -1,4 +1,4 @@
-import { ErrorCode, growingPause, isRetriable, MillraceError } from '@millrace/base'
+import { ErrorCode, jitteredBackoff, isRetriable, MillraceError } from '@millrace/base'
 import { type Client, KafkaError, type Producer, type Transaction } from '@millrace/client'
 import { type Clock, unlessAborted } from './clock.ts'
 import { type Decide, decided, decidedTogether, type Outcome } from './decisions.ts'
@@ -47,7 +47,7 @@ interface Turn {
 const MAX_CALLS = 50
 
 /** How long a fenced instance waits for a record of the other one, which may have died. With jitter, so that waiting instances do not retry together. */
-const PAUSES = { first: 200, longest: 2_000, spread: 2 }
+const PAUSES = { first: 200, max: 2_000, jitter: 2 }
 
 /**
  * Writes in transactions, under a transactional id that all instances share. Beginning one aborts those of the others, so that nothing is left open by an
@@ -174,7 +174,7 @@ export class TopicWriter {
     const { seen } = this
     let isOver = false
     const timer = clock.after(
-      growingPause(PAUSES, failures, () => clock.random()),
+      jitteredBackoff(PAUSES, failures, () => clock.random()),
       () => (isOver = true),
     )
     await reader.until(() => isOver || this.seen > seen, signal).finally(() => timer.cancel())

@@ -1,4 +1,4 @@
-import { readHttpLogin } from '@millrace/base'
+import { readHttpCredentials } from '@millrace/base'
 import { type Acl, AclTable, ANONYMOUS, Operation, ResourceType, StandardAuthorizer } from '@millrace/security'
 import fastify from 'fastify'
 import { expect, test } from 'vitest'
@@ -17,7 +17,7 @@ class Cluster implements RegistryAccess {
   private readonly acls = new AclTable()
   private readonly authorizer = new StandardAuthorizer(aclsForSubjects(this.acls), {
     superUsers: ['User:admin'],
-    allowWithoutRules: false,
+    allowWithoutAcls: false,
   })
 
   allow(...rules: readonly string[]): void {
@@ -25,7 +25,7 @@ class Cluster implements RegistryAccess {
   }
 
   readonly enter: RegistryAccess['enter'] = async ({ headers, host }) => {
-    const login = readHttpLogin(headers.authorization, atob)
+    const login = readHttpCredentials(headers.authorization, atob)
     if (login?.scheme !== 'basic') throw new RegistryRefusal(401, 401, 'Log in.')
     const caller = { principal: { ...ANONYMOUS, name: login.user }, host }
     return { name: login.user, may: (...asked) => this.authorizer.isAllowed(caller, ...asked) }

@@ -39,11 +39,11 @@ export function withSmallLimits(plan: Plan): Plan {
   // Consumer programs test the client, and small limits would only make the nodes slower.
   if (!draw.chance(SMALL_PERCENT) || plan.consumers !== undefined) return plan
   const percent = draw.pick(SHARES_PERCENT)
-  const rows = { ...LIMIT_TABLE, requestBudgetBytes: { value: Infinity, least: MIN_REQUEST_BUDGET } }
-  const values = Object.entries(rows).flatMap(([name, { value, least }]) => {
+  const rows = { ...LIMIT_TABLE, requestBudgetBytes: { value: Infinity, min: MIN_REQUEST_BUDGET } }
+  const values = Object.entries(rows).flatMap(([name, { value, min }]) => {
     if (plan.lasting?.isBusy === true && FOR_STEADY_LOAD.has(name)) return []
     const own = drawOf(name)
-    return own.chance(percent) ? [[name, drawSmall(own, least, Math.min(value / 2, largestOf(name)))]] : []
+    return own.chance(percent) ? [[name, drawSmall(own, min, Math.min(value / 2, largestOf(name)))]] : []
   })
   const limits = { ...(Object.fromEntries(values) as SmallLimits), ...plan.limits }
   if (!draw.chance(SMALL_STACK_PERCENT)) return { ...plan, limits }
@@ -59,11 +59,11 @@ function largestOf(name: string): number {
 }
 
 /** Each order of magnitude is equally likely, and so is the least value itself. */
-function drawSmall(draw: Draw, least: number, most: number): number {
-  const bounds = [least]
-  for (let bound = Math.max(2 * least, 1); bound <= most; bound *= 2) bounds.push(bound)
+function drawSmall(draw: Draw, min: number, max: number): number {
+  const bounds = [min]
+  for (let bound = Math.max(2 * min, 1); bound <= max; bound *= 2) bounds.push(bound)
   const bound = draw.pick(bounds)
-  return draw.between(Math.max(least, Math.ceil(bound / 2)), bound)
+  return draw.between(Math.max(min, Math.ceil(bound / 2)), bound)
 }
 
 /** Those of the limits that are rows of the table. */

@@ -22,7 +22,7 @@ describe('small limits', () => {
   it('reach every row of the table, between its least value and its usual one', () => {
     const drawn = small.flatMap(({ limits }) => Object.entries(tableValues(limits))) as [LimitName, number][]
     expect(new Set(drawn.map(([name]) => name))).toEqual(new Set(Object.keys(LIMIT_TABLE)))
-    expect(drawn.filter(([name, is]) => is < LIMIT_TABLE[name].least || is > LIMIT_TABLE[name].value)).toEqual([])
+    expect(drawn.filter(([name, is]) => is < LIMIT_TABLE[name].min || is > LIMIT_TABLE[name].value)).toEqual([])
   })
 
   it('are reduced to those that a violation needs, and described', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { loginInUrl } from '../../src/index.ts'
+import { credentialsInUrl } from '../../src/index.ts'
 
 it.each([
   ['http://ada:p%3Aw@host', 'ada:p:w'],
@@ -7,4 +7,4 @@ it.each([
   ['http://ada:5%of%C3%A9-%FF@host', 'ada:5%ofé-%FF'],
   ['http://ada@host', 'ada:'],
   ['http://host', null],
-])('the login in %s', (url, login) => expect(loginInUrl(new URL(url))).toBe(login))
+])('the login in %s', (url, login) => expect(credentialsInUrl(new URL(url))).toBe(login))

@@ -1,23 +1,23 @@
 /** Exponential backoff, in any unit of time. */
-export interface PauseRules {
+export interface BackoffOptions {
   /** The delay after the first failure. It doubles with each further failure. */
   readonly first: number
-  readonly longest: number
+  readonly max: number
   /** The jitter, which desynchronizes clients that failed together. Default 0.4: from 80 % to 120 %. */
-  readonly spread?: number
+  readonly jitter?: number
 }
 
 /** The backoff after a failure that followed `failures` others. `random` returns numbers from 0 to 1. */
-export function growingPause(
-  { first, longest, spread = 0.4 }: PauseRules,
+export function jitteredBackoff(
+  { first, max, jitter = 0.4 }: BackoffOptions,
   failures: number,
   random: () => number,
 ): number {
-  return doubled({ first, longest }, failures) * (1 - spread / 2 + spread * random())
+  return exponentialBackoff({ first, max }, failures) * (1 - jitter / 2 + jitter * random())
 }
 
 /** The same without jitter. */
-export function doubled({ first, longest }: Omit<PauseRules, 'spread'>, failures: number): number {
+export function exponentialBackoff({ first, max }: Omit<BackoffOptions, 'jitter'>, failures: number): number {
   // 0 times infinity would be NaN.
-  return first === 0 ? 0 : Math.min(first * 2 ** failures, longest)
+  return first === 0 ? 0 : Math.min(first * 2 ** failures, max)
 }

@@ -1,5 +1,5 @@
 /** The credentials in an `Authorization` header. */
-export type HttpLogin =
+export type HttpCredentials =
   | { readonly scheme: 'basic'; readonly user: string; readonly password: string }
   | { readonly scheme: 'bearer'; readonly token: string }
   | { readonly scheme: 'other'; readonly name: string }
@@ -8,7 +8,10 @@ export type HttpLogin =
 export const HTTP_CHALLENGE = 'Basic realm="millrace", charset="UTF-8"'
 
 /** Reads the header `Authorization`; null if it is missing or has no credentials. `fromBase64` decodes text in UTF-8. */
-export function readHttpLogin(header: string | undefined, fromBase64: (text: string) => string): HttpLogin | null {
+export function readHttpCredentials(
+  header: string | undefined,
+  fromBase64: (text: string) => string,
+): HttpCredentials | null {
   const [name = '', credentials = ''] = (header ?? '').split(' ')
   if (credentials === '') return null
   const scheme = name.toLowerCase()
@@ -25,7 +28,7 @@ export function readHttpLogin(header: string | undefined, fromBase64: (text: str
  * The `user:password` in a URL, or null if it has none. Special characters may be written as `%XX`. A `%` that begins no such escape stands for itself, because people
  * forget to write it as `%25`.
  */
-export function loginInUrl({
+export function credentialsInUrl({
   username,
   password,
 }: {

@@ -21,7 +21,7 @@ import {
  *
  * A batch that does not match its CRC stays as it is, so that the damage is found.
  */
-export function mendCompacted(bytes: Uint8Array, at: number): boolean {
+export function repairCompacted(bytes: Uint8Array, at: number): boolean {
   const isEmpty = batchBytes(bytes, at) === BATCH_HEADER_BYTES && recordCount(bytes, at) === 0
   const hasOverflow = hasDeleteHorizon(bytes, at) && baseTimestamp(bytes, at) < 0
   if (!(isEmpty && codec(bytes, at) !== 'none') && !hasOverflow) return false
