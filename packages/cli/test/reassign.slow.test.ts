@@ -92,7 +92,7 @@ describe('millrace topic reassign', () => {
   })
 
   it.each([
-    [['nothing', '--partition', '0=1'], /the topic does not exist/],
+    [['nothing', '--partition', '0=1'], /the topic or the partition does not exist/],
     [['some', '--partition', '7=1'], /partition 7: the topic or the partition does not exist/],
     [['some', '--partition', '0=9'], /broker 9 is not registered/],
     [['some', '--brokers', '1,2', '--partition', '9'], /partition 9/],

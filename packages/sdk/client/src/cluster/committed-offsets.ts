@@ -42,7 +42,7 @@ export interface ReadOffset extends NewOffset {
 
 /** An offset that is mirrored from another cluster. */
 export interface OffsetCopy extends NewOffset {
-  /** One more than the value of the offset that it replaces. Default 1. */
+  /** One more than `copies` of the offset that it replaces. Default 1. */
   readonly copies?: number
 }
 

@@ -40,7 +40,7 @@ export class Decimal {
     return typeof value === 'bigint' || Number.isFinite(value) ? new Decimal(String(value)) : null
   }
 
-  /** Negative if this is the smaller one, 0 for equal values such as 1.50 and 1.5, NaN if either is NaN. */
+  /** Negative if this is the smaller one, 0 for equal values such as 1.50 and 1.5, NaN if `other` is NaN. */
   compare(other: Decimal | number | bigint): number {
     const exact = Decimal.of(other)
     if (exact === null) return -Math.sign(other as number)
