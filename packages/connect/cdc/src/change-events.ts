@@ -108,7 +108,7 @@ export class ChangeEvents {
   /** The records of the rows that an incremental snapshot has read, emitted when their window closes. */
   *windowRecords(
     { events, rows, isRemoval = false }: ClosedWindow,
-    { source, sourcePartition, offsetWith }: WindowPlace,
+    { source, sourcePartition, offsetWith }: WindowPosition,
   ): Generator<SourceRecord, void, void> {
     for (const { row, progress } of rows) {
       const sourceOffset = offsetWith(progress)
@@ -135,7 +135,7 @@ export class ChangeEvents {
 }
 
 /** The log position at which a snapshot window closes. */
-export interface WindowPlace {
+export interface WindowPosition {
   /** The `source` field of the records. */
   readonly source: Row
   readonly sourcePartition: SourceMap
@@ -166,7 +166,7 @@ export function eventProblems(config: EventConfig, properties: Properties): read
   check('signal.data.collection', () => new SignalTable(config))
   for (const [key, list] of Object.entries(properties))
     if (key.startsWith('column.')) check(key, () => new ColumnRules(config, { [key]: list }))
-  for (const key of REFUSED)
+  for (const key of UNSUPPORTED)
     if (config[key]) problems.push({ key, message: `${key} requires Java classes. Use transforms instead.` })
   return problems
 }
@@ -176,7 +176,7 @@ export function hasEventKey(key: string): boolean {
   return isRule(key) || key.startsWith(SELECT_OVERRIDES)
 }
 
-const REFUSED = ['converters', 'post.processors'] as const
+const UNSUPPORTED = ['converters', 'post.processors'] as const
 const EXCLUSIVE = [
   ['table.include.list', 'table.exclude.list'],
   ['column.include.list', 'column.exclude.list'],

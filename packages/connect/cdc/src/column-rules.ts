@@ -15,7 +15,7 @@ export interface RuledColumn {
 
 interface Rule {
   /** Whether the rule applies to a column: `name` is SCHEMA.TABLE.COLUMN. */
-  readonly fits: (name: string, column: Column) => boolean
+  readonly matches: (name: string, column: Column) => boolean
   readonly apply: (column: Column) => RuledColumn
 }
 
@@ -31,12 +31,12 @@ export class ColumnRules {
       const made = ruleOf(key)
       if (made === null) return []
       const pattern = patternOf(list)
-      return [{ order: made.order, rule: { fits: (name: string) => pattern(name), apply: made.apply } }]
+      return [{ order: made.order, rule: { matches: (name: string) => pattern(name), apply: made.apply } }]
     })
     const columns = patternOf(config['column.propagate.source.type'])
     const types = patternOf(config['datatype.propagate.source.type'])
     const typed: Rule = {
-      fits: (name, { type }) => columns(name) || types(type.name) || types(typePath(name, type.name)),
+      matches: (name, { type }) => columns(name) || types(type.name) || types(typePath(name, type.name)),
       apply: withSourceType,
     }
     this.rules = [...named, { order: 2, rule: typed }].toSorted((a, b) => a.order - b.order).map(({ rule }) => rule)
@@ -44,16 +44,16 @@ export class ColumnRules {
 
   apply(path: readonly string[], column: Column): RuledColumn {
     const name = [...path, column.name].join('.')
-    const { schema, change } = this.rules.find((rule) => rule.fits(name, column))?.apply(column) ?? {
+    const { schema, change } = this.rules.find((rule) => rule.matches(name, column))?.apply(column) ?? {
       schema: column.schema,
     }
     return change === undefined
       ? { schema }
-      : { schema, change: (value) => (this.isTold(value) ? change(value) : value) }
+      : { schema, change: (value) => (this.isAvailable(value) ? change(value) : value) }
   }
 
   /** A truncated or hashed placeholder would look like a real value, and sinks would store it. */
-  private isTold(value: unknown): boolean {
+  private isAvailable(value: unknown): boolean {
     return value !== this.placeholder && !isUnavailable(value)
   }
 }
@@ -83,18 +83,19 @@ function ruleOf(key: string): { readonly order: number; readonly apply: Rule['ap
   return { order: version === undefined ? 3 : 4, apply: hashed(algorithm, salt, version === undefined) }
 }
 
-function truncated(most: number): Rule['apply'] {
+function truncated(maxLength: number): Rule['apply'] {
   return ({ schema, type: { length } }) => {
-    if (!isText(schema) || (length !== undefined && length <= most)) return { schema }
-    const change = (value: unknown): unknown => (typeof value === 'string' ? firstOf(value, most) : value)
-    return { schema: withParameters(schema, { truncateLength: String(most) }), change }
+    if (!isText(schema) || (length !== undefined && length <= maxLength)) return { schema }
+    const change = (value: unknown): unknown => (typeof value === 'string' ? firstOf(value, maxLength) : value)
+    return { schema: withParameters(schema, { truncateLength: String(maxLength) }), change }
   }
 }
 
 /** The first code points, as databases count characters: an emoji is one, not two. */
-function firstOf(text: string, most: number): string {
+function firstOf(text: string, maxLength: number): string {
   let end = 0
-  for (let count = 0; count < most && end < text.length; count++) end += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1
+  for (let count = 0; count < maxLength && end < text.length; count++)
+    end += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1
   return text.slice(0, end)
 }
 

@@ -1,6 +1,13 @@
 import type { Logger, SourceMap } from '@millrace/connect'
 import { Removals } from './removals.ts'
-import { type Signal, stoppedTables, type WantedTable, wantedTables, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
+import {
+  type Signal,
+  stoppedTables,
+  type RequestedTable,
+  requestedTables,
+  WINDOW_CLOSE,
+  WINDOW_OPEN,
+} from './signals.ts'
 import type { TableEvents } from './table-events.ts'
 import type { Operation, Row, Table } from './types.ts'
 
@@ -26,7 +33,7 @@ export interface Chunk {
 
 /** The chunk to read next: the first rows of a table after one key, up to another. */
 export interface ChunkRequest {
-  readonly table: WantedTable
+  readonly table: RequestedTable
   readonly after: RowKey | null
   readonly until: RowKey | null
   /** The sort order of the chunk that `after` and `until` come from. They are meaningless in any other order. */
@@ -55,7 +62,7 @@ interface ChangedRow {
 
 interface State {
   /** The first one is being read. */
-  readonly tables: readonly WantedTable[]
+  readonly tables: readonly RequestedTable[]
   readonly after: RowKey | null
   readonly until: RowKey | null
   readonly order?: string
@@ -103,7 +110,7 @@ export class IncrementalSnapshot {
   wasTooEarly = false
   /** When the next chunk may be read, in milliseconds of `performance.now()`. */
   notBefore = 0
-  private told: { readonly state: State; readonly fields: SourceMap } = { state: IDLE, fields: NOTHING }
+  private cached: { readonly state: State; readonly fields: SourceMap } = { state: IDLE, fields: NOTHING }
 
   /** Resumes from an offset of this connector, or from one of Debezium, in which case the current table starts over. */
   constructor(offset: SourceMap, log: Logger) {
@@ -114,8 +121,8 @@ export class IncrementalSnapshot {
 
   /** The current offset fields, from which a restart resumes; none if there is nothing to read. */
   get progress(): SourceMap {
-    if (this.told.state !== this.state) this.told = { state: this.state, fields: fieldsOf(this.state) }
-    return this.told.fields
+    if (this.cached.state !== this.state) this.cached = { state: this.state, fields: fieldsOf(this.state) }
+    return this.cached.fields
   }
 
   /** What to read; null while a chunk waits for its watermarks, and when there is nothing to do. */
@@ -151,7 +158,7 @@ export class IncrementalSnapshot {
   }
 
   /** Queues a table, without a signal. */
-  want(table: WantedTable): void {
+  want(table: RequestedTable): void {
     this.state = { ...this.state, tables: [...this.state.tables, table] }
   }
 
@@ -267,7 +274,7 @@ export class IncrementalSnapshot {
 
   private add(signal: Signal, known: readonly string[]): void {
     const { tables } = this.state
-    const { tables: wanted, missing } = wantedTables(signal, known)
+    const { tables: wanted, missing } = requestedTables(signal, known)
     if (missing.length > 0)
       this.log.warn({ signal: signal.id, missing }, 'a signal names tables that the connector does not capture')
     // A signal may be replayed after a restart.

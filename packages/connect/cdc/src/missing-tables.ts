@@ -1,14 +1,14 @@
 import { missingNames } from '@millrace/connect'
 import { unmatchedEntries } from './names.ts'
 
-const MIN_PAUSE_MS = 10_000
+const MIN_BACKOFF_MS = 10_000
 /** The backoff as a multiple of the last search's duration, because listing very many tables is slow. */
-const PAUSE_FACTOR = 100
+const BACKOFF_FACTOR = 100
 /** Above this number of names the search is skipped, because it would block the worker for seconds. */
 const MAX_NAMES = 100_000
 
 /** Returns all names of a kind in the database, and may stop after `max`. */
-export type NamesOf<Kind extends string> = (kind: Kind, most: number) => Promise<readonly string[]>
+export type NamesOf<Kind extends string> = (kind: Kind, max: number) => Promise<readonly string[]>
 
 interface MissingTablesParts<Kind extends string> {
   readonly config: Readonly<Record<string, unknown>>
@@ -43,7 +43,7 @@ export class MissingTables<Kind extends string> {
       isComplete = this.text === ''
     } finally {
       const now = Date.now()
-      this.nextMs = isComplete ? Infinity : now + Math.max(MIN_PAUSE_MS, (now - startMs) * PAUSE_FACTOR)
+      this.nextMs = isComplete ? Infinity : now + Math.max(MIN_BACKOFF_MS, (now - startMs) * BACKOFF_FACTOR)
     }
     return this.text
   }

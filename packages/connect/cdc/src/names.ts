@@ -11,7 +11,7 @@ export function patternOf(list: string | readonly string[]): Pattern {
 }
 
 /** The index of the first regular expression in a list that matches a name; -1 if none does. */
-export function placeIn(list: readonly string[]): (name: string) => number {
+export function matchIndexIn(list: readonly string[]): (name: string) => number {
   const expressions = expressionsOf(list)
   return (name) => expressions.findIndex((one) => one.test(name))
 }

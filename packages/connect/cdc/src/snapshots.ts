@@ -1,7 +1,7 @@
 import type { Properties } from '@millrace/connect'
 import type { ChangeEvents } from './change-events.ts'
 import type { EventConfig } from './config.ts'
-import { filterOf, placeIn } from './names.ts'
+import { filterOf, matchIndexIn } from './names.ts'
 import type { Row, SourceItem, Table } from './types.ts'
 
 /** The override for one table has this key, followed by the table's name. */
@@ -27,7 +27,7 @@ export function inSnapshotOrder<One extends Pick<Table, 'path'>>(
   tables: readonly One[],
   config: EventConfig,
 ): readonly One[] {
-  const place = placeIn(config['table.include.list'])
+  const place = matchIndexIn(config['table.include.list'])
   return tables.toSorted((one, other) => place(one.path.join('.')) - place(other.path.join('.')))
 }
 

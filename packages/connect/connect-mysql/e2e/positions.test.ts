@@ -156,7 +156,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     ])
   })
 
-  it('takes a snapshot without the right to lock all tables, and says when it may lock none', async () => {
+  it('takes a snapshot without the privilege to lock all tables, and says when it may lock none', async () => {
     await database.empty('rights')
     const replication =
       flavour === 'mysql' ? 'REPLICATION SLAVE, REPLICATION CLIENT' : 'REPLICATION SLAVE, BINLOG MONITOR'

@@ -4,7 +4,7 @@ import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 /** The settings of Debezium's connectors for MySQL and MariaDB. */
 export const CONFIG = {
   'database.hostname': { type: 'STRING', importance: 'HIGH', doc: 'The hostname of the database server.' },
-  'database.port': { type: 'INT', default: 3306, least: 1, most: 65_535, importance: 'HIGH', doc: 'Its port.' },
+  'database.port': { type: 'INT', default: 3306, least: 1, most: 65_535, importance: 'HIGH', doc: 'The server port.' },
   'database.user': {
     type: 'STRING',
     importance: 'HIGH',

@@ -30,8 +30,8 @@ import { Snapshot } from './snapshot/snapshot.ts'
 import type { RowsParts } from './snapshot/table-rows.ts'
 import type { Path } from './statements/statement.ts'
 import { readTables, tableCharset, type TableNow } from './tables/catalog.ts'
-import { missingTables, namesIn, tableFilter } from './tables/chosen-tables.ts'
-import type { Place } from './tables/history.ts'
+import { missingTables, namesIn, tableFilter } from './tables/table-filter.ts'
+import type { Place } from './tables/schema-history.ts'
 import { TableVersions } from './tables/versions.ts'
 
 type Context = SourceContext<MySqlConfig>
@@ -41,7 +41,7 @@ interface Reading {
   readonly charsets: Charsets
   readonly start: BinlogPosition
   readonly rereads: Rereads
-  readonly tell: (activity: string | null) => Promise<void>
+  readonly setStatus: (activity: string | null) => Promise<void>
 }
 
 /** Random server IDs start here, because lower ones are assigned to replicas by hand. */
@@ -215,16 +215,16 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const missing = missingTables(config)
     const reading = `reading changes since position ${start.pos} of ${start.file}`
     const rereads = new Rereads({ ...this.rowsParts(), includes: this.includes }, this.progress)
-    const tell = async (activity: string | null = null): Promise<void> => {
+    const setStatus = async (activity: string | null = null): Promise<void> => {
       const notes = `${rereads.takeStatus()}${await missing.status(namesIn(database))}${this.warnings.status}`
       context.status(`${activity ?? reading}${notes}`)
     }
-    const reader = this.changeReader(database, { charsets, start, rereads, tell })
+    const reader = this.changeReader(database, { charsets, start, rereads, setStatus })
     const chunks = events.signals.path === null ? null : new MySqlChunks({ context, events, database })
     const readRows = async (): Promise<void> => {
       if (chunks !== null) await readNextChunk(reader.snapshot, chunks, context)
     }
-    await tell()
+    await setStatus()
     await readRows()
     const { isMariaDb } = database
     const binlog = dump(await this.connect(), { file: start.file, position: start.pos, gtids }, options)
@@ -237,7 +237,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         yield items
       }
       if (reader.heartbeats > heartbeats) await runHeartbeatQuery(context, (query) => database.run(query))
-      if (missing.isDue || rereads.hasNews) await tell()
+      if (missing.isDue || rereads.hasNewStatus) await setStatus()
       await readRows()
     }
   }
@@ -261,14 +261,14 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private changeReader(database: Database, { charsets, start, ...reading }: Reading): ChangeReader {
     const { context, events, source, partition, includes, progress, warnings } = this
     const { config, log } = context
-    const { isMariaDb, runsComment, hasSmallNames } = database
+    const { isMariaDb, runsComment, hasLowercaseNames } = database
     const tableNames = async (): Promise<readonly string[]> =>
       (await readTables(database))
         .filter(({ path }) => includes(path) && !events.signals.has(path))
         .map(({ path }) => path.join('.'))
     const versions = this.versions as TableVersions
     const tables = { config, events, charsets, versions, includes, tableNames, schemaChanges: this.schemaChanges() }
-    const dialect = { runsComment, hasSmallNames }
+    const dialect = { runsComment, hasLowercaseNames }
     const isMissedBySnapshot = (path: Path, place: Place): boolean => this.lastSnapshot?.hasMissed(path, place) === true
     const replaced = new ReplacedTables({
       ...this.rowsParts(),

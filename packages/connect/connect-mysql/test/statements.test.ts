@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { alteredShape, createdShape, newPath } from '../src/statements/altered.ts'
 import { changedTable, temporaryTables } from '../src/statements/row-statement.ts'
-import { readStatement, type Statement, withSmallNames } from '../src/statements/statement.ts'
+import { readStatement, type Statement, withLowercaseNames } from '../src/statements/statement.ts'
 import { parseType } from '../src/tables/sql-type.ts'
 import type { TableShape } from '../src/tables/shape.ts'
 
@@ -204,7 +204,7 @@ it.each([
   ['DROP DATABASE Other', { database: 'other' }],
   ['TRUNCATE Orders', { table: ['shop', 'orders'] }],
 ])('reads %s as a server that keeps names in small letters', (sql, expected) => {
-  expect(withSmallNames(readStatement(sql, 'Shop', runsComment) as Statement)).toMatchObject(expected)
+  expect(withLowercaseNames(readStatement(sql, 'Shop', runsComment) as Statement)).toMatchObject(expected)
 })
 
 it.each([

@@ -13,7 +13,7 @@ const LARGE = `CREATE TABLE a (id integer PRIMARY KEY, note text);
   INSERT INTO a SELECT n, repeat('x', 1000) FROM generate_series(1, ${ROWS}) AS n`
 
 /** How long the connector waits for the answer to a query. */
-const ANSWER_MS = 30_000
+const QUERY_TIMEOUT_MS = 30_000
 
 /** Lets the next timer with this delay fire after a moment. */
 function shortenNextTimer(delayMs: number): Disposable {
@@ -69,7 +69,7 @@ describe.skipIf(!HAS_SERVERS)('a snapshot', () => {
 })
 
 it.skipIf(!HAS_SERVERS)(
-  'an incremental snapshot lets changes pass while its table is locked, and reads the rows later, also without the right to delete signals',
+  'an incremental snapshot lets changes pass while its table is locked, and reads the rows later, also without the privilege to delete signals',
   async () => {
     const user = `signaller_${process.pid}`
     const tables = `CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data text);
@@ -145,7 +145,7 @@ it.skipIf(!HAS_SERVERS)(
     expect(idsOf(await run.take(1))).toEqual([0])
     // Nobody answers on these connections any more. New ones work.
     for (const socket of open) socket.unpipe().pause()
-    using _ = shortenNextTimer(ANSWER_MS)
+    using _ = shortenNextTimer(QUERY_TIMEOUT_MS)
     await database.sql.query(
       "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND application_name LIKE 'millrace%'",
     )

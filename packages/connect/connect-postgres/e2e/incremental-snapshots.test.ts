@@ -231,7 +231,7 @@ it.skipIf(!HAS_SERVERS)('a signal that came with its table is followed after a r
   expect((await take(second, 1)).map(changeOf)).toEqual([['r', { id: 1 }]])
 })
 
-it.skipIf(!HAS_SERVERS)('a connector that gets a table for signals follows those since its last change', async () => {
+it.skipIf(!HAS_SERVERS)('a connector that gets a signaling table follows those since its last change', async () => {
   const tables = 'CREATE TABLE orders (id integer PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
   await using database = await createDatabase(server, `${tables}; ${SIGNALS}`)
   const order = (id: number): Promise<void> => {
@@ -308,7 +308,7 @@ it.skipIf(!HAS_SERVERS)('an incremental snapshot has the large values of rows th
 it.skipIf(!HAS_SERVERS).each([
   ['was created again', `DROP TABLE signals; ${SIGNALS}`, ''],
   ['had no key', 'ALTER TABLE signals DROP CONSTRAINT signals_pkey', 'ALTER TABLE signals ADD PRIMARY KEY (id)'],
-])('an incremental snapshot warns and goes on if the table for signals %s', async (_, damage, repair) => {
+])('an incremental snapshot warns and goes on if the signaling table %s', async (_, damage, repair) => {
   const tables = 'CREATE TABLE orders (id integer PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
   await using database = await createDatabase(server, `${SIGNALS}; ${tables}`)
   const { sql, read } = database

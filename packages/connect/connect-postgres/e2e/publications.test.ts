@@ -249,7 +249,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     expect(rows.map(changeOf)).toEqual([['r', { id: 1 }]])
   })
 
-  it('does not hold up programs when the worker stands still', async () => {
+  it('does not block applications when the worker stalls', async () => {
     await using database = await createDatabase(server, 'CREATE TABLE later (id integer PRIMARY KEY)')
     const { sql, properties } = database
     const worker = await connectTo(server, properties['database.dbname'])

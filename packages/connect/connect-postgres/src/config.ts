@@ -4,7 +4,7 @@ import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 /** The settings of Debezium's connector for PostgreSQL. */
 export const CONFIG = {
   'database.hostname': { type: 'STRING', importance: 'HIGH', doc: 'The hostname of the database server.' },
-  'database.port': { type: 'INT', default: 5432, least: 1, most: 65_535, importance: 'HIGH', doc: 'Its port.' },
+  'database.port': { type: 'INT', default: 5432, least: 1, most: 65_535, importance: 'HIGH', doc: 'The server port.' },
   'database.user': { type: 'STRING', importance: 'HIGH', doc: 'A user with the REPLICATION privilege.' },
   'database.password': { type: 'PASSWORD', default: null, importance: 'HIGH', doc: 'The password of the user.' },
   'database.dbname': { type: 'STRING', importance: 'HIGH', doc: 'The database to capture.' },

@@ -60,8 +60,8 @@ function ownProblems(config: PostgresConfig): readonly ConfigProblem[] {
 async function databaseProblems(config: PostgresConfig): Promise<readonly ConfigProblem[]> {
   const client = await connect(config, 'sql').catch((error: unknown) => error as Error)
   if (client instanceof Error) {
-    const isLogin = /password|authentication|role/.test(client.message)
-    return [{ key: isLogin ? 'database.user' : 'database.hostname', message: client.message }]
+    const isAuthentication = /password|authentication|role/.test(client.message)
+    return [{ key: isAuthentication ? 'database.user' : 'database.hostname', message: client.message }]
   }
   try {
     const { rows } = await client.query<{ level: string; version: number }>(

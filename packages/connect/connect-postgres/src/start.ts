@@ -27,10 +27,10 @@ import { closed, connect, pidOf } from './server/connection.ts'
 import { batchBytes } from './server/copy-reader.ts'
 import { LostConnection } from './server/errors.ts'
 import { beginWith, Snapshot } from './snapshot/snapshot.ts'
-import { capturedOf, hasTruncations, tableFilter } from './tables/chosen-tables.ts'
-import { type PresentTable, presentTables } from './tables/present-tables.ts'
+import { capturedOf, hasTruncations, tableFilter } from './tables/table-filter.ts'
+import { type CurrentTable, currentTables } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
-import { RememberedKeys } from './tables/table-keys.ts'
+import { StoredKeys } from './tables/table-keys.ts'
 import type { TableWarnings } from './tables/table-warnings.ts'
 import { keyOf, TopicTables } from './tables/topic-tables.ts'
 
@@ -108,7 +108,7 @@ async function stillPending({ context, sql }: StartParts, { activePid }: Slot): 
 
 /** The keys of all tables whose changes do not identify them. Keys in the offset take precedence over the catalog, because they were valid at its position. */
 async function keysAt({ publications, sql }: StartParts, position: Position | null): Promise<string | null> {
-  const keys = new RememberedKeys(position?.keys ?? null)
+  const keys = new StoredKeys(position?.keys ?? null)
   const tables = await publishedTables(sql, publications)
   await keys.add(
     sql,
@@ -129,7 +129,7 @@ function knownPosition(
   { config, log }: StartParts['context'],
 ): Position | null {
   if (offset !== null && !isPartOfSnapshot(offset)) return atMessageEnd(positionOf(offset), slot, log)
-  if (offset !== null && slot?.isLost === true) throw doomed(config, slot)
+  if (offset !== null && slot?.isLost === true) throw slotLostError(config, slot)
   return null
 }
 
@@ -174,7 +174,7 @@ function unpublishedAfter({ committed }: Position, slot: Slot | null, { names, s
 }
 
 /** The same snapshot would lose its slot again. */
-export function doomed(config: PostgresConfig, { limit }: Slot): Error {
+export function slotLostError(config: PostgresConfig, { limit }: Slot): Error {
   const name = config['slot.name']
   return new Error(
     `The snapshot took so long that PostgreSQL has deleted the changes since its start. Raise ${limit}, then run SELECT pg_drop_replication_slot('${name}').`,
@@ -251,10 +251,10 @@ interface SnapshotTopics {
 async function topicsAt(
   sql: Client,
   { context, events, publications, tables, hasGap }: FreshParts,
-  isRead: (table: PresentTable) => boolean,
+  isRead: (table: CurrentTable) => boolean,
 ): Promise<SnapshotTopics> {
   const { config } = context
-  const captured = capturedOf(await presentTables(sql, config['slot.name'], publications.names), config, events)
+  const captured = capturedOf(await currentTables(sql, config['slot.name'], publications.names), config, events)
   const published = captured.filter(({ isPublished }) => isPublished)
   const topics = new TopicTables(tables)
   topics.compare(published, { filled: new Set(), hasTruncations: true })

@@ -10,19 +10,19 @@ import type { Publications } from './publications/own-publications.ts'
 import { preparePublications } from './publications/publication.ts'
 import { type Identity, lsnText, type Position } from './replication/position.ts'
 import { Replication } from './replication/replication.ts'
-import { SlotWatch } from './replication/slot-watch.ts'
+import { SlotMonitor } from './replication/slot-monitor.ts'
 import { findSlot, keepSlot } from './replication/slot.ts'
 import { closed, connect, quick } from './server/connection.ts'
 import { batchBytes } from './server/copy-reader.ts'
-import { asked, asLostConnection, LostConnection } from './server/errors.ts'
+import { awaitResponse, asLostConnection, LostConnection } from './server/errors.ts'
 import { committingTransactions, untilVisible } from './server/visibility.ts'
 import { PostgresChunks } from './snapshot/chunk-source.ts'
 import { LaterTables } from './snapshot/later-tables.ts'
 import type { Snapshot } from './snapshot/snapshot.ts'
-import { doomed, prepareStart } from './start.ts'
+import { slotLostError, prepareStart } from './start.ts'
 import { readableTable } from './tables/catalog.ts'
-import { missingTables, namesIn, tableFilter } from './tables/chosen-tables.ts'
-import { tableIds, wasMovedTo } from './tables/present-tables.ts'
+import { missingTables, namesIn, tableFilter } from './tables/table-filter.ts'
+import { tableIds, wasMovedTo } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/replica-identity.ts'
 import { TableWarnings } from './tables/table-warnings.ts'
@@ -31,7 +31,7 @@ import { TableWarnings } from './tables/table-warnings.ts'
 const IDLE_MS = 1_000
 const RETRY_MS = 1_000
 /** This many status updates without a reply are suspicious. */
-const UNANSWERED = 6
+const MAX_MISSED_REPLIES = 6
 const OBJECT_IN_USE = '55006'
 const UNDEFINED_OBJECT = '42704'
 
@@ -39,7 +39,7 @@ const UNDEFINED_OBJECT = '42704'
 export class PostgresTask implements SourceTask<PostgresConfig> {
   private context!: SourceContext<PostgresConfig>
   private events!: ChangeEvents
-  private watch!: SlotWatch
+  private watch!: SlotMonitor
   private warnings!: TableWarnings
   private missing!: ReturnType<typeof missingTables>
   private partition: SourceMap = {}
@@ -67,7 +67,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const { config, properties, log } = context
     this.context = context
     this.events = new ChangeEvents({ config, properties, source: SOURCE, log })
-    this.watch = new SlotWatch(context)
+    this.watch = new SlotMonitor(context)
     this.warnings = new TableWarnings(log)
     this.missing = missingTables(config)
     this.partition = { server: config['topic.prefix'] }
@@ -124,13 +124,13 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private async nextRows(snapshot: Snapshot, sql: Client): Promise<readonly SourceItem[]> {
     const { config } = this.context
     const slot = config['snapshot.mode'] === 'initial_only' ? undefined : await this.watch.look(sql)
-    if (slot?.isLost === true) throw doomed(config, slot)
+    if (slot?.isLost === true) throw slotLostError(config, slot)
     if (slot === null) throw new Error(`The replication slot ${config['slot.name']} was dropped during the snapshot.`)
     if (slot !== undefined) await keepSlot(sql, config['slot.name'])
     const items = await snapshot.next(IDLE_MS)
     // The last records have an offset from which streaming starts, so they must not be returned if the slot is lost.
     const last = snapshot.isComplete ? await findSlot(sql, config['slot.name']) : null
-    if (last?.isLost === true) throw doomed(config, last)
+    if (last?.isLost === true) throw slotLostError(config, last)
     this.context.status(snapshot.status)
     if (items !== null) return items
     this.snapshot = null
@@ -181,7 +181,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
       if (idle !== null) items.push(idle)
     }
     const beats = log.heartbeat()
-    if (beats.length > 0) await runHeartbeatQuery(this.context, (query) => asked(sql.query(query)))
+    if (beats.length > 0) await runHeartbeatQuery(this.context, (query) => awaitResponse(sql.query(query)))
     return [...items, ...beats]
   }
 
@@ -252,7 +252,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
 
   /** The server replies to each status update, unless it is unreachable or decoding a very large transaction. */
   private async checkSilence(replication: Replication, sql: Client): Promise<void> {
-    if (replication.silenceMs < UNANSWERED * this.context.config['status.update.interval.ms']) return
+    if (replication.silenceMs < MAX_MISSED_REPLIES * this.context.config['status.update.interval.ms']) return
     const seconds = Math.round(replication.silenceMs / 1000)
     const { rowCount } = await sql.query(quick('SELECT 1 FROM pg_stat_activity WHERE pid = $1', [replication.pid]))
     if (rowCount === 0)

@@ -5,15 +5,15 @@ import { TestAuthority, type TestCertificate } from '@millrace/test-servers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { postgres } from '../src/connector.ts'
 
-const authorities = [new TestAuthority(), new TestAuthority()] as const
+const cas = [new TestAuthority(), new TestAuthority()] as const
 let server: Server
 beforeAll(async () => {
-  server = startServer(authorities[0].issue('/CN=elsewhere', { names: 'DNS:elsewhere' }))
+  server = startServer(cas[0].issue('/CN=elsewhere', { names: 'DNS:elsewhere' }))
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
 })
 afterAll(() => {
   server.close()
-  for (const authority of authorities) authority.remove()
+  for (const ca of cas) ca.remove()
 })
 
 /** A PostgreSQL that encrypts connections, and refuses each login. */
@@ -49,7 +49,7 @@ it.each([
       'database.user': 'ada',
       'database.dbname': 'shop',
       'database.sslmode': mode,
-      ...(root !== null && { 'database.sslrootcert': authorities[root].path }),
+      ...(root !== null && { 'database.sslrootcert': cas[root].path }),
     })
     await expect(reading).rejects.toThrow(answer)
   },

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import type { PresentTable } from '../src/tables/present-tables.ts'
+import type { CurrentTable } from '../src/tables/current-tables.ts'
 import { keyOf, TopicTables } from '../src/tables/topic-tables.ts'
 
 const RULES = { filled: new Set<string>(), hasTruncations: false }
 
-function table(name: string, id: number, more: Partial<PresentTable> = {}): PresentTable {
+function table(name: string, id: number, more: Partial<CurrentTable> = {}): CurrentTable {
   const flags = { isPartitioned: false, isPublished: true, hasIdentity: true, isMoved: false }
   return { id, path: ['s', name], partitions: [], ...flags, ...more }
 }

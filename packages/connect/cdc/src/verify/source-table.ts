@@ -34,7 +34,7 @@ const LOCKED_ATTEMPTS = 60
 /** Debezium's manual gives the signaling table's `data` column 2,048 characters. */
 const SIGNAL_LENGTH = 2_000
 const NO_KEY = 'it has no primary key'
-const NO_PLACE = { sourcePartition: {}, sourceOffset: {}, previousOffset: {} } as const
+const NO_POSITION = { sourcePartition: {}, sourceOffset: {}, previousOffset: {} } as const
 
 /** Why a source cannot repair its topics; null if it can. */
 export function repairProblemOf({ signals }: ChangeEvents): string | null {
@@ -84,7 +84,7 @@ class VerifiedTable implements OpenSourceTable {
     const values = this.valuesOf(key ?? this.example.key)
     const own = Object.fromEntries(this.events.keyColumns.map(({ name }, at) => [name, values[at]]))
     const before = { ...this.row, ...own }
-    return this.events.records({ operation: 'd', before, after: null, source: this.source, ...NO_PLACE })
+    return this.events.records({ operation: 'd', before, after: null, source: this.source, ...NO_POSITION })
   }
 
   async *rows(): AsyncGenerator<readonly SourceRow[]> {
@@ -102,12 +102,12 @@ class VerifiedTable implements OpenSourceTable {
   async reread(places: readonly string[] | null): Promise<void> {
     const { name } = this
     const pattern = name.replaceAll(/[^\w]/g, (sign) => (sign < '\u007F' ? `\\${sign}` : sign))
-    const order = { 'data-collections': [pattern] }
-    if (places === null) return void (await this.send('execute-snapshot', JSON.stringify(order)))
+    const request = { 'data-collections': [pattern] }
+    if (places === null) return void (await this.send('execute-snapshot', JSON.stringify(request)))
     const keys = places.map((place) => JSON.parse(place) as RowKey)
     await this.sendInParts('execute-snapshot', keys, (part) => {
       const filter = this.database.among(this.table, part)
-      return JSON.stringify({ ...order, 'additional-conditions': [{ 'data-collection': pattern, filter }] })
+      return JSON.stringify({ ...request, 'additional-conditions': [{ 'data-collection': pattern, filter }] })
     })
   }
 
@@ -134,7 +134,7 @@ class VerifiedTable implements OpenSourceTable {
 
   /** The timestamps are 0, because JSON with long numbers is slow to parse. */
   private recordOf(events: TableEvents, after: Row): SourceRecord {
-    const change: Change = { operation: 'r', before: null, after, source: this.source, ...NO_PLACE }
+    const change: Change = { operation: 'r', before: null, after, source: this.source, ...NO_POSITION }
     const [record] = events.records(change)
     if (record === undefined) throw new Error('skipped.operations skips snapshot rows')
     Object.assign(record.value.value as object, { ts_ms: 0, ts_us: 0, ts_ns: 0 })

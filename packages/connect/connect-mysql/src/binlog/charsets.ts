@@ -5,7 +5,7 @@ const utf8: TextDecoding = (bytes) => bytes.toString('utf8')
 const binary: TextDecoding = (bytes) => bytes.toString('latin1')
 
 /** Multibyte character sets: their MySQL names, and their WHATWG encoding labels. */
-const WIDE: Readonly<Record<string, string>> = {
+const MULTIBYTE: Readonly<Record<string, string>> = {
   big5: 'big5',
   ujis: 'euc-jp',
   eucjpms: 'euc-jp',
@@ -47,7 +47,7 @@ export class Charsets {
   constructor(server: ServerCharsets) {
     this.server = server
     for (const [name, table] of server.tables) this.decodings.set(name, oneByte(Array.from(table)))
-    for (const [name, label] of Object.entries(WIDE)) {
+    for (const [name, label] of Object.entries(MULTIBYTE)) {
       const decoder = new TextDecoder(label, { ignoreBOM: true })
       this.decodings.set(name, (bytes) => decoder.decode(bytes))
     }

@@ -2,7 +2,7 @@ import type { Duplex } from 'node:stream'
 import { timerMs } from '@millrace/base'
 import { asLostConnection } from '../server/errors.ts'
 
-const LONGEST = 0xffffff
+const MAX_PAYLOAD_BYTES = 0xffffff
 
 /** A command to the server, with its packet header. */
 export function commandPacket(payload: Buffer): Buffer {
@@ -60,7 +60,7 @@ class PacketBuffer {
       if (all.length - at < this.needed) break
       this.parts.push(all.subarray(at + 4, at + this.needed))
       at += this.needed
-      if (this.needed - 4 === LONGEST) continue
+      if (this.needed - 4 === MAX_PAYLOAD_BYTES) continue
       complete.push(this.parts.length === 1 ? (this.parts[0] as Buffer) : Buffer.concat(this.parts))
       this.parts.length = 0
     }

@@ -59,7 +59,7 @@ export function readRowsEvent(type: number, reader: ByteReader): RowsEvent | nul
 }
 
 /** Whether the event has all columns of its table, as with `binlog_row_image=FULL`. */
-export function isWhole({ before, after }: RowsEvent, columns: number): boolean {
+export function isFullImage({ before, after }: RowsEvent, columns: number): boolean {
   return [before, after].every((present) => present === null || presentCount(present, columns) === columns)
 }
 

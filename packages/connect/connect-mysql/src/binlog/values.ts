@@ -3,7 +3,7 @@ import type { TextDecoding } from './charsets.ts'
 import { uncompressed } from './compression.ts'
 import { decimalReader } from './decimal.ts'
 import { jsonText, readJson } from './json.ts'
-import { daysOf, microsOf, microsOfTime } from './moments.ts'
+import { daysOf, microsOf, microsOfTime } from './timestamps.ts'
 import { type MappedColumn, TYPE } from './table-map.ts'
 
 /** Reads one value. 64-bit integers are a `bigint` beyond the safe integers, decimals are text, dates are days, and times are microseconds. */

@@ -7,7 +7,7 @@ import type { MySqlConfig } from '../config.ts'
 import type { Path, Statement } from '../statements/statement.ts'
 import { type CapturedTable, capturedTable, rowReader } from '../tables/captured-table.ts'
 import { isSequence, visibleMap } from '../tables/hidden-columns.ts'
-import type { Place } from '../tables/history.ts'
+import type { Place } from '../tables/schema-history.ts'
 import type { TableChange, TableVersions } from '../tables/versions.ts'
 
 export interface LoggedTablesParts {

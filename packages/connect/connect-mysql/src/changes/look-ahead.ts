@@ -3,7 +3,7 @@ import type { EventData } from '../binlog/events.ts'
 import { isReached } from '../binlog/position.ts'
 import { effectsOf, isSamePath } from '../statements/effects.ts'
 import { type Dialect, type Path, statementIn } from '../statements/statement.ts'
-import type { Place } from '../tables/history.ts'
+import type { Place } from '../tables/schema-history.ts'
 
 /** What a range of the binlog contains about a table. */
 export interface Outlook {

@@ -5,8 +5,8 @@ import { type RowsParts, tableRows } from '../snapshot/table-rows.ts'
 import { openView, type View } from '../snapshot/view.ts'
 import type { Dialect, Path } from '../statements/statement.ts'
 import { type CapturedTable, capturedTable } from '../tables/captured-table.ts'
-import { holdTable, readTables } from '../tables/catalog.ts'
-import type { Place } from '../tables/history.ts'
+import { lockMetadata, readTables } from '../tables/catalog.ts'
+import type { Place } from '../tables/schema-history.ts'
 import type { TableChange, TableVersions } from '../tables/versions.ts'
 import { lookAhead } from './look-ahead.ts'
 import type { Rereads } from './rereads.ts'
@@ -19,7 +19,7 @@ export interface ReplacedParts extends RowsParts, Dialect {
   readonly rereads: Rereads
   readonly isMissedBySnapshot: (path: Path, statement: Place) => boolean
   /** Sets the task status; null when streaming resumes. */
-  readonly tell: (activity: string | null) => Promise<void>
+  readonly setStatus: (activity: string | null) => Promise<void>
 }
 
 /** The statement that has changed a table. */
@@ -62,19 +62,19 @@ export class ReplacedTables {
     const withRows = needsRows && isChosen
     if (withRows || change.shape === null) yield* this.read(change, cause, { truncates, withRows })
     else if (truncates) yield this.truncation(path, change.shape, cause)
-    await this.parts.tell(null)
+    await this.parts.setStatus(null)
   }
 
   /** A table that loses its key before its last chunk starts over. */
   private async *altered(change: TableChange, cause: Cause): Records {
     if (!this.parts.rereads.has(change.path) || !(await this.isKeyless(change.path))) return
     yield* this.read(change, cause, { truncates: true, withRows: true })
-    await this.parts.tell(null)
+    await this.parts.setStatus(null)
   }
 
   private async isKeyless(path: Path): Promise<boolean> {
     // This waits for the statement to complete: it is in the binlog before its result is visible.
-    await holdTable(this.parts.catalog, path)
+    await lockMetadata(this.parts.catalog, path)
     const [now] = await readTables(this.parts.catalog, path)
     return now?.shape.key.length === 0
   }
@@ -84,16 +84,16 @@ export class ReplacedTables {
     cause: Cause,
     { truncates, withRows }: { readonly truncates: boolean; readonly withRows: boolean },
   ): Records {
-    const { catalog, context, events, versions, rereads, tell } = this.parts
+    const { catalog, context, events, versions, rereads, setStatus } = this.parts
     const { path } = change
     const isKeyless = await this.isKeyless(path)
     const isAtOnce = isKeyless || this.parts.isMissedBySnapshot(path, cause.place)
     if (!isAtOnce && change.shape !== null) {
       if (truncates) yield this.truncation(path, change.shape, cause)
-      rereads.order(path)
+      rereads.request(path)
       return
     }
-    await tell(`reading ${path.join('.')}, because a statement replaced its rows`)
+    await setStatus(`reading ${path.join('.')}, because a statement replaced its rows`)
     // Only rows without a key need the exact position, which MySQL does not report without a lock.
     const isLocked = !catalog.isMariaDb && withRows && isKeyless
     await using view = await openView(this.parts, { tables: (database) => readTables(database, path), isLocked })
@@ -103,7 +103,7 @@ export class ReplacedTables {
       yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
     if (!isAtOnce && view.tables[0]?.shape.key.length !== 0) {
-      rereads.order(path)
+      rereads.request(path)
       return
     }
     rereads.cancel(path)

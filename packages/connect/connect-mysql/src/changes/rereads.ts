@@ -8,8 +8,8 @@ import { seesAllLogged } from '../server/visibility.ts'
 import { LOCK_SECONDS, MySqlChunks } from '../snapshot/chunk-source.ts'
 import type { RowsParts } from '../snapshot/table-rows.ts'
 import type { Path } from '../statements/statement.ts'
-import { holdTable } from '../tables/catalog.ts'
-import { pathIn, type Place } from '../tables/history.ts'
+import { lockMetadata } from '../tables/catalog.ts'
+import { pathIn, type Place } from '../tables/schema-history.ts'
 
 export interface RereadsParts extends RowsParts {
   readonly includes: (path: Path) => boolean
@@ -48,7 +48,7 @@ export class Rereads {
   private problem: string | null = null
   private written = { table: '', rows: 0 }
   private shown = { status: '', atMs: 0 }
-  private told: { readonly of: SourceMap | null; readonly fields: SourceMap } = { of: null, fields: {} }
+  private cached: { readonly of: SourceMap | null; readonly fields: SourceMap } = { of: null, fields: {} }
 
   constructor(parts: RereadsParts, offset: SourceMap) {
     const { context, events, includes } = parts
@@ -61,8 +61,8 @@ export class Rereads {
   /** The current offset fields. */
   get progress(): SourceMap {
     const of = this.snapshot.progress
-    if (this.told.of !== of) this.told = { of, fields: this.snapshot.table === null ? {} : fieldsOf(of) }
-    return this.told.fields
+    if (this.cached.of !== of) this.cached = { of, fields: this.snapshot.table === null ? {} : fieldsOf(of) }
+    return this.cached.fields
   }
 
   /** How long the next step can wait if no changes arrive; null for no limit. */
@@ -71,7 +71,7 @@ export class Rereads {
   }
 
   /** Whether the status should be updated. A change of the row count alone is reported only periodically. */
-  get hasNews(): boolean {
+  get hasNewStatus(): boolean {
     const { status, shown } = this
     const isCounting = this.snapshot.table !== null && this.problem === null
     return status !== shown.status && (!isCounting || performance.now() - shown.atMs >= STATUS_MS)
@@ -97,7 +97,7 @@ export class Rereads {
   }
 
   /** Reads a table from its beginning, after the changes that are in the binlog now. */
-  order(path: Path): void {
+  request(path: Path): void {
     const name = path.join('.')
     this.cancel(path)
     this.snapshot.want({ name, filter: null, surrogateKey: null, signal: null })
@@ -160,7 +160,7 @@ export class Rereads {
     if (!(await seesAllLogged(database, this.parts.context)))
       throw new Error('a transaction in the binlog is not committed yet, for example a prepared XA transaction')
     // If a table takes the name again, the binlog will show it.
-    const chunk = (await holdTable(database, pathIn(request.table.name))) ? await chunks.readChunk(request) : null
+    const chunk = (await lockMetadata(database, pathIn(request.table.name))) ? await chunks.readChunk(request) : null
     if (chunk === null) return this.snapshot.skip()
     this.awaited = await loggedEnd(database)
     this.snapshot.openWindow(chunk)

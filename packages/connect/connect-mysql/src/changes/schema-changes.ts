@@ -5,7 +5,7 @@ import type { Path, Statement } from '../statements/statement.ts'
 import { isGeometry, parseType } from '../tables/sql-type.ts'
 import { quotedName } from '../tables/catalog.ts'
 import { type ColumnShape, type TableShape, TEXT } from '../tables/shape.ts'
-import type { Place } from '../tables/history.ts'
+import type { Place } from '../tables/schema-history.ts'
 import type { TableVersions } from '../tables/versions.ts'
 import { type ConnectorName, SOURCES } from './source-info.ts'
 

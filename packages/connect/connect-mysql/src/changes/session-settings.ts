@@ -1,5 +1,5 @@
 import type { EventData, EventHeader } from '../binlog/events.ts'
-import { isWhole, type RowsEvent } from '../binlog/rows.ts'
+import { isFullImage, type RowsEvent } from '../binlog/rows.ts'
 import { UnreadableChanges } from '../server/errors.ts'
 import { changedTable, temporaryTables } from '../statements/row-statement.ts'
 import type { Path } from '../statements/statement.ts'
@@ -11,7 +11,7 @@ type Query = Extract<EventData, { readonly kind: 'query' }>
 export interface SettingsParts {
   readonly includes: (path: Path) => boolean
   readonly runsComment: RunsComment
-  readonly hasSmallNames?: boolean
+  readonly hasLowercaseNames?: boolean
 }
 
 /** The maximum number of tracked temporary tables. */
@@ -32,7 +32,7 @@ export class SessionSettings {
 
   /** Throws if the event lacks columns. */
   checkRows(event: RowsEvent, { table, reader }: KnownTable, place: string): void {
-    if (isWhole(event, reader.columns.length)) return
+    if (isFullImage(event, reader.columns.length)) return
     throw new UnreadableChanges(
       `A change of ${table.path.join('.')} before ${place} lacks columns: a session wrote it with a binlog_row_image other than FULL. Close the sessions that predate the server's setting, and remove the setting from applications.`,
     )
@@ -40,8 +40,8 @@ export class SessionSettings {
 
   /** Throws if a statement was logged instead of the rows of a captured table. */
   checkStatement({ sql, database, thread }: Query, place: string): void {
-    const { includes, runsComment, hasSmallNames = false } = this.parts
-    const stored = (name: string): string => (hasSmallNames ? name.toLowerCase() : name)
+    const { includes, runsComment, hasLowercaseNames = false } = this.parts
+    const stored = (name: string): string => (hasLowercaseNames ? name.toLowerCase() : name)
     const keyOf = (path: Path): string => `${thread} ${path.map(stored).join('.')}`
     const { created, dropped } = temporaryTables(sql, database, runsComment)
     if (this.temporary.size > MAX_TEMPORARY) this.temporary.clear()

@@ -39,7 +39,7 @@ interface ServerFacts {
 export class Database implements AsyncDisposable {
   readonly isMariaDb: boolean
   /** Database and table names are stored in lowercase, however statements spell them. */
-  readonly hasSmallNames: boolean
+  readonly hasLowercaseNames: boolean
   /** Such as 90704 for 9.7.4. */
   private readonly version: number
   private readonly connection: Connection
@@ -49,7 +49,7 @@ export class Database implements AsyncDisposable {
   private constructor(connection: Connection, { version, names }: ServerFacts) {
     const [major = 0, minor = 0, patch = 0] = version.split(/[.-]/).map(Number)
     this.connection = connection
-    this.hasSmallNames = names === 1
+    this.hasLowercaseNames = names === 1
     this.isMariaDb = /mariadb/i.test(version)
     this.version = major * 10_000 + minor * 100 + patch
     this.plain.stream.once('close', () => {

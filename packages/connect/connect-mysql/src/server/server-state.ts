@@ -83,10 +83,10 @@ export async function serverProblems(database: Database): Promise<readonly Confi
   )
   const values = new Map(rows.map((row) => [row.Variable_name, row.Value]))
   const wanted = { log_bin: 'ON', binlog_format: 'ROW', binlog_row_image: 'FULL' }
-  return Object.entries(wanted).flatMap(([name, right]) => {
+  return Object.entries(wanted).flatMap(([name, required]) => {
     const value = values.get(name)
-    if (value === undefined || value.toUpperCase() === right) return []
-    return [{ key: 'database.hostname', message: `The server has ${name}=${value}. Set it to ${right}.` }]
+    if (value === undefined || value.toUpperCase() === required) return []
+    return [{ key: 'database.hostname', message: `The server has ${name}=${value}. Set it to ${required}.` }]
   })
 }
 
@@ -114,10 +114,10 @@ export async function readCharsets(database: Database): Promise<Charsets> {
   const sets = await database.rows<{ readonly name: string; readonly bytes: number }>(
     'SELECT CHARACTER_SET_NAME AS name, MAXLEN AS bytes FROM information_schema.CHARACTER_SETS',
   )
-  const small = sets.filter(({ name, bytes }) => bytes === 1 && name !== 'binary')
+  const singleByte = sets.filter(({ name, bytes }) => bytes === 1 && name !== 'binary')
   const all = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)).toString('hex')
   const tables = await database.one<Record<string, string>>(
-    `SELECT ${small.map(({ name }) => `CONVERT(_${name} x'${all}' USING utf8mb4) AS ${name}`).join()}`,
+    `SELECT ${singleByte.map(({ name }) => `CONVERT(_${name} x'${all}' USING utf8mb4) AS ${name}`).join()}`,
   )
   const { standard } = await database.one<{ standard: string }>('SELECT @@GLOBAL.character_set_server AS standard')
   return new Charsets({

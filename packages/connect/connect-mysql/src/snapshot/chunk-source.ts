@@ -17,8 +17,8 @@ import type { Cell, Database } from '../server/connection.ts'
 import { codeOf } from '../server/errors.ts'
 import { awaitEarlierCommits, beginReadCommitted } from '../server/visibility.ts'
 import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
-import { holdTable, orderOf, quotedName, readTables } from '../tables/catalog.ts'
-import { pathIn } from '../tables/history.ts'
+import { lockMetadata, orderOf, quotedName, readTables } from '../tables/catalog.ts'
+import { pathIn } from '../tables/schema-history.ts'
 import { ChunkQuery } from './chunk-query.ts'
 
 export interface ChunkParts {
@@ -32,7 +32,7 @@ export interface ChunkParts {
 /** Streaming is blocked while a chunk waits for its table. */
 export const LOCK_SECONDS = 1
 /** Conflicts with other sessions. After any other error the snapshot would skip the rest of the table. */
-const RETRIED: ReadonlySet<string> = new Set(['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_TABLE_DEF_CHANGED'])
+const RETRIABLE: ReadonlySet<string> = new Set(['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_TABLE_DEF_CHANGED'])
 
 /** Writes the signals of incremental snapshots, and reads their rows. */
 export class MySqlChunks implements ChunkSource {
@@ -67,10 +67,10 @@ export class MySqlChunks implements ChunkSource {
     await database.run(`SET @millrace_wait = @@lock_wait_timeout, lock_wait_timeout = ${LOCK_SECONDS}`)
     await beginReadCommitted(database)
     try {
-      await holdTable(database, pathIn(request.table.name))
+      await lockMetadata(database, pathIn(request.table.name))
       return await this.heldChunk(request)
     } catch (error) {
-      throw RETRIED.has(codeOf(error)) ? new TableLocked((error as Error).message) : error
+      throw RETRIABLE.has(codeOf(error)) ? new TableLocked((error as Error).message) : error
     } finally {
       await database.run('COMMIT')
       await database.run('SET lock_wait_timeout = @millrace_wait')
@@ -89,8 +89,8 @@ export class MySqlChunks implements ChunkSource {
     const until = rest.until ?? (await this.highestKey(query))
     if (until === null) return null
     const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
-    const { rows, isCut } = await this.rowsOf(table, query.rows(until, size), order.length)
-    const isLast = !isCut && rows.length < size
+    const { rows, isTruncated } = await this.rowsOf(table, query.rows(until, size), order.length)
+    const isLast = !isTruncated && rows.length < size
     return rows.length === 0 ? null : { path, events, identity, rows, until, order: ordered, isLast }
   }
 
@@ -117,18 +117,18 @@ export class MySqlChunks implements ChunkSource {
     table: CapturedTable,
     statement: string,
     keys: number,
-  ): Promise<{ readonly rows: Chunk['rows']; readonly isCut: boolean }> {
+  ): Promise<{ readonly rows: Chunk['rows']; readonly isTruncated: boolean }> {
     const rows: Chunk['rows'][number][] = []
     let room = this.parts.context.bufferBytes / 8
-    let isCut = false
+    let isTruncated = false
     for await (const cells of this.parts.database.stream(statement)) {
-      isCut ||= room < 0
-      if (isCut) continue
+      isTruncated ||= room < 0
+      if (isTruncated) continue
       const raw = cells.slice(keys).map((cell, at) => (cell === null ? null : table.values[at]?.parse(cell)))
       rows.push({ key: textOf(cells.slice(0, keys)), row: rowOf(table, raw) })
       for (const cell of cells) room -= cell?.length ?? 0
     }
-    return { rows, isCut }
+    return { rows, isTruncated }
   }
 }
 

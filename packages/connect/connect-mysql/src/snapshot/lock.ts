@@ -8,10 +8,10 @@ import { quotedName } from '../tables/catalog.ts'
 /** The user lacks the privilege to lock tables, as on managed servers. */
 const DENIED = ['ER_SPECIFIC_ACCESS_DENIED_ERROR', 'ER_ACCESS_DENIED_ERROR', 'ER_DBACCESS_DENIED_ERROR']
 /** A long transaction blocked the lock, or a table is gone since it was listed. */
-const REPEATED = ['ER_LOCK_WAIT_TIMEOUT', 'ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR']
+const RETRIABLE = ['ER_LOCK_WAIT_TIMEOUT', 'ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR']
 const FIRST_WAIT_SECONDS = 1
 /** The backoff after a failed attempt, as a multiple of the time for which it blocked writes. */
-const PAUSES = 5
+const BACKOFF_FACTOR = 5
 
 /** Blocks writes while a snapshot starts, so that the binlog position and the rows are consistent. */
 export class SnapshotLock {
@@ -29,19 +29,19 @@ export class SnapshotLock {
    * Locks the captured tables. While it waits for a long transaction, all writers queue behind it, so it times out quickly and retries after a backoff.
    */
   async take(tables: () => Promise<readonly Path[]>, signal: AbortSignal): Promise<void> {
-    const most = Math.max(FIRST_WAIT_SECONDS, Math.ceil(this.config['snapshot.lock.timeout.ms'] / 1000))
-    for (let seconds = FIRST_WAIT_SECONDS; ; seconds = Math.min(2 * seconds, most)) {
+    const maxSeconds = Math.max(FIRST_WAIT_SECONDS, Math.ceil(this.config['snapshot.lock.timeout.ms'] / 1000))
+    for (let seconds = FIRST_WAIT_SECONDS; ; seconds = Math.min(2 * seconds, maxSeconds)) {
       await this.database.run(`SET lock_wait_timeout = ${seconds}`)
       try {
         return await this.lockTables(await tables())
       } catch (error) {
-        if (!REPEATED.includes(codeOf(error))) throw error
+        if (!RETRIABLE.includes(codeOf(error))) throw error
         this.log.info(
           { seconds, reason: (error as Error).message },
           'the snapshot could not acquire its locks and will retry',
         )
       }
-      await pause(PAUSES * seconds * 1000, { signal })
+      await pause(BACKOFF_FACTOR * seconds * 1000, { signal })
       signal.throwIfAborted()
     }
   }

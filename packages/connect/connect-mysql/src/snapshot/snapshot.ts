@@ -19,7 +19,7 @@ import { firstPosition, loggedEnd } from '../server/server-state.ts'
 import type { Path } from '../statements/statement.ts'
 import type { CapturedTable } from '../tables/captured-table.ts'
 import { readTables, type TableNow } from '../tables/catalog.ts'
-import type { Place } from '../tables/history.ts'
+import type { Place } from '../tables/schema-history.ts'
 import type { TableVersions } from '../tables/versions.ts'
 import { type RowsParts, tableRows } from './table-rows.ts'
 import { tableStatements } from './table-statements.ts'
@@ -79,7 +79,7 @@ export class Snapshot {
     if (this.parts.schemaChanges !== null)
       yield asTransaction(await this.statements(database, tables, this.parts.schemaChanges))
     if (withRows) yield* this.tables(database, tables.filter(snapshotFilter(context.config, events)))
-    if (context.config['snapshot.mode'] === 'initial_only') await this.refuseMissed()
+    if (context.config['snapshot.mode'] === 'initial_only') await this.failIfTablesMissed()
     yield [{ sourcePartition: partition, sourceOffset, endsTransaction: true }]
     context.log.info({ tables: tables.length, rows: this.marked.count, position: sourceOffset }, 'snapshot done')
   }
@@ -91,13 +91,13 @@ export class Snapshot {
   }
 
   /** If no streaming follows, nothing else would detect that rows are missing. */
-  private async refuseMissed(): Promise<void> {
+  private async failIfTablesMissed(): Promise<void> {
     const { catalog, context, readAgain } = this.parts
-    const { runsComment, hasSmallNames } = catalog
+    const { runsComment, hasLowercaseNames } = catalog
     const range = { from: this.seen, to: await loggedEnd(catalog) }
     const missed = new Set<string>()
     try {
-      for await (const [path, place] of swapsIn(range, { readAgain, runsComment, hasSmallNames }))
+      for await (const [path, place] of swapsIn(range, { readAgain, runsComment, hasLowercaseNames }))
         if (this.hasMissed(path, place)) missed.add(path.join('.'))
     } catch (error) {
       if (isRetriable(error)) throw error

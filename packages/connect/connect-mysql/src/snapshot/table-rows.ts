@@ -4,7 +4,7 @@ import { codeOf } from '../server/errors.ts'
 import { beginReadCommitted } from '../server/visibility.ts'
 import type { Path } from '../statements/statement.ts'
 import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
-import { holdTable, quotedName, readTables } from '../tables/catalog.ts'
+import { lockMetadata, quotedName, readTables } from '../tables/catalog.ts'
 import { columnsOf } from './columns.ts'
 import type { ViewParts } from './view.ts'
 
@@ -34,16 +34,16 @@ export async function* tableRows(
 ): AsyncGenerator<readonly TableRow[], void, void> {
   // The rollback to the savepoint lets others alter this table while the next ones are read.
   await database.run('SAVEPOINT millrace')
-  let isRefused = false
+  let isRejected = false
   try {
     yield* heldRows(database, path, parts)
   } catch (error) {
     if (codeOf(error) === 'ER_BAD_FIELD_ERROR') throw lacksColumns(path, error as Error)
     if (codeOf(error) !== 'ER_TABLE_DEF_CHANGED') throw error
-    isRefused = true
+    isRejected = true
   }
   await database.run('ROLLBACK TO SAVEPOINT millrace')
-  if (!isRefused) return
+  if (!isRejected) return
   parts.context.log.info({ table: path.join('.') }, 'the snapshot reads an altered table')
   await using now = await parts.connect()
   await beginReadCommitted(now)
@@ -63,7 +63,7 @@ async function* heldRows(
   path: Path,
   { context, events, catalog }: RowsParts,
 ): AsyncGenerator<readonly TableRow[], void, void> {
-  const [now] = (await holdTable(database, path)) ? await readTables(catalog, path) : []
+  const [now] = (await lockMetadata(database, path)) ? await readTables(catalog, path) : []
   if (now === undefined) return
   const table = capturedTable(path, now.shape, { config: context.config, events })
   const from = overriddenRows(context.properties, path) ?? quotedName(path)

@@ -42,13 +42,13 @@ export async function openView({ context, connect }: ViewParts, options: ViewOpt
   const hasLock = options.isLocked && mode !== 'none' && mode !== 'minimal_at_least_once'
   const lock = hasLock ? new SnapshotLock(stack.use(await connect()), context.config, context.log) : null
   // MySQL's locks wait for prepared transactions on their tables.
-  const mindsPrepared = database.isMariaDb || !hasLock
-  if (mindsPrepared) await awaitPrepared(database, context)
+  const waitsForPrepared = database.isMariaDb || !hasLock
+  if (waitsForPrepared) await awaitPrepared(database, context)
   await lock?.take(async () => (await options.tables(database)).map(({ path }) => path), context.signal)
   let before = hasLock ? null : await options.tables(database)
   for (let attempt = 1; ; attempt++) {
     const position = await beginView(database, { log: context.log, signal: context.signal, hasLock })
-    const prepared = mindsPrepared ? await preparedTransactions(database) : []
+    const prepared = waitsForPrepared ? await preparedTransactions(database) : []
     const tables = await options.tables(database)
     if (before === null || isDeepStrictEqual(before, tables) || attempt === MAX_ATTEMPTS) {
       if (prepared.length > 0) context.log.warn({ prepared }, PREPARED)

@@ -114,14 +114,14 @@ function add(draft: Draft, from: Tokens): void {
 /** Moves a column after the one with this name: empty for the first position, null for the last. */
 function place(draft: Draft, column: DraftColumn, after: string | null): void {
   const { columns } = draft
-  const at = after === null ? columns.length : after === '' ? 0 : placeOf(columns, after) + 1
+  const at = after === null ? columns.length : after === '' ? 0 : indexOf(columns, after) + 1
   column.now = { ...column.now, charset: column.now.charset ?? draft.charset }
   columns.splice(at, 0, column)
 }
 
 function keyColumns({ columns }: Draft, from: Tokens): readonly DraftColumn[] {
   while (from.next !== null && from.next.text !== '(') from.take()
-  return listed(from.group() ?? []).flatMap(([name]) => columns[placeOf(columns, name?.text ?? '')] ?? [])
+  return listed(from.group() ?? []).flatMap(([name]) => columns[indexOf(columns, name?.text ?? '')] ?? [])
 }
 
 /** A primary key stays until it is dropped. */
@@ -149,7 +149,7 @@ function addUnique(draft: Draft, from: Tokens): void {
 }
 
 /** Column names in statements are case-insensitive. */
-function placeOf(columns: readonly DraftColumn[], name: string): number {
+function indexOf(columns: readonly DraftColumn[], name: string): number {
   return columns.findIndex(({ now }) => now.name.toLowerCase() === name.toLowerCase())
 }
 

@@ -34,16 +34,16 @@ export type Statement =
 export interface Dialect {
   readonly runsComment: RunsComment
   /** Whether the server stores database and table names in lowercase. */
-  readonly hasSmallNames?: boolean
+  readonly hasLowercaseNames?: boolean
 }
 
 /** The statement of an event, with names as the server stores them; null if it changes no table. */
 export function statementIn(
   { sql, database }: { readonly sql: string; readonly database: string },
-  { runsComment, hasSmallNames }: Dialect,
+  { runsComment, hasLowercaseNames }: Dialect,
 ): Statement | null {
   const statement = readStatement(sql, database, runsComment)
-  return statement !== null && hasSmallNames === true ? withSmallNames(statement) : statement
+  return statement !== null && hasLowercaseNames === true ? withLowercaseNames(statement) : statement
 }
 
 const CHANGING = /\b(?:create|alter|drop|rename|truncate)\b/i
@@ -141,20 +141,20 @@ function rename(from: Tokens, table: () => Path): Statement {
 }
 
 /** With `lower_case_table_names=1` the server stores database and table names in lowercase, however a statement spells them. */
-export function withSmallNames(statement: Statement): Statement {
-  const small = ([database, table]: Path): Path => [database.toLowerCase(), table.toLowerCase()]
+export function withLowercaseNames(statement: Statement): Statement {
+  const lowercase = ([database, table]: Path): Path => [database.toLowerCase(), table.toLowerCase()]
   switch (statement.kind) {
     case 'truncate':
-      return { ...statement, table: small(statement.table) }
+      return { ...statement, table: lowercase(statement.table) }
     case 'alter':
-      return { ...statement, table: small(statement.table), to: small(statement.to) }
+      return { ...statement, table: lowercase(statement.table), to: lowercase(statement.to) }
     case 'create':
-      return { ...statement, table: small(statement.table), like: statement.like && small(statement.like) }
+      return { ...statement, table: lowercase(statement.table), like: statement.like && lowercase(statement.like) }
     case 'drop':
-      return { ...statement, tables: statement.tables.map(small) }
+      return { ...statement, tables: statement.tables.map(lowercase) }
     case 'drop database':
       return { ...statement, database: statement.database.toLowerCase() }
     default:
-      return { ...statement, pairs: statement.pairs.map(([from, to]) => [small(from), small(to)]) }
+      return { ...statement, pairs: statement.pairs.map(([from, to]) => [lowercase(from), lowercase(to)]) }
   }
 }

@@ -97,7 +97,7 @@ export async function orderOf(database: Database, path: Path, names: readonly st
 }
 
 /** Takes a metadata lock: waits for DDL on a table, and blocks further DDL until the transaction ends. Returns whether the table exists. */
-export async function holdTable(database: Database, path: Path): Promise<boolean> {
+export async function lockMetadata(database: Database, path: Path): Promise<boolean> {
   if (await isViewOrSequence(database, path)) return false
   try {
     await database.run(`SELECT 1 FROM ${quotedName(path)} LIMIT 0`)

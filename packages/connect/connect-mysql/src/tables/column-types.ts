@@ -79,7 +79,7 @@ function logical(type: Schema['type'], name: string, parameters?: Readonly<Recor
   })
 }
 
-const WHOLE: Readonly<Record<string, readonly [signed: Schema['type'], unsigned: Schema['type']]>> = {
+const INTEGERS: Readonly<Record<string, readonly [signed: Schema['type'], unsigned: Schema['type']]>> = {
   tinyint: ['int8', 'int16'],
   smallint: ['int16', 'int32'],
   mediumint: ['int32', 'int32'],
@@ -88,7 +88,7 @@ const WHOLE: Readonly<Record<string, readonly [signed: Schema['type'], unsigned:
 
 function valueType(type: SqlType, config: MySqlConfig): ValueType<never> {
   const { name, sizes, isUnsigned, labels } = type
-  const whole = WHOLE[name]
+  const whole = INTEGERS[name]
   if (whole !== undefined) return plain(whole[isUnsigned ? 1 : 0])
   if (isGeometry(type)) return geometryType(name)
   const allowed = { allowed: labels.map((label) => label.replaceAll(',', String.raw`\,`)).join() }

@@ -1,6 +1,6 @@
 import { exact } from '../binlog/byte-reader.ts'
 import { compactJson } from '../binlog/json.ts'
-import { daysOf, microsOf, microsOfTime } from '../binlog/moments.ts'
+import { daysOf, microsOf, microsOfTime } from '../binlog/timestamps.ts'
 import { isGeometry, type SqlType } from './sql-type.ts'
 
 const BYTES = ['binary', 'varbinary', 'tinyblob', 'blob', 'mediumblob', 'longblob', 'vector']

@@ -6,11 +6,11 @@ import type { TableMap } from '../binlog/table-map.ts'
 import { UnreadableChanges } from '../server/errors.ts'
 import { type Effect, effectsOf } from '../statements/effects.ts'
 import type { Path, Statement } from '../statements/statement.ts'
-import { History, type HistoryParts, isSamePlace, type Place, type Version } from './history.ts'
+import { SchemaHistory, type SchemaHistoryParts, isSamePlace, type Place, type Version } from './schema-history.ts'
 import { parseType } from './sql-type.ts'
 import { fits, shapeOf, type TableShape, withCharsets } from './shape.ts'
 
-export interface VersionsParts extends HistoryParts {
+export interface VersionsParts extends SchemaHistoryParts {
   readonly charsets: Charsets
   /** The current structure of a table. */
   readonly current: (path: Path) => Promise<TableShape | null>
@@ -35,11 +35,11 @@ const UNKNOWN: TableShape = { columns: [], key: [] }
  */
 export class TableVersions {
   private readonly parts: VersionsParts
-  private readonly history: History
+  private readonly history: SchemaHistory
 
   constructor(parts: VersionsParts) {
     this.parts = parts
-    this.history = new History(parts)
+    this.history = new SchemaHistory(parts)
   }
 
   /** The offsets to write for what is new since the last call. */

@@ -11,7 +11,7 @@ import { commitsInProgress } from '../server/visibility.ts'
 import { amongKeys } from '../snapshot/chunk-query.ts'
 import { MySqlChunks } from '../snapshot/chunk-source.ts'
 import { readTables } from '../tables/catalog.ts'
-import { tableFilter } from '../tables/chosen-tables.ts'
+import { tableFilter } from '../tables/table-filter.ts'
 
 type Context = SourceContext<MySqlConfig>
 

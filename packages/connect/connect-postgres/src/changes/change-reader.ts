@@ -20,7 +20,7 @@ import {
   readNewRow,
   readOldRow,
   readOrigin,
-  readPlace,
+  readLsn,
   readTable,
   readTruncated,
   readType,
@@ -166,7 +166,7 @@ export class ChangeReader {
       reader.move(bytes, from)
       if (reader.uint8() === KEEPALIVE) this.keepalive()
       else {
-        const lsn = readPlace(reader)
+        const lsn = readLsn(reader)
         const kind = String.fromCharCode(reader.uint8())
         this.isHalted = kind === 'B' && Number(bytes.readBigUInt64BE(reader.at)) >= this.limit
         if (this.isHalted) return void this.waiting.unshift({ bytes, start: from, ends: ends.slice(ends.indexOf(end)) })

@@ -3,8 +3,8 @@ import type { PostgresConfig } from '../config.ts'
 import type { Position } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
 import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from '../tables/catalog.ts'
-import { hasTruncations } from '../tables/chosen-tables.ts'
-import { RememberedKeys } from '../tables/table-keys.ts'
+import { hasTruncations } from '../tables/table-filter.ts'
+import { StoredKeys } from '../tables/table-keys.ts'
 import { keyOf, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 import { EnumLabels } from './enum-labels.ts'
 
@@ -53,7 +53,7 @@ interface Description {
 
 /** The tables as Relation messages have described them on this connection. */
 export class LoggedTables {
-  readonly keys: RememberedKeys
+  readonly keys: StoredKeys
   readonly topics: TopicTables
   /** The OID of the signaling table. */
   signals: number | null = null
@@ -65,7 +65,7 @@ export class LoggedTables {
 
   constructor(parts: LoggedTablesParts, { keys = null, tables = null }: Position) {
     this.parts = parts
-    this.keys = new RememberedKeys(keys)
+    this.keys = new StoredKeys(keys)
     this.topics = new TopicTables(tables)
     this.hasTruncations = hasTruncations(parts.config)
   }
@@ -90,10 +90,10 @@ export class LoggedTables {
   async describe(logged: LoggedTable, transaction: number | null): Promise<boolean> {
     const { events, includes, wasMoved } = this.parts
     const { id, path } = logged
-    const isForSignals = events.signals.has(path)
-    if (isForSignals || this.signals === id) this.signals = isForSignals ? id : null
+    const isSignalTable = events.signals.has(path)
+    if (isSignalTable || this.signals === id) this.signals = isSignalTable ? id : null
     const table = includes(path) ? await this.known(logged, transaction) : null
-    const name = table === null || isForSignals ? null : keyOf(path)
+    const name = table === null || isSignalTable ? null : keyOf(path)
     const before = this.tables.get(id)?.logged.path ?? path
     const isMoved = name !== null && !this.topics.has(name) && (keyOf(before) !== name || (await wasMoved(logged)))
     this.tables.set(id, { logged, transaction, table, name, isMoved })

@@ -2,7 +2,7 @@ import { type Client, DatabaseError, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { quick } from '../server/connection.ts'
 import { INSUFFICIENT_PRIVILEGE } from '../server/errors.ts'
-import { SHORT_PAUSES, unlessLocked } from '../server/locks.ts'
+import { SHORT_IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { leavesOf, rowsOf } from '../tables/published-tables.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
@@ -30,7 +30,7 @@ export interface Placement {
   readonly isUnread: boolean
 }
 
-const LONGEST_NAME = 63
+const MAX_NAME_LENGTH = 63
 
 /** New partitions of a table with a primary key have it, too. */
 const IS_WHOLE = `CASE relkind WHEN 'r' THEN ${HAS_IDENTITY('c')} ELSE
@@ -63,7 +63,7 @@ export class OwnPublications {
   private readonly includes: (path: readonly [string, string]) => boolean
 
   constructor(name: string, config: PostgresConfig, includes: (path: readonly [string, string]) => boolean) {
-    this.names = [name, `${name.slice(0, LONGEST_NAME - 8)}_inserts`]
+    this.names = [name, `${name.slice(0, MAX_NAME_LENGTH - 8)}_inserts`]
     this.config = config
     this.includes = includes
   }
@@ -104,12 +104,12 @@ export class OwnPublications {
 
   /**
    * Puts all tables in the right publication, before streaming or a snapshot. A locked table is deferred. Returns the tables that were not published until now.
-   * With `remembers` their rows are marked unread: an earlier snapshot may have read other tables with their names.
+   * With `marksUnread` their rows are marked unread: an earlier snapshot may have read other tables with their names.
    */
-  async placeAll(sql: Client, remembers: boolean): Promise<readonly Placement[]> {
+  async placeAll(sql: Client, marksUnread: boolean): Promise<readonly Placement[]> {
     const all = await this.misplaced(sql)
     const isAdded = ({ wanted }: Placement): boolean => wanted !== null
-    if (remembers) await changeUnread(sql, this.names[0], () => all.filter(isAdded).map(({ id }) => id))
+    if (marksUnread) await changeUnread(sql, this.names[0], () => all.filter(isAdded).map(({ id }) => id))
     try {
       if (await this.place(sql, all)) return all.filter(isAdded)
       const placed: Placement[] = []
@@ -123,7 +123,7 @@ export class OwnPublications {
   /** Puts tables in the right publication. Returns false if one of them is locked. */
   async place(sql: Client, tables: readonly Placement[]): Promise<boolean> {
     const isPlaced = await unlessLocked(sql, async () => {
-      for (const statement of [SHORT_PAUSES, ...placing(tables)]) await sql.query(quick(statement))
+      for (const statement of [SHORT_IDLE_TIMEOUT, ...placing(tables)]) await sql.query(quick(statement))
       return true
     })
     return isPlaced ?? false

@@ -7,7 +7,7 @@ import type { RowReader } from './rows.ts'
 
 export const KEEPALIVE = 0x6b
 const NEW_ROW = 0x4e
-const WHOLE_OLD_ROW = 0x4f
+const FULL_OLD_ROW = 0x4f
 /** From the Unix epoch to 2000, the epoch of the protocol's timestamps. */
 export const MICROS_TO_2000 = 946_684_800_000_000
 
@@ -19,7 +19,7 @@ export function readKeepalive(reader: ByteReader): { readonly end: number; reado
 }
 
 /** The LSN of a change. The end of the WAL and the server's clock follow it. */
-export function readPlace(reader: ByteReader): number {
+export function readLsn(reader: ByteReader): number {
   const lsn = reader.int64()
   reader.skip(16)
   return lsn
@@ -71,7 +71,7 @@ function readColumn(reader: ByteReader): LoggedColumn {
 /** The old row of an update or delete. An update has it only if the replica identity is FULL, or its values changed. */
 export function readOldRow(reader: ByteReader, rows: RowReader): Row | null {
   if (reader.bytes[reader.at] === NEW_ROW) return null
-  return reader.uint8() === WHOLE_OLD_ROW ? rows.logged(reader, null) : rows.identity(reader)
+  return reader.uint8() === FULL_OLD_ROW ? rows.logged(reader, null) : rows.identity(reader)
 }
 
 export function readNewRow(reader: ByteReader, rows: RowReader, before: Row | null): Row {

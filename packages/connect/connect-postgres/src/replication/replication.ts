@@ -37,7 +37,7 @@ export class Replication {
   /** Takes over the connection. Rejects if the slot is in use. */
   static async start(client: Client, config: PostgresConfig, options: ReplicationOptions): Promise<Replication> {
     const { rows: version } = await client.query<{ server_version_num: string }>('SHOW server_version_num')
-    const { rows: patience } = await client.query<{ wal_sender_timeout: string }>('SHOW wal_sender_timeout')
+    const { rows: timeout } = await client.query<{ wal_sender_timeout: string }>('SHOW wal_sender_timeout')
     const settings = [
       "proto_version '1'",
       `publication_names ${escapeLiteral(options.publications.map((name) => escapeIdentifier(name)).join())}`,
@@ -49,7 +49,7 @@ export class Replication {
     )
     client.query(reader)
     await reader.begun()
-    const timeoutMs = millisOf(patience[0]?.wal_sender_timeout ?? '')
+    const timeoutMs = millisOf(timeout[0]?.wal_sender_timeout ?? '')
     const intervalMs = Math.min(config['status.update.interval.ms'], timeoutMs / 3)
     return new Replication(client, reader, { acknowledged: options.acknowledged, intervalMs })
   }

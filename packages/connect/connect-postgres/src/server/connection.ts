@@ -78,11 +78,11 @@ export function pidOf(client: Client): number {
   return (client as Client & { readonly processID: number }).processID
 }
 
-const ANSWER_MS = 30_000
+const QUERY_TIMEOUT_MS = 30_000
 
 /** A query that should return immediately. Without a response the connection is considered lost, although it is still open: its host has vanished. */
 export function quick(text: string, values: readonly unknown[] = []): QueryConfig {
-  return { text, values: [...values], query_timeout: ANSWER_MS } as QueryConfig
+  return { text, values: [...values], query_timeout: QUERY_TIMEOUT_MS } as QueryConfig
 }
 
 async function tlsOptions(config: PostgresConfig): Promise<ClientConfig['ssl']> {

@@ -10,7 +10,7 @@ export const INSUFFICIENT_PRIVILEGE = '42501'
 export const LOCK_NOT_AVAILABLE = '55P03'
 
 /** Network errors, and those of a server that is starting, stopping, out of connections, or has terminated the session of a stalled worker. */
-const PASSING = /^(08|53|57P|25P03)/
+const TRANSIENT = /^(08|53|57P|25P03)/
 /** A deadlock, and a recovery conflict on a standby. */
 const CONFLICT = /^40(P01|001)/
 
@@ -20,7 +20,7 @@ export function asLostConnection(error: unknown): unknown {
   if (error instanceof DatabaseError) {
     if (CONFLICT.test(error.code ?? ''))
       return new LostConnection(`PostgreSQL canceled a statement: ${error.message}`, { cause: error })
-    if (!PASSING.test(error.code ?? '')) return error
+    if (!TRANSIENT.test(error.code ?? '')) return error
   } else if (!isOfNetwork(error)) return error
   return new LostConnection(`PostgreSQL cannot be reached: ${error.message || String(error)}`, {
     cause: error,
@@ -32,9 +32,9 @@ function isOfNetwork(error: Error & { readonly code?: string }): boolean {
 }
 
 /** Waits for a response from the server. Rejects with {@link LostConnection} if the connection was lost. */
-export async function asked<Answer>(answer: Promise<Answer>): Promise<Answer> {
+export async function awaitResponse<Result>(response: Promise<Result>): Promise<Result> {
   try {
-    return await answer
+    return await response
   } catch (error) {
     throw asLostConnection(error)
   }

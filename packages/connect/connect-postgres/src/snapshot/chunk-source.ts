@@ -17,7 +17,7 @@ import { lsnOf } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
 import { quick } from '../server/connection.ts'
 import { batchBytes, CopyReader } from '../server/copy-reader.ts'
-import { asked } from '../server/errors.ts'
+import { awaitResponse } from '../server/errors.ts'
 import { isLocked } from '../server/locks.ts'
 import { holdsLock, unseenTransactions } from '../server/visibility.ts'
 import type { StartParts } from '../start.ts'
@@ -78,11 +78,11 @@ export class PostgresChunks implements ChunkSource {
   }
 
   async insertSignal({ id, type, data }: Signal): Promise<void> {
-    await asked(this.parts.sql.query(`INSERT INTO ${this.signals} VALUES ($1, $2, $3)`, [id, type, data]))
+    await awaitResponse(this.parts.sql.query(`INSERT INTO ${this.signals} VALUES ($1, $2, $3)`, [id, type, data]))
   }
 
   async deleteSignal(id: string): Promise<void> {
-    await asked(this.parts.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
+    await awaitResponse(this.parts.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
   }
 
   /** Watermarks never arrive if their table was not published when they were written. Streaming has reached `committed`. */
@@ -98,11 +98,11 @@ export class PostgresChunks implements ChunkSource {
   }
 
   describe(name: string): Promise<DescribedTable> {
-    return asked(this.unlessLocked((sql) => this.opened(sql, name)))
+    return awaitResponse(this.unlessLocked((sql) => this.opened(sql, name)))
   }
 
   readChunk(request: ChunkRequest): Promise<Chunk | null> {
-    return asked(this.unlessLocked((sql) => this.read(sql, request)))
+    return awaitResponse(this.unlessLocked((sql) => this.read(sql, request)))
   }
 
   private async unlessLocked<Result>(read: (sql: Client) => Promise<Result>): Promise<Result> {

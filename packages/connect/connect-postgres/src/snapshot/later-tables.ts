@@ -7,8 +7,8 @@ import { offsetOf } from '../replication/position.ts'
 import { closed } from '../server/connection.ts'
 import { batchBytes } from '../server/copy-reader.ts'
 import { SHORT_LOCK_MS, unlessLocked } from '../server/locks.ts'
-import { hasTruncations } from '../tables/chosen-tables.ts'
-import { partitionsOf } from '../tables/present-tables.ts'
+import { hasTruncations } from '../tables/table-filter.ts'
+import { partitionsOf } from '../tables/current-tables.ts'
 import { type PublishedTable, publishedTables, rowsOf } from '../tables/published-tables.ts'
 import { keyOf, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 import { Snapshot } from './snapshot.ts'
@@ -43,15 +43,15 @@ interface Delay {
 
 const INTERVAL_MS = 1_000
 const LOCKED_MS = 5_000
-const REFUSED_MS = 10_000
-const LONGEST_LOCK_MS = 2_000
+const REJECTED_MS = 10_000
+const MAX_LOCK_MS = 2_000
 /** The search takes at most a small fraction of the time, however many tables there are. */
 const PAUSE_PER_SEARCH = 50
 /** A search also takes long if the worker stalls. */
-const LONGEST_PAUSE_MS = 30_000
+const MAX_PAUSE_MS = 30_000
 const WAIT_MS = 1_000
 /** Privilege and name errors, an exceeded limit such as that on slots, and operations that a standby does not support. */
-const REFUSED = /^(42|3F|53[34]|25006|55000)/
+const REJECTED = /^(42|3F|53[34]|25006|55000)/
 /** Undefined table, and undefined schema. */
 const GONE = /^(42P01|3F000)/
 
@@ -90,7 +90,7 @@ export class LaterTables {
   async next(safe: number): Promise<readonly SourceItem[] | null> {
     const { log } = this.parts
     if (this.open !== null) return log.isAtLimit ? this.nextRows(this.open) : null
-    if (this.found === null && log.isBetweenTransactions && isOver(this.nextSearchMs, LONGEST_PAUSE_MS))
+    if (this.found === null && log.isBetweenTransactions && isOver(this.nextSearchMs, MAX_PAUSE_MS))
       await this.find(safe)
     if (this.found === null || !log.isAtLimit) return null
     const { findings, wanted } = this.found
@@ -104,12 +104,12 @@ export class LaterTables {
   /** The status text for locked or rejected tables; empty if there are none. */
   get waiting(): string {
     const delays = [...this.delays.values()]
-    const refused = delays.map(({ table, reason }) =>
+    const rejected = delays.map(({ table, reason }) =>
       reason === null ? '' : `; warning: ${table} cannot be read: ${reason}`,
     )
     const locked = delays.filter(({ reason }) => reason === null).map(({ table }) => table)
     return (
-      refused.join('') +
+      rejected.join('') +
       (locked.length === 0 ? '' : `; waiting for the transactions that write to ${locked.join(', ')}`)
     )
   }
@@ -125,15 +125,15 @@ export class LaterTables {
     await this.noteSafe(safe)
     const begin = performance.now()
     const findings = await this.search.find()
-    const isNews = findings !== null && this.search.isNews(findings)
-    const pauseMs = Math.min(PAUSE_PER_SEARCH * (performance.now() - begin), LONGEST_PAUSE_MS)
+    const hasChanges = findings !== null && this.search.hasChanges(findings)
+    const pauseMs = Math.min(PAUSE_PER_SEARCH * (performance.now() - begin), MAX_PAUSE_MS)
     this.nextSearchMs = Date.now() + Math.max(INTERVAL_MS, pauseMs)
     if (findings === null) return
     const wanted = await this.place(findings)
     const unread = this.search.unread(findings, wanted).map(({ table }) => table.id)
     const open = new Set([...unread, ...findings.misplaced.map(({ id }) => id)])
     for (const id of this.delays.keys()) if (!open.has(id)) this.delays.delete(id)
-    if (!isNews && !unread.some((id) => this.isDue(id))) return
+    if (!hasChanges && !unread.some((id) => this.isDue(id))) return
     this.found = { findings, wanted }
     log.stopAt(await markLog(sql))
   }
@@ -159,18 +159,20 @@ export class LaterTables {
     for (const table of misplaced)
       if (!tables.includes(table) && this.isDue(table.id)) await this.attempt(table, () => own.place(sql, [table]))
     // Signals can trigger snapshots of the other tables.
-    const [signals = [], others = []] = [true, false].map((is) => tables.filter((one) => this.isForSignals(one) === is))
+    const [signals = [], others = []] = [true, false].map((is) =>
+      tables.filter((one) => this.isSignalTable(one) === is),
+    )
     if (!this.hasSearched) this.oldSignals = signals.find((one) => this.isOld(one))?.id ?? null
     this.hasSearched = true
     return [...others, ...signals]
   }
 
-  /** A table without a key has already streamed its inserts, and streams no more from now on. */
+  /** A table that only lost its key needs no snapshot: its rows are already in the topic. */
   private needsRows(table: Placement, whole: string): boolean {
     const { context, log } = this.parts
     const { path, wanted, present, isUnread } = table
     if (wanted === null || (present === whole && !isUnread)) return false
-    if (this.isForSignals(table)) return isUnread || present === null
+    if (this.isSignalTable(table)) return isUnread || present === null
     if (!this.isOld(table) || log.tables.topics.has(keyOf(path))) return true
     // These modes never read existing rows. Tables that are found at startup may be old ones that were included since.
     return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
@@ -181,12 +183,12 @@ export class LaterTables {
     return !this.hasSearched && !isUnread && this.parts.oldTables.has(id)
   }
 
-  private isForSignals({ path }: Pick<Placement, 'path'>): boolean {
+  private isSignalTable({ path }: Pick<Placement, 'path'>): boolean {
     return this.parts.events.signals.has(path)
   }
 
   private isDue(id: number): boolean {
-    return isOver(this.delays.get(id)?.notBeforeMs ?? 0, REFUSED_MS)
+    return isOver(this.delays.get(id)?.notBeforeMs ?? 0, REJECTED_MS)
   }
 
   /** Skips tables that are gone, and temporarily those that are locked or that PostgreSQL rejects. */
@@ -199,16 +201,16 @@ export class LaterTables {
       const attempts = (before?.attempts ?? 0) + 1
       this.delays.set(id, { table, attempts, notBeforeMs: Date.now() + LOCKED_MS, reason: null })
       if (attempts === 1) log.info({ table }, 'a new table is locked, and will be read later')
-      if (lockMs(attempts) === LONGEST_LOCK_MS)
+      if (lockMs(attempts) === MAX_LOCK_MS)
         log.warn(
           { table, attempts },
           'a new table is not read yet, because transactions that write to it are still open',
         )
     } catch (error) {
-      if (!(error instanceof DatabaseError) || !REFUSED.test(error.code ?? '')) throw error
+      if (!(error instanceof DatabaseError) || !REJECTED.test(error.code ?? '')) throw error
       if (GONE.test(error.code ?? '')) return
       const reason = error.message
-      this.delays.set(id, { table, attempts: 0, notBeforeMs: Date.now() + REFUSED_MS, reason })
+      this.delays.set(id, { table, attempts: 0, notBeforeMs: Date.now() + REJECTED_MS, reason })
       if (before?.reason !== reason)
         log.warn({ table, reason }, 'a new table cannot be published or read, and is skipped until it can')
     }
@@ -232,7 +234,7 @@ export class LaterTables {
     if (snapshot === null) return false
     const { reader, lsn } = snapshot
     try {
-      if (this.isForSignals(table)) {
+      if (this.isSignalTable(table)) {
         await this.followSignals(reader, table)
         this.unconfirmed = [...this.unconfirmed, { id, lsn }]
         return true
@@ -314,5 +316,5 @@ export class LaterTables {
  */
 function lockMs(attempt: number): number {
   const isPowerOfTwo = (attempt & (attempt - 1)) === 0
-  return isPowerOfTwo ? Math.min(SHORT_LOCK_MS * attempt ** 3, LONGEST_LOCK_MS) : SHORT_LOCK_MS
+  return isPowerOfTwo ? Math.min(SHORT_LOCK_MS * attempt ** 3, MAX_LOCK_MS) : SHORT_LOCK_MS
 }

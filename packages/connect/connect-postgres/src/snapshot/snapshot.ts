@@ -205,7 +205,7 @@ export class Snapshot {
     const own = events.table(table)
     // The rows of a rewritten table are invisible to older snapshots. The stream replays what has changed in them since.
     const isRewritten = (await filesOf(sql, published)) !== (await filesOf(present, published))
-    const reading = isRewritten ? await presentReader(config, published) : null
+    const reading = isRewritten ? await currentReader(config, published) : null
     if (isRewritten && reading === null) {
       this.tables?.unshift(chosen)
       return null
@@ -272,7 +272,7 @@ export function beginWith(snapshot: string): string {
 }
 
 /** A connection that sees a table's current state; null if a migration is waiting for the snapshot's lock, behind which it would block forever. */
-async function presentReader(config: PostgresConfig, table: PublishedTable): Promise<Client | null> {
+async function currentReader(config: PostgresConfig, table: PublishedTable): Promise<Client | null> {
   const reader = await connect(config, 'sql')
   try {
     await reader.query(`${ALL_ROWS}; BEGIN; ${SHORT_LOCKS}; LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)

@@ -6,8 +6,8 @@ import type { PostgresConfig } from '../config.ts'
 import type { OwnPublications, Placement, Publications } from '../publications/own-publications.ts'
 import { quick } from '../server/connection.ts'
 import { unlessLocked } from '../server/locks.ts'
-import { capturedOf, hasTruncations } from '../tables/chosen-tables.ts'
-import { filledPartitions, type PresentTable, presentTables } from '../tables/present-tables.ts'
+import { capturedOf, hasTruncations } from '../tables/table-filter.ts'
+import { filledPartitions, type CurrentTable, currentTables } from '../tables/current-tables.ts'
 import { rowsOf } from '../tables/published-tables.ts'
 import type { TableWarnings } from '../tables/table-warnings.ts'
 import { keyOf, type PartitionRules, type TopicTables } from '../tables/topic-tables.ts'
@@ -24,9 +24,9 @@ export interface SearchParts {
 
 /** The state of the catalog at one point in time. */
 export interface Findings {
-  readonly all: readonly PresentTable[]
+  readonly all: readonly CurrentTable[]
   /** The captured tables. */
-  readonly tables: readonly PresentTable[]
+  readonly tables: readonly CurrentTable[]
   readonly rules: PartitionRules
   /** What the connector's own publications lack. */
   readonly misplaced: readonly Placement[]
@@ -49,7 +49,7 @@ export class TableSearch {
   find(): Promise<Findings | null> {
     const { context, events, publications, sql } = this.parts
     return unlessLocked(sql, async () => {
-      const all = await presentTables(sql, context.config['slot.name'], publications.names)
+      const all = await currentTables(sql, context.config['slot.name'], publications.names)
       const tables = capturedOf(all, context.config, events)
       const filled = await filledPartitions(sql, this.topics.newPartitions(tables))
       const misplaced = (await publications.own?.misplaced(sql)) ?? []
@@ -58,7 +58,7 @@ export class TableSearch {
   }
 
   /** Whether the mapping of names to tables differs from the one that the change reader knows. */
-  isNews({ all, tables, rules }: Findings): boolean {
+  hasChanges({ all, tables, rules }: Findings): boolean {
     return this.topics.differs(tables, rules) || this.parts.log.tables.hasOldSchemas(all)
   }
 
@@ -80,7 +80,7 @@ export class TableSearch {
       const published = lacking.filter(({ isPublished }) => isPublished)
       return [...published, ...wanted].map((table) => this.ofOwn(own, table))
     }
-    const isReadable = (table: PresentTable): boolean => table.isPublished || this.mayPublish(table)
+    const isReadable = (table: CurrentTable): boolean => table.isPublished || this.mayPublish(table)
     const left = lacking.filter((table) => !isReadable(table) && this.topics.hasOther(keyOf(table.path), table.id))
     warnings.unpublished(left.map(({ path }) => keyOf(path)))
     return lacking
@@ -88,7 +88,7 @@ export class TableSearch {
       .map((table) => ({ table, publish: table.isPublished ? null : () => this.add(table) }))
   }
 
-  private ofOwn(own: OwnPublications, table: Placement | PresentTable): UnreadTable {
+  private ofOwn(own: OwnPublications, table: Placement | CurrentTable): UnreadTable {
     const { context, events, sql, warnings } = this.parts
     const misplaced = 'wanted' in table ? [table] : []
     const [whole, inserts] = own.names
@@ -102,13 +102,13 @@ export class TableSearch {
   }
 
   /** With `filtered` the connector adds tables, but at run time none on which updates would then fail. */
-  private mayPublish({ hasIdentity, isPartitioned }: PresentTable): boolean {
+  private mayPublish({ hasIdentity, isPartitioned }: CurrentTable): boolean {
     const { config } = this.parts.context
     const isLogged = !isPartitioned || config['publish.via.partition.root']
     return config['publication.autocreate.mode'] === 'filtered' && hasIdentity && isLogged
   }
 
-  private async add(table: PresentTable): Promise<void> {
+  private async add(table: CurrentTable): Promise<void> {
     const { context, sql } = this.parts
     const publication = escapeIdentifier(context.config['publication.name'])
     await sql.query(quick(`ALTER PUBLICATION ${publication} ADD TABLE ${rowsOf(table)}`))

@@ -95,14 +95,14 @@ function bytea(config: PostgresConfig): ColumnType {
 }
 
 /** Java's values for infinity, so that consumers get the same numbers as from Debezium. */
-const ENDLESS_DAYS: readonly [number, number] = [2_146_033_979, -2_147_472_691]
-const ENDLESS_MILLIS: readonly [bigint, bigint] = [9_223_372_036_825_200_000n, -9_223_372_036_832_400_000n]
-const ENDLESS: readonly [bigint, bigint] = [2n ** 63n - 1n, -(2n ** 63n)]
+const INFINITY_DAYS: readonly [number, number] = [2_146_033_979, -2_147_472_691]
+const INFINITY_MILLIS: readonly [bigint, bigint] = [9_223_372_036_825_200_000n, -9_223_372_036_832_400_000n]
+const INFINITY_INT64: readonly [bigint, bigint] = [2n ** 63n - 1n, -(2n ** 63n)]
 
 function date(config: PostgresConfig): ColumnType {
   return converted(dateType(config['time.precision.mode']), (day) => {
     const parts = values.dateTimeOf(day)
-    return parts === null ? ENDLESS_DAYS[day.startsWith('-') ? 1 : 0] : parts.days
+    return parts === null ? INFINITY_DAYS[day.startsWith('-') ? 1 : 0] : parts.days
   })
 }
 
@@ -126,8 +126,8 @@ function timestamp(config: PostgresConfig, modifier: number): ColumnType {
     const moment = bytes.toString('latin1', start, end)
     const micros = values.microsOf(moment)
     if (micros !== null) return convert(micros)
-    const endless = (isInMillis ? ENDLESS_MILLIS : ENDLESS)[moment.startsWith('-') ? 1 : 0]
-    return schema.type === 'string' ? moment : endless
+    const infinity = (isInMillis ? INFINITY_MILLIS : INFINITY_INT64)[moment.startsWith('-') ? 1 : 0]
+    return schema.type === 'string' ? moment : infinity
   }
   return { schema, read, length: digitsOf(modifier) }
 }

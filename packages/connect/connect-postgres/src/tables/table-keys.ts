@@ -32,7 +32,7 @@ type Keys = Readonly<Record<string, readonly string[]>>
  * The keys of tables whose changes do not identify the key columns, such as those with `REPLICA IDENTITY FULL`. The catalog has only the current key, and
  * nothing about a dropped table, so offsets record what was true at their position.
  */
-export class RememberedKeys {
+export class StoredKeys {
   /** The offset field; null for none. */
   text: string | null
   private readonly keys: Map<number, readonly string[]>

@@ -3,14 +3,14 @@ export type Reader = (bytes: Buffer, start: number, end: number) => unknown
 
 const ZERO = 0x30
 const MINUS = 0x2d
-const LONGEST_EXACT = 15
+const MAX_EXACT_DIGITS = 15
 
 export function readText(bytes: Buffer, start: number, end: number): string {
   return bytes.toString('utf8', start, end)
 }
 
 export function readInteger(bytes: Buffer, start: number, end: number): number | bigint {
-  if (end - start > LONGEST_EXACT) return exactInteger(bytes.toString('latin1', start, end))
+  if (end - start > MAX_EXACT_DIGITS) return exactInteger(bytes.toString('latin1', start, end))
   const isNegative = bytes[start] === MINUS
   let value = 0
   for (let at = isNegative ? start + 1 : start; at < end; at++) value = value * 10 + (bytes[at] as number) - ZERO

@@ -1,8 +1,8 @@
 import { deflateSync, inflateSync } from 'node:zlib'
-import type { Partition, PresentTable } from './present-tables.ts'
+import type { Partition, CurrentTable } from './current-tables.ts'
 
 type Path = readonly [string, string]
-export type NamedTable = Pick<PresentTable, 'id' | 'path' | 'partitions'>
+export type NamedTable = Pick<CurrentTable, 'id' | 'path' | 'partitions'>
 
 /**
  * What the topic of a name has:
@@ -79,7 +79,7 @@ export class TopicTables {
   }
 
   /** The stream has a change of a table under a name; null for a name that is not captured. */
-  meet(id: number, name: string | null, { isMoved }: Pick<PresentTable, 'isMoved'>): void {
+  meet(id: number, name: string | null, { isMoved }: Pick<CurrentTable, 'isMoved'>): void {
     const known = name === null ? undefined : this.entries.get(name)?.[0]
     if (known === id) return
     const hadName = this.leave(id, name)
@@ -97,7 +97,7 @@ export class TopicTables {
   }
 
   /** The partitions that the topics do not know yet. */
-  newPartitions(tables: readonly PresentTable[]): readonly Partition[] {
+  newPartitions(tables: readonly CurrentTable[]): readonly Partition[] {
     return tables.flatMap(({ id, path, partitions }) => {
       const entry = partitions.length === 0 ? undefined : this.entries.get(keyOf(path))
       if (entry?.[0] !== id) return []
@@ -107,7 +107,7 @@ export class TopicTables {
   }
 
   /** Applies the captured tables of the catalog. Returns the names of those that have lost partitions, and are not read again for it. */
-  compare(tables: readonly PresentTable[], rules: PartitionRules): readonly string[] {
+  compare(tables: readonly CurrentTable[], rules: PartitionRules): readonly string[] {
     const present = new Map(tables.map((table) => [keyOf(table.path), table]))
     for (const [name, [id]] of new Map(this.entries))
       if (present.get(name)?.id !== id || present.get(name)?.isPublished !== true) this.release(name)
@@ -123,19 +123,19 @@ export class TopicTables {
   }
 
   /** Whether `compare` would change anything. */
-  differs(tables: readonly PresentTable[], rules: PartitionRules): boolean {
+  differs(tables: readonly CurrentTable[], rules: PartitionRules): boolean {
     const copy = new TopicTables(this.text)
     copy.compare(tables, rules)
     return copy.text !== this.text
   }
 
-  private add(name: string, table: PresentTable): void {
+  private add(name: string, table: CurrentTable): void {
     if (table.isMoved || (this.names.get(table.id) ?? name) !== name) this.set(name, [0])
     else if (table.isPublished) this.follow(table)
   }
 
   /** The stream has no events for rows that are attached or detached with a partition. Returns whether some stay in the topic. */
-  private comparePartitions(table: PresentTable, [id, ...known]: Entry, rules: PartitionRules): boolean {
+  private comparePartitions(table: CurrentTable, [id, ...known]: Entry, rules: PartitionRules): boolean {
     const name = keyOf(table.path)
     const present = new Set(table.partitions)
     const isShrunk = known.some((one) => !present.has(one))

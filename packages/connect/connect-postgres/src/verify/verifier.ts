@@ -10,7 +10,7 @@ import { closed, connect, quick } from '../server/connection.ts'
 import { PostgresChunks } from '../snapshot/chunk-source.ts'
 import { markLog } from '../snapshot/table-snapshot.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
-import { tableFilter } from '../tables/chosen-tables.ts'
+import { tableFilter } from '../tables/table-filter.ts'
 import { publishedTables } from '../tables/published-tables.ts'
 import { keyOf, TopicTables } from '../tables/topic-tables.ts'
 

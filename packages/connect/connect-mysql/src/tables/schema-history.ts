@@ -18,7 +18,7 @@ export interface Version extends TableShape {
   readonly covers?: Place
 }
 
-export interface HistoryParts {
+export interface SchemaHistoryParts {
   /** Whether a table is captured. */
   readonly includes: (path: Path) => boolean
   /** The source partition of the binlog position. A table's partition adds its name. */
@@ -34,8 +34,8 @@ const MAX_VERSIONS = 20
 const MAX_OTHERS = 100
 
 /** The schema history: the versions of each name, stored with the offsets. They can be ahead of the position, because a restart replays part of the binlog. */
-export class History {
-  private readonly parts: HistoryParts
+export class SchemaHistory {
+  private readonly parts: SchemaHistoryParts
   /** By name, the oldest version first. */
   private readonly tables = new Map<string, readonly Version[]>()
   /** The names that are not captured, the most recently changed one last. */
@@ -43,7 +43,7 @@ export class History {
   private readonly saved = new Set<string>()
   private readonly unsaved = new Set<string>()
 
-  constructor(parts: HistoryParts) {
+  constructor(parts: SchemaHistoryParts) {
     this.parts = parts
     for (const { sourcePartition, sourceOffset } of parts.offsets) {
       const { server, table } = sourcePartition
@@ -113,8 +113,8 @@ export class History {
   }
 
   /** Evicts tables that are not captured, down to this number. */
-  keepOthers(most: number): void {
-    for (const name of this.others) if (this.others.size > most) this.forget(pathIn(name))
+  keepOthers(max: number): void {
+    for (const name of this.others) if (this.others.size > max) this.forget(pathIn(name))
   }
 
   /** The offsets to write since the last call. Removals come last: the version of a copy is needed until that of its new name is stored. */

@@ -29,8 +29,8 @@ const NAMES = {
 
 /** The fully qualified names of all databases, tables or columns, such as `shop.orders.total`. */
 export function namesIn(database: Database): NamesOf<keyof typeof NAMES> {
-  return async (kind, most) => {
-    const rows = await database.rows<{ readonly name: string }>(`${NAMES[kind]} LIMIT ${most}`)
+  return async (kind, max) => {
+    const rows = await database.rows<{ readonly name: string }>(`${NAMES[kind]} LIMIT ${max}`)
     return rows.map(({ name }) => name)
   }
 }

@@ -4,7 +4,7 @@ import { IS_USER_TABLE } from './catalog.ts'
 import { HAS_IDENTITY } from './replica-identity.ts'
 
 /** A table as the catalog has it. */
-export interface PresentTable {
+export interface CurrentTable {
   readonly id: number
   readonly path: readonly [string, string]
   readonly isPartitioned: boolean
@@ -54,12 +54,12 @@ const TABLES = `
   ${FROM} WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE} ORDER BY nspname, relname`
 
 /** All tables of the database. */
-export async function presentTables(
+export async function currentTables(
   sql: Client,
   slot: string,
   publications: readonly string[],
-): Promise<readonly PresentTable[]> {
-  return (await sql.query<PresentTable>(quick(TABLES, [slot, publications]))).rows
+): Promise<readonly CurrentTable[]> {
+  return (await sql.query<CurrentTable>(quick(TABLES, [slot, publications]))).rows
 }
 
 /** The OIDs of all tables. The query waits for no table lock. */
@@ -72,7 +72,7 @@ export async function tableIds(sql: Client): Promise<ReadonlySet<number>> {
 export async function wasMovedTo(
   sql: Client,
   slot: string,
-  { id, path }: Pick<PresentTable, 'id' | 'path'>,
+  { id, path }: Pick<CurrentTable, 'id' | 'path'>,
 ): Promise<boolean> {
   const text = `SELECT 1 ${FROM} WHERE c.oid = $2 AND nspname = $3 AND relname = $4 AND ${IS_MOVED}`
   return (await sql.query(quick(text, [slot, id, ...path]))).rowCount === 1

@@ -13,7 +13,7 @@ const KEPT = `
   FROM pg_replication_slots WHERE slot_name = $1`
 
 /** Monitors the slot while the connector runs: a lagging slot fills the database's disk, or is invalidated. */
-export class SlotWatch {
+export class SlotMonitor {
   private readonly context: SourceContext<PostgresConfig>
   private lastMs = 0
   private hasWarned = false

@@ -3,7 +3,7 @@ import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { quick } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
-import type { PresentTable } from './present-tables.ts'
+import type { CurrentTable } from './current-tables.ts'
 
 /** Whether a table is captured. */
 export function tableFilter(
@@ -16,10 +16,10 @@ export function tableFilter(
 
 /** The captured tables, without the signaling table. */
 export function capturedOf(
-  tables: readonly PresentTable[],
+  tables: readonly CurrentTable[],
   config: PostgresConfig,
   events: ChangeEvents,
-): readonly PresentTable[] {
+): readonly CurrentTable[] {
   const includes = tableFilter(config, events)
   return tables.filter(({ path }) => includes(path) && !events.signals.has(path))
 }
@@ -53,8 +53,8 @@ export function missingTables(config: PostgresConfig): MissingTables<keyof typeo
 
 /** The fully qualified names of schemas, tables or columns, such as `public.orders.total`. */
 export function namesIn(sql: Client): NamesOf<keyof typeof LISTS> {
-  return async (kind, most) => {
-    const { rows } = await sql.query<{ name: string }>(quick(`${NAMES[kind]} LIMIT ${most}`))
+  return async (kind, max) => {
+    const { rows } = await sql.query<{ name: string }>(quick(`${NAMES[kind]} LIMIT ${max}`))
     return rows.map(({ name }) => name)
   }
 }
