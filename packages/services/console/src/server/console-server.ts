@@ -27,7 +27,7 @@ const MAX_PARAMETER_CHARACTERS = 1_000
 const COMPRESSION: FastifyCompressOptions = { encodings: ['br', 'gzip'], globalDecompression: false }
 const ADVICE = {
   name: 'In a browser, use the address of the console or the name of its machine. With logins it may have any name.',
-  origin: 'Only its own pages may.',
+  origin: 'The console allows only same-origin requests.',
 }
 /** Nothing comes from another server, and text that gets into a page by mistake can neither run nor load anything. */
 const POLICY =
