@@ -86,7 +86,7 @@ const FILES: readonly (readonly [what: string, name: string, content: () => Buff
     'entries without an end',
     'avro',
     () => Buffer.concat([Buffer.from('Obj\u0001'), long(HUGE), zeros(99)]),
-    /complete/,
+    /truncated/,
   ],
   ['very many nulls', 'parquet', () => parquetFile({ values: 2 ** 30, content: levels(2 ** 30, 0) }), GROUP],
   ['very many rows', 'parquet', () => parquetFile({ values: 9, content: levels(9, 0) }, { rows: HUGE }), GROUP],
