@@ -219,7 +219,7 @@ describe('a log directory with other content', () => {
     const { exitCode, said } = await refusal()
     expect(exitCode).toBe(1)
     expect(said).toContain('was formatted by Apache Kafka')
-    expect(said).toContain('Set an empty folder in log.dirs')
+    expect(said).toContain('Set an empty directory in log.dirs')
   })
 
   it.skipIf(!hasKafka)('is refused, but not changed, if it was formatted by Kafka’s StorageTool', async () => {

@@ -19,10 +19,10 @@ import { foreign, type KnownDirectory, META, type MetaProperties, readMeta, writ
 import { METADATA_LOG } from './metadata-log.ts'
 import { promised } from './promised.ts'
 
-/** A folder of `log.dirs` with the ids in its `meta.properties`. */
+/** A directory of `log.dirs` with the ids in its `meta.properties`. */
 export interface FormattedDirectory {
   readonly path: string
-  /** A new id is created whenever a folder is formatted, so a wiped folder never keeps its id. Sixteen zero bytes if the id cannot be read. */
+  /** A new id is created whenever a directory is formatted, so a wiped directory never keeps its id. Sixteen zero bytes if the id cannot be read. */
   readonly directoryId: Uuid
   /** Null until the node has joined or formed its cluster. */
   readonly clusterId: Uuid | null
@@ -30,22 +30,22 @@ export interface FormattedDirectory {
   readonly failure: IoError | null
 }
 
-/** Locks a folder against other processes, or rejects with a `MillraceError` DIRECTORY_LOCKED. */
+/** Locks a directory against other processes, or rejects with a `MillraceError` DIRECTORY_LOCKED. */
 export type LockDirectory = (path: string) => Promise<unknown>
 
-/** Rejects with an `IoError` if work on a folder takes too long. */
+/** Rejects with an `IoError` if work on a directory takes too long. */
 export type LimitWait = <T>(path: string, work: Promise<T>) => Promise<T>
 
-/** Files that a folder may have before it is formatted. `nodes` has the folders of further nodes of `millrace server --nodes`. */
+/** Files that a directory may have before it is formatted. `nodes` has the directories of further nodes of `millrace server --nodes`. */
 const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, DIRECTORY_LOCK, ...SYSTEM_FILES]
-/** With these errors the sync of a folder shows that this process cannot have created anything in it. */
+/** With these errors the sync of a directory shows that this process cannot have created anything in it. */
 const NOT_WRITABLE: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EACCES', 'EROFS', 'ENOENT'])
 /** Errors that concern the process, which has too many open files or too little memory, and not a directory. */
 const PROCESS_ERRORS: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EMFILE', 'ENOMEM'])
 
 const WITH_SLASHES = String.raw`It begins an escape there. Write C:/data/millrace or C:\\data\\millrace.`
 
-/** Names that nobody gives a folder, each with the part that is a mistake. */
+/** Patterns that indicate a mistake in a directory name, each with a description. */
 const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[] = [
   // What is left of `C:\data` and of `data\n1`.
   [/^[a-z]:(?![\\/]|$)|[\t\n\r\f]/i, 'a single backslash', WITH_SLASHES],
@@ -55,11 +55,11 @@ const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[]
   [/\s#/, 'a comment after a value'],
 ]
 
-/** What is known of a folder of `log.dirs` during the start. */
+/** What is known of a directory of `log.dirs` during the start. */
 interface Folder {
   readonly path: string
   readonly meta: MetaProperties | null
-  /** Why its meta.properties must be written: the folder is new, or the file was damaged and is restored from the other directories. */
+  /** Why its meta.properties must be written: the directory is new, or the file was damaged and is restored from the other directories. */
   readonly unwritten: 'new' | 'restored' | null
   readonly mountPoint: string | null
   readonly failure: IoError | null
@@ -68,8 +68,8 @@ interface Folder {
 type Step = (folder: Folder) => Promise<Partial<Folder>>
 
 /**
- * Reads and locks all folders, and formats the empty ones. A folder that cannot be read or written is returned with its failure. Rejects if all of
- * them failed, or if a folder belongs to Apache Kafka, to another node or to another cluster, or contains other files.
+ * Reads and locks all directories, and formats the empty ones. A directory that cannot be read or written is returned with its failure. Rejects if all of
+ * them failed, or if a directory belongs to Apache Kafka, to another node or to another cluster, or contains other files.
  */
 export async function openDirectories(
   world: World,
@@ -90,7 +90,7 @@ class DirectoryStart {
   /** The directories of the last start, from the meta.properties of the readable ones. */
   private known: readonly KnownDirectory[] = []
   private clusterId: Uuid | null = null
-  /** Another folder says which node this is. Then the metadata log may have been moved into a new one. */
+  /** Another directory identifies this node. Then the metadata log may have been moved into a new one. */
   private isFormatted = false
 
   constructor(world: World, nodeId: number, { lock, limit }: { lock: LockDirectory; limit: LimitWait }) {
@@ -126,7 +126,7 @@ class DirectoryStart {
     }))
   }
 
-  /** Runs a step for all folders that have not failed. A disk that fails or hangs concerns only its folder; any other error ends the start. */
+  /** Runs a step for all directories that have not failed. A disk that fails or hangs concerns only its directory; any other error aborts startup. */
   private async each(folders: readonly Folder[], step: Step): Promise<readonly Folder[]> {
     const next: Folder[] = []
     for (const folder of folders)
@@ -144,7 +144,7 @@ class DirectoryStart {
     return meta === null ? folder : { ...folder, failure: null, meta, unwritten: 'restored' }
   }
 
-  /** The ids of a folder according to the other directories; null if they do not know it. */
+  /** The ids of a directory according to the other directories; null if they do not know it. */
   private knownMeta(path: string): MetaProperties | null {
     const before = this.knownAt(path)
     return before === undefined ? null : { directoryId: before.directoryId, clusterId: this.clusterId, known: [] }
@@ -154,20 +154,20 @@ class DirectoryStart {
     if (meta !== null) await new Promise<void>((ready) => makeRoomToStart(this.disk, path, ready))
     await this.lock(path)
     const mountPoint = await this.mountPointOf(path)
-    // The process that held the lock before may have formatted the folder.
+    // The process that held the lock before may have formatted the directory.
     const formatted = meta ?? (await readMeta(this.disk, path, this.nodeId))
     if (formatted === null) {
-      // Before meta.properties is written, so that a power cut cannot remove a formatted folder.
+      // Before meta.properties is written, so that a power failure cannot remove a formatted directory.
       await syncNames(this.disk, path)
       const fresh = { directoryId: randomUuid(this.world.random), clusterId: null, known: [] }
       return { meta: fresh, unwritten: 'new', mountPoint }
     }
-    // The process that wrote meta.properties may have been killed before the sync. Without it a power cut could still remove the file.
+    // The process that wrote meta.properties may have been killed before the sync. Without it a power failure could still remove the file.
     await promised<void>((done) => this.disk.syncDir(path, done))
     return { meta: formatted, mountPoint }
   }
 
-  /** Checks whether a folder without meta.properties may be formatted. Creates it if it does not exist; changes nothing if it is refused. */
+  /** Checks whether a directory without meta.properties may be formatted. Creates it if it does not exist; changes nothing if it is rejected. */
   private async checkUnformatted(path: string): Promise<Partial<Folder>> {
     const before = this.knownAt(path)
     if (before !== undefined) await this.checkMounted(before)
@@ -178,8 +178,8 @@ class DirectoryStart {
     if (foreignFile !== undefined && meta !== null) return { meta, unwritten: 'restored' }
     if (foreignFile !== undefined)
       throw foreign(
-        `The folder ${path} has no ${META}, but it is not empty (${foreignFile.name}).`,
-        `Set an empty folder in log.dirs, or restore ${META} if it was lost.`,
+        `The directory ${path} has no ${META}, but it is not empty (${foreignFile.name}).`,
+        `Set an empty directory in log.dirs, or restore ${META} if it was lost.`,
       )
     const fields = { directory: path, directoryId: before?.directoryId }
     const event = `log directory ${path} was emptied since the last start; its replicas are copied from other brokers`
@@ -187,18 +187,18 @@ class DirectoryStart {
     return {}
   }
 
-  /** Refuses to create a folder whose name has something in it that shells and other files of settings read, but properties files do not. */
+  /** Refuses to create a directory whose name contains syntax that shells and other formats interpret, but properties files do not. */
   private async checkName(path: string): Promise<void> {
     const [, what, fix] = MISTAKEN.find(([name]) => name.test(path)) ?? []
     if (what === undefined || (await exists(this.disk, path))) return
     throw foreign(
-      `There is no folder ${path}, and ${what} has no meaning in log.dirs.`,
-      fix ?? 'Write the plain path. If this is its name, create the folder first.',
+      `There is no directory ${path}, and ${what} has no meaning in log.dirs.`,
+      fix ?? 'Write the plain path. If this is its name, create the directory first.',
     )
   }
 
   /**
-   * Fails if the folder's disk is not mounted. The folder is empty then, and must not be
+   * Fails if the directory's disk is not mounted. The directory is empty then, and must not be
    * formatted and filled with copies of the replicas on the disk.
    */
   private async checkMounted({ path, mountPoint }: KnownDirectory): Promise<void> {
@@ -271,31 +271,31 @@ function noneUsable(folders: readonly Folder[]): MillraceError {
   const details = folders.map(({ path, failure }) => `${path}: ${failure?.message}`).join('\n')
   return new MillraceError('IO_FAILED', `None of the log directories can be used.\n${details}`, {
     cause,
-    fix: 'Repair one of the disks, or set another folder in log.dirs.',
+    fix: 'Repair one of the disks, or set another directory in log.dirs.',
   })
 }
 
-/** Refuses folders that cannot belong to the same node. */
+/** Rejects directories that cannot belong to the same node. */
 function checkTogether(folders: readonly Folder[]): void {
   const found = folders.flatMap(({ meta, failure }) => (meta === null || failure !== null ? [] : [meta]))
   const paths = folders.map(({ path }) => path).join(', ')
   const clusters = new Set(found.flatMap(({ clusterId }) => clusterId ?? []))
   if (clusters.size > 1)
     throw foreign(
-      `The folders ${paths} belong to different clusters (${[...clusters].join(', ')}).`,
-      'Set only folders of the same cluster in log.dirs.',
+      `The directories ${paths} belong to different clusters (${[...clusters].join(', ')}).`,
+      'Set only directories of the same cluster in log.dirs.',
     )
   const ids = new Set(found.map(({ directoryId }) => directoryId))
   if (ids.size < found.length)
     throw foreign(
-      `Two of the folders ${paths} have the same directory.id.`,
+      `Two of the directories ${paths} have the same directory.id.`,
       'One is a copy of the other. Remove the copy from log.dirs.',
     )
 }
 
 /**
- * Writes the cluster id into a folder's meta.properties, synced. While the disk is full it tries again, as long as `goesOn` returns true.
- * Rejects if the folder belongs to another cluster, whose data would be lost with its id.
+ * Writes the cluster id into a directory's meta.properties, synced. While the disk is full it retries, as long as `shouldRetry` returns true.
+ * Rejects if the directory belongs to another cluster, whose data would be lost with its id.
  */
 export async function writeClusterId(
   { disk, timers }: World,
@@ -306,8 +306,8 @@ export async function writeClusterId(
   if (meta === null || meta.clusterId === clusterId) return
   if (meta.clusterId !== null)
     throw foreign(
-      `The folder ${path} belongs to cluster ${meta.clusterId}, but this node to cluster ${clusterId}.`,
-      'Set only folders of the same cluster in log.dirs.',
+      `The directory ${path} belongs to cluster ${meta.clusterId}, but this node to cluster ${clusterId}.`,
+      'Set only directories of the same cluster in log.dirs.',
     )
   const write = (done: Done<void>): void =>
     void writeMeta(disk, path, nodeId, { ...meta, clusterId }).then(() => done(null), done)
@@ -315,7 +315,7 @@ export async function writeClusterId(
 }
 
 /**
- * Syncs all folders above `path`. A power cut could otherwise remove a new folder with everything in it, even if its files were synced. Folders
+ * Syncs all directories above `path`. A power failure could otherwise remove a new directory with everything in it, even if its files were synced. Directories
  * that this process may not open or that are read-only are skipped, because it cannot have created anything in them.
  */
 async function syncNames(disk: Disk, path: string): Promise<void> {
@@ -331,7 +331,7 @@ async function exists(disk: Disk, path: string): Promise<boolean> {
   return new Promise((resolve) => disk.list(path, (error) => resolve(error?.code !== 'ENOENT')))
 }
 
-/** Creates the folder if it does not exist, and returns its entries. */
+/** Creates the directory if it does not exist, and returns its entries. */
 async function listOrCreate(disk: Disk, path: string): Promise<readonly DirEntry[]> {
   await promised<void>((done) => disk.mkdir(path, done))
   return promised<readonly DirEntry[]>((done) => disk.list(path, done))

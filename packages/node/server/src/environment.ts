@@ -26,13 +26,13 @@ export interface EnvironmentSettings {
  * Reads the settings in variables such as `MILLRACE_LOG_RETENTION_MS` and, as in Apache Kafka's images, `KAFKA_LOG_RETENTION_MS`. After the
  * prefix, `___` stands for a dash, `__` for an underscore and `_` for a dot. If both prefixes are used for a setting, `MILLRACE_` wins. An
  * unknown `MILLRACE_` variable is returned as an unknown setting, which stops the start. Other programs use the prefix `KAFKA_` too, so unknown
- * variables with it are only reported, unless they are like a setting of encryption or logins.
+ * variables with it are only reported, unless they resemble a TLS or SASL setting.
  */
 export function environmentSettings(variables: Readonly<Record<string, string | undefined>>): EnvironmentSettings {
   const settings: Property[] = []
   const ignored: string[] = []
   if (variables['CLUSTER_ID'] !== undefined)
-    ignored.push('CLUSTER_ID: a new cluster chooses its id itself, and nodes keep it in their log directories')
+    ignored.push('CLUSTER_ID: a new cluster generates its own id, and nodes store it in their log directories')
   // Sorted, because the last setting of a key wins: KAFKA_ before MILLRACE_.
   for (const name of Object.keys(variables).sort()) {
     const key = settingOf(name)
@@ -52,7 +52,7 @@ function adviceFor(key: string): string {
   return nearest === null ? 'no setting' : `did you mean ${variableOf(nearest, 'KAFKA')}?`
 }
 
-/** Programs in the same container have variables such as KAFKA_SSL_PASSWORD and KAFKA_SASL_MECHANISMS, so only names that are very similar to a setting with an effect count. */
+/** Applications in the container may set KAFKA_SSL_PASSWORD or KAFKA_SASL_MECHANISMS, so only near misses of effective settings match. */
 function isMisspelledSecurity(key: string): boolean {
   const nearest = nearestBrokerKey(key, [], 2) ?? ''
   return isMeantForSecurity(nearest) && BROKER_KEYS.get(withoutListener(nearest))?.effect === 'yes'

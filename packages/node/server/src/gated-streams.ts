@@ -2,7 +2,7 @@ import type { ByteHandler, ByteStream, ByteStreams, Timer, World } from '@millra
 
 /**
  * How long a connection waits for a broker that is starting. It is shorter than the timeouts of clients: some never recover from a broker that accepts a
- * connection and does not answer.
+ * connection and does not respond.
  */
 const LONGEST_WAIT_US = 1_000_000
 
@@ -17,7 +17,7 @@ export interface GatedStreams {
 }
 
 /**
- * Lets the first requests of clients wait until the broker has joined its cluster, because before that it cannot answer them correctly. When that takes long,
+ * Lets the first requests of clients wait until the broker has joined its cluster, because before that it cannot handle them correctly. When that takes long,
  * for example because logs are recovered, connections are closed, and clients go to another broker.
  */
 export function gateStreams({ streams: inner, timers }: Pick<World, 'streams' | 'timers'>): GatedStreams {

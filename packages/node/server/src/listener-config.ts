@@ -19,7 +19,7 @@ export interface ListenerConfig {
   /** The one for other nodes; null if it is missing. */
   readonly peer: BoundAddress | null
   readonly security: NodeSecurity
-  /** Settings of encryption and logins that no listener uses. */
+  /** TLS and SASL settings that no listener uses. */
   readonly unused: readonly string[]
   readonly warnings: readonly string[]
 }
@@ -41,7 +41,7 @@ const PROTOCOLS: readonly string[] = [
   'SASL_SSL',
 ] satisfies readonly SecurityProtocol[]
 const JWKS_URL = 'sasl.oauthbearer.jwks.endpoint.url'
-/** A value that Kafka would replace by something from another place. */
+/** A config provider placeholder, which Kafka would substitute. */
 const REFERENCE = /\$\{[^}]*:[^}]*\}/
 
 /** Reads everything about the listeners of a node. */
@@ -203,7 +203,7 @@ class ListenerReader {
 function plainUrlWarning(key: string, value: string): string | null {
   const url = URL.parse(value.trim())
   if (url?.protocol !== 'http:' || isLoopback(url.hostname)) return null
-  return `${key}=${value.trim()}: whoever can change this traffic can log in as any user, because it has the keys that check tokens. Use https:`
+  return `${key}=${value.trim()}: anyone who can modify this traffic can authenticate as any user, because it carries the keys that verify tokens. Use https:`
 }
 
 interface FoundListeners {

@@ -2,7 +2,7 @@ import { isUuid, MillraceError, readSmallFile, replaceSmallFile, type Disk, type
 import { promised } from './promised.ts'
 import { parseProperties } from './properties.ts'
 
-/** The file that marks a folder as a log directory and has its ids. */
+/** The file that marks a directory as a log directory and has its ids. */
 export const META = 'meta.properties'
 const FORMAT = 'millrace-1'
 
@@ -22,7 +22,7 @@ export interface MetaProperties {
   readonly known: readonly KnownDirectory[]
 }
 
-/** Reads the meta.properties of a folder; null if it has none. Rejects if the folder does not belong to this node. */
+/** Reads the meta.properties of a directory; null if it has none. Rejects if the directory does not belong to this node. */
 export async function readMeta(disk: Disk, path: string, nodeId: number): Promise<MetaProperties | null> {
   const content = await promised<Uint8Array | null>((done) => readSmallFile(disk, `${path}/${META}`, done))
   return content === null ? null : parseMeta(path, content, nodeId)
@@ -36,18 +36,18 @@ function parseMeta(path: string, content: Uint8Array, nodeId: number): MetaPrope
   if (!values.has('version')) throw damaged(path)
   if (!values.has('format'))
     throw foreign(
-      `The folder ${path} was formatted by Apache Kafka.`,
-      'Millrace cannot use it. Set an empty folder in log.dirs, and copy the topics with a client or MirrorMaker.',
+      `The directory ${path} was formatted by Apache Kafka.`,
+      'Millrace cannot use it. Set an empty directory in log.dirs, and copy the topics with a client or MirrorMaker.',
     )
   if (values.get('format') !== FORMAT)
     throw foreign(
-      `The folder ${path} has the format ${values.get('format')}, but this version of Millrace reads only ${FORMAT}.`,
+      `The directory ${path} has the format ${values.get('format')}, but this version of Millrace reads only ${FORMAT}.`,
       'Start the version that formatted it.',
     )
   if (values.get('node.id') !== String(nodeId))
     throw foreign(
-      `The folder ${path} belongs to node ${values.get('node.id')}, but this is node ${nodeId}.`,
-      'Correct node.id, or set another folder in log.dirs.',
+      `The directory ${path} belongs to node ${values.get('node.id')}, but this is node ${nodeId}.`,
+      'Correct node.id, or set another directory in log.dirs.',
     )
   if (!isUuid(directoryId) || (clusterId !== null && !isUuid(clusterId))) throw damaged(path)
   return { directoryId, clusterId, known: knownIn(values) }
@@ -55,7 +55,7 @@ function parseMeta(path: string, content: Uint8Array, nodeId: number): MetaPrope
 
 function damaged(path: string): MillraceError {
   return new MillraceError('STORE_DAMAGED', `The file ${path}/${META} is damaged.`, {
-    fix: 'Restore it from a backup, or empty the folder: the node then copies its replicas from other brokers.',
+    fix: 'Restore it from a backup, or empty the directory: the node then copies its replicas from other brokers.',
   })
 }
 
@@ -71,17 +71,17 @@ function knownIn(values: ReadonlyMap<string, string>): readonly KnownDirectory[]
     })
 }
 
-/** The one form of a folder's path by which this node knows it: `/data/` is `/data`. */
+/** The one form of a directory's path by which this node knows it: `/data/` is `/data`. */
 export function folderPath(text: string): string {
   return text.replace(/\/+/g, '/').replace(/(.)\/$/, '$1')
 }
 
-/** The error for a folder in log.dirs that this node must not use. */
+/** The error for a directory in log.dirs that this node must not use. */
 export function foreign(message: string, fix: string): MillraceError {
   return new MillraceError('DIRECTORY_FOREIGN', message, { fix })
 }
 
-/** Writes the meta.properties of a folder. It is on disk when the promise is fulfilled. */
+/** Writes the meta.properties of a directory. It is on disk when the promise is fulfilled. */
 export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: MetaProperties): Promise<void> {
   const lines = [
     '# Written by Millrace. Do not edit.',

@@ -6,24 +6,24 @@ import { foreign, readMeta } from './meta-properties.ts'
 import type { NodeConfig } from './node-config.ts'
 import { promised } from './promised.ts'
 
-/** The folder of the metadata log in its log directory. */
+/** The directory of the metadata log in its log directory. */
 export const METADATA_LOG = '__cluster_metadata'
 
 /**
  * Returns the log directory that has the metadata log of a controller. Usually that is `config.metadataDir`. If the settings were changed
- * since the last start, the log is still in another folder, and is used there: with an empty log the node would forget its cluster.
- * Rejects if it is in a folder that the settings do not name any more. Changes nothing.
+ * since the last start, the log is still in another directory, and is used there: with an empty log the node would forget its cluster.
+ * Rejects if it is in a directory that the settings do not name any more. Changes nothing.
  */
 export async function findMetadataLog({ disk, log }: World, config: NodeConfig): Promise<string> {
   const { metadataDir, logDirs, nodeId } = config
   const others = logDirs.filter((path) => path !== metadataDir)
-  // If the disk of this folder fails, `openDirectories` says so.
+  // If the disk of this directory fails, `openDirectories` reports it.
   if ((await hasMetadataLog(disk, metadataDir)) ?? true) return metadataDir
   const [found, another] = await withMetadataLog(disk, others)
   if (found !== undefined && another !== undefined)
     throw foreign(
-      `The folders ${found} and ${another} both have a metadata log, and ${metadataDir} has none.`,
-      `Set metadata.log.dir to the folder in which it was last, and delete the folder ${METADATA_LOG} in the other one.`,
+      `The directories ${found} and ${another} both have a metadata log, and ${metadataDir} has none.`,
+      `Set metadata.log.dir to the directory in which it was last, and delete the directory ${METADATA_LOG} in the other one.`,
     )
   if (found !== undefined) {
     const move = `to move it, stop the node, and move ${found}/${METADATA_LOG} into ${metadataDir}`
@@ -34,11 +34,11 @@ export async function findMetadataLog({ disk, log }: World, config: NodeConfig):
   if (leftOut === undefined) return metadataDir
   throw foreign(
     `The metadata log of this node is in ${leftOut}, which is not in log.dirs or metadata.log.dir any more.`,
-    `Set metadata.log.dir=${leftOut}, or move the folder ${leftOut}/${METADATA_LOG} into ${metadataDir}.`,
+    `Set metadata.log.dir=${leftOut}, or move the directory ${leftOut}/${METADATA_LOG} into ${metadataDir}.`,
   )
 }
 
-/** What the log directories tell of a cluster, for a controller whose metadata log is empty. */
+/** What the log directories indicate about a cluster, for a controller whose metadata log is empty. */
 export type ClusterTraces = Required<Pick<QuorumConfig, 'foundingObstacle' | 'known'>>
 
 export async function tracesOfCluster(disk: Disk, directories: readonly FormattedDirectory[]): Promise<ClusterTraces> {
@@ -47,21 +47,21 @@ export async function tracesOfCluster(disk: Disk, directories: readonly Formatte
   return { known, foundingObstacle: await foundingObstacle(disk, directories) }
 }
 
-/** Why a node that knows no cluster must not create one: a folder has data, or may have some. Null if all are empty. */
+/** Why a node that knows no cluster must not create one: a directory has data, or may have some. Null if all are empty. */
 async function foundingObstacle(disk: Disk, directories: readonly FormattedDirectory[]): Promise<MillraceError | null> {
   if (directories.some(({ clusterId }) => clusterId !== null)) return null
   for (const { path, failure } of directories) {
     if (failure !== null)
       return foreign(
-        `This node would create a new cluster, but cannot read the folder ${path}, which may belong to one: ${failure.message}`,
-        'Mount or repair its disk, or take the folder out of log.dirs.',
+        `This node would create a new cluster, but cannot read the directory ${path}, which may belong to one: ${failure.message}`,
+        'Mount or repair its disk, or take the directory out of log.dirs.',
       )
     const entries = await promised<readonly DirEntry[]>((done) => disk.list(path, done))
     const partition = entries.find(({ name, kind }) => kind === 'directory' && /-\d+$/.test(name))
     if (partition !== undefined)
       return foreign(
-        `This node would create a new cluster, but the folder ${path} has the data of one (${partition.name}).`,
-        'Name the folder or the controllers that have its metadata log, in metadata.log.dir or controller.quorum.voters. For a new cluster set empty folders in log.dirs.',
+        `This node would create a new cluster, but the directory ${path} has the data of one (${partition.name}).`,
+        'Name the directory or the controllers that have its metadata log, in metadata.log.dir or controller.quorum.voters. For a new cluster set empty directories in log.dirs.',
       )
   }
   return null
@@ -84,7 +84,7 @@ async function withMetadataLog(disk: Disk, paths: readonly string[]): Promise<re
 async function formerDirectories(disk: Disk, paths: readonly string[], nodeId: number): Promise<readonly string[]> {
   const former = new Set<string>()
   for (const path of paths) {
-    // `openDirectories` reports what is wrong with a folder.
+    // `openDirectories` reports what is wrong with a directory.
     const meta = await readMeta(disk, path, nodeId).catch(() => null)
     for (const known of meta?.known ?? []) if (!paths.includes(known.path)) former.add(known.path)
   }

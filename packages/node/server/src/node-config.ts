@@ -41,7 +41,7 @@ export interface NodeConfig {
   /** How connections of clients and nodes are protected. */
   readonly security: NodeSecurity
   readonly logDirs: readonly string[]
-  /** The folder of the metadata log: the first of `logDirs` unless `metadata.log.dir` is set. */
+  /** The directory of the metadata log: the first of `logDirs` unless `metadata.log.dir` is set. */
   readonly metadataDir: string
   readonly rack: string | null
   readonly flushMode: 'fsync' | 'pagecache'
@@ -60,7 +60,7 @@ export interface ReadConfig {
   readonly withoutEffect: readonly string[]
   /** Settings that are valid, but weaken the protection of the node, each with what to write. */
   readonly warnings: readonly string[]
-  /** The known settings that were set, each with the value that counts. */
+  /** The known settings that were set, each with its effective value. */
   readonly settings: ReadonlyMap<string, Property>
 }
 
@@ -75,7 +75,7 @@ export function readNodeConfig(text: string, hostname: string): ReadConfig {
   return readSettings(parseProperties(text), hostname)
 }
 
-/** Does the same for settings from several places. If a key is set more than once, the last one counts. */
+/** Does the same for settings from several places. If a key is set more than once, the last one applies. */
 export function readSettings(settings: readonly Property[], hostname: string): ReadConfig {
   return new Reader(settings, hostname).read()
 }
@@ -156,7 +156,7 @@ class Reader {
     )
   }
 
-  /** In page-cache mode the interval of flushes of all topics counts. */
+  /** In page-cache mode the default flush interval of topics has an effect. */
   private limitsPageCache(key: string): boolean {
     return /^log\.flush\.(scheduler\.)?interval\.ms$/.test(key) && this.text('flush.mode') === 'pagecache'
   }
@@ -201,7 +201,7 @@ class Reader {
     const http = this.http((own[0] ?? peer)?.advertised.host)
     const logDirs = [...new Set(this.list('log.dirs').map(folderPath))]
     if (logDirs.length === 0)
-      this.missing('log.dirs', 'log.dirs is missing: set the folder for the data, e.g. log.dirs=/var/lib/millrace')
+      this.missing('log.dirs', 'log.dirs is missing: set the directory for the data, e.g. log.dirs=/var/lib/millrace')
     if (nodeId === null || peer === null) return null
     const metadataDir = folderPath(this.set.get('metadata.log.dir')?.value ?? logDirs[0] ?? '')
     const properties = this.properties()

@@ -6,7 +6,7 @@ import type { NodeConfig } from './node-config.ts'
 /** How long a start waits for a step that needs a few calls to a disk. */
 const SECONDS = 20
 
-/** Opens the folders of a node, and finds the one with its metadata log. A folder whose disk hangs is offline. */
+/** Opens the directories of a node, and finds the one with its metadata log. A directory whose disk hangs is offline. */
 export async function openNodeDirectories(
   world: World,
   config: NodeConfig,
@@ -26,15 +26,15 @@ export async function openNodeDirectories(
 function checkMetadataDirectory(directories: readonly FormattedDirectory[], metadataDir: string): void {
   const failure = directories.find(({ path }) => path === metadataDir)?.failure ?? null
   if (failure === null) return
-  const message = `The folder ${metadataDir} of the metadata log cannot be used: ${failure.message}`
+  const message = `The directory ${metadataDir} of the metadata log cannot be used: ${failure.message}`
   throw new MillraceError('IO_FAILED', `${message}. A controller cannot start without it.`, {
     cause: failure,
-    fix: 'Repair its disk. If the disk is lost and most other controllers are running, set an empty folder in metadata.log.dir: this node then copies the metadata log from them.',
+    fix: 'Repair its disk. If the disk is lost and most other controllers are running, set an empty directory in metadata.log.dir: this node then copies the metadata log from them.',
   })
 }
 
 /**
- * Rejects with an `IoError` if work on the folder `path` does not end, because its disk hangs. Time is counted in ticks, so a pause of the process
+ * Rejects with an `IoError` if work on the directory `path` does not complete, because its disk hangs. Time is counted in ticks, so a pause of the process
  * counts once.
  */
 export function unlessHanging<T>(timers: Timers, path: string, work: Promise<T>): Promise<T> {
@@ -42,7 +42,7 @@ export function unlessHanging<T>(timers: Timers, path: string, work: Promise<T>)
     let left = SECONDS
     const tick = (): void => {
       if (--left > 0) timer = timers.after(1_000_000, tick)
-      else reject(new IoError('EOTHER', path, `the disk has not answered for ${SECONDS} seconds`))
+      else reject(new IoError('EOTHER', path, `the disk has not responded for ${SECONDS} seconds`))
     }
     let timer = timers.after(1_000_000, tick)
     work.finally(() => timer.cancel()).then(resolve, reject)

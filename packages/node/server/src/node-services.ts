@@ -21,7 +21,7 @@ export interface ServiceParts {
   readonly world: World
   readonly at: Address
   readonly openCluster: () => Promise<NodeCluster>
-  /** Gets who has changed what through the service; null if nobody wants to know. */
+  /** Receives the changes made through the service, for the audit log; null if that is disabled. */
   readonly changed: ((record: ChangeRecord) => void) | null
 }
 
@@ -50,7 +50,7 @@ interface StartParts extends Omit<ServiceParts, 'at'> {
   readonly openSource: (() => Promise<Client>) | undefined
 }
 
-/** What uses the cluster inside of a node: HTTP servers for others than operators, and the copies of topics of other clusters. It never keeps the node from starting or ending. */
+/** The embedded services of a node: HTTP servers other than the operator endpoint, and topic mirroring. They never block startup or shutdown. */
 export class NodeServices {
   private readonly places: readonly ServicePlace[]
   private readonly sourceFile: string | undefined

@@ -22,7 +22,7 @@ import { ChangeLog } from './changes/change-log.ts'
 import type { NodeCluster } from './cluster/node-cluster.ts'
 import { type FormattedDirectory, type LockDirectory, writeClusterId } from './directories.ts'
 import { HttpAccess, HttpLogins, httpProtection } from './http/access.ts'
-import { type Answer, answerTo } from './http/answers.ts'
+import { type Answer, answerTo } from './http/routes.ts'
 import { HttpEndpoint } from './http/endpoint.ts'
 import { Health } from './http/health.ts'
 import { NodeHttp } from './http/node-http.ts'
@@ -55,7 +55,7 @@ export interface Node {
 
 /** Options of {@link startNode}. */
 export interface StartOptions {
-  /** Locks a folder. Called for every folder before anything in it is changed; not needed for folders in memory. */
+  /** Locks a directory. Called for every directory before anything in it is changed; not needed for directories in memory. */
   readonly lock?: LockDirectory
   /** No other node can know this one yet. So it can create a cluster at once, and does not wait until others had time to call it. */
   readonly isNew?: boolean
@@ -64,8 +64,8 @@ export interface StartOptions {
 }
 
 /**
- * Starts a node: checks or formats its folders, binds its listeners and starts its roles. Rejects with a
- * `MillraceError` that says how to correct the problem; nothing is left running then.
+ * Starts a node: checks or formats its directories, binds its listeners and starts its roles. Rejects with a
+ * `MillraceError` that describes how to correct the problem; nothing is left running then.
  */
 export async function startNode(world: World, config: NodeConfig, options: StartOptions = {}): Promise<Node> {
   const named = { ...world, log: world.log.child({ node: config.nodeId }) }
@@ -110,7 +110,7 @@ class RunningNode implements Node {
 
   async start({ isNew = false, openSource }: StartOptions): Promise<void> {
     const { config, world } = this
-    // A folder that was added to log.dirs has no id yet.
+    // A directory that was added to log.dirs has no id yet.
     if (this.clusterId !== null) this.learnClusterId(this.clusterId)
     if (config.controller) {
       const traces = await tracesOfCluster(world.disk, this.directories)
@@ -146,7 +146,7 @@ class RunningNode implements Node {
 
   private async stopInOrder(): Promise<void> {
     const { broker, controller, peerListener, http } = this
-    // Closes client connections as soon as the broker stops answering, so that clients connect to
+    // Closes client connections as soon as the broker stops responding, so that clients connect to
     // the new leaders and do not wait for the logs to be closed.
     const silent = (): void => void this.closeToClients().catch(() => undefined)
     await this.services.stop()
@@ -225,7 +225,7 @@ class RunningNode implements Node {
   /** Most nodes have nothing inside that uses the cluster, and do not need its packages. */
   openCluster(): Promise<NodeCluster> {
     this.cluster ??= this.createCluster().catch((error: unknown) => {
-      // Somebody may repair the files of certificates and logins.
+      // The keystore and credential files may be fixed later.
       this.cluster = null
       throw error
     })
@@ -235,7 +235,7 @@ class RunningNode implements Node {
   private async createCluster(): Promise<NodeCluster> {
     const { broker, world } = this
     if (broker === null)
-      throw new MillraceError('REQUEST_REFUSED', 'This node is only a controller, and has no clients inside.')
+      throw new MillraceError('REQUEST_REFUSED', 'This node is only a controller, and has no embedded clients.')
     const { NodeCluster } = await clusterModule.get()
     const protection = httpProtection(this.config)
     const security = await openProtection(protection, this.protectionParts())
@@ -328,7 +328,7 @@ class RunningNode implements Node {
     return this.directories.find((directory) => directory.path === path) as FormattedDirectory
   }
 
-  /** From any folder: that of the metadata log may be new. */
+  /** From any directory: that of the metadata log may be new. */
   private get clusterId(): Uuid | null {
     return this.directories.find(({ clusterId }) => clusterId !== null)?.clusterId ?? null
   }

@@ -103,7 +103,7 @@ class ListenerSettings {
 
 /**
  * If the only voter of the file is the node itself, it is so also with another id or port: nobody else can be at its port of this machine. Otherwise the
- * node would wait for itself. For another node it does not count if a variable has the addresses of controllers.
+ * node would wait for itself. For another node it does not apply if a variable has the addresses of controllers.
  */
 function voter(own: Settings, given: Settings, listeners: Property | null): Property | null {
   const all = new Map([...own, ...given, ...(listeners === null ? [] : ([[listeners.key, listeners]] as const))])

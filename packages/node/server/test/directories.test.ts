@@ -41,7 +41,7 @@ describe('a folder of log.dirs', () => {
       unlessHanging({ after } as Timers, path, work).finally(() => (hangs = false))
     const found = await openDirectories(world, ['/bad', '/good'], 1, lock, limit)
     expect(found.map(({ failure }) => failure?.message)).toEqual([
-      expect.stringContaining('has not answered'),
+      expect.stringContaining('has not responded'),
       undefined,
     ])
   })
@@ -84,7 +84,7 @@ describe('a folder of log.dirs', () => {
   ])('is not created as %s, unless it has this name already', async (path, what) => {
     const { world, disk } = worldWith({ folder: '/nowhere' }, 'EIO')
     await expect(openDirectories(world, [path], 1)).rejects.toThrow(
-      `There is no folder ${path}, and ${what} has no meaning in log.dirs.`,
+      `There is no directory ${path}, and ${what} has no meaning in log.dirs.`,
     )
     await new Promise<void>((resolve) => disk.mkdir(path, () => resolve()))
     const [found] = await openDirectories(world, [path], 1)

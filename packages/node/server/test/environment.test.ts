@@ -45,7 +45,7 @@ describe('settings in environment variables', () => {
       MILLRACE_LOG_RETENTON_MS: '1',
     })
     expect(ignored).toEqual([
-      expect.stringMatching(/^CLUSTER_ID: a new cluster chooses its id/),
+      expect.stringMatching(/^CLUSTER_ID: a new cluster generates its own id/),
       'KAFKA_CFG_NODE_ID: did you mean KAFKA_NODE_ID?',
       'KAFKA_COLOUR: no setting',
       'KAFKA_LOG_RETENTON_MS: did you mean KAFKA_LOG_RETENTION_MS?',

@@ -93,8 +93,8 @@ describe('a node without a cluster', () => {
     const machine = new Machine()
     machine.failing = '/b'
     expect(await stopOf(machine, 'log.dirs=/a,/b')).toMatchObject({
-      message: expect.stringContaining('cannot read the folder /b, which may belong to one'),
-      fix: expect.stringContaining('take the folder out of log.dirs'),
+      message: expect.stringContaining('cannot read the directory /b, which may belong to one'),
+      fix: expect.stringContaining('take the directory out of log.dirs'),
     })
     machine.failing = null
     expect(await machine.run('log.dirs=/a,/b')).toHaveLength(22)
@@ -105,7 +105,7 @@ describe('a node without a cluster', () => {
     await openDirectories(memoryWorld({ name: 'node', disk: machine.disk }), ['/a'], 1)
     await promised<void>((done) => machine.disk.mkdir('/a/orders-0', done))
     expect(await stopOf(machine, 'log.dirs=/b,/a')).toMatchObject({
-      message: expect.stringContaining('the folder /a has the data of one (orders-0)'),
+      message: expect.stringContaining('the directory /a has the data of one (orders-0)'),
     })
   })
 })
@@ -118,6 +118,6 @@ it('a folder never gets the id of another cluster', async () => {
   const write = (clusterId: string) => writeClusterId(world, { path: '/data', nodeId: 1, clusterId }, () => true)
   await write(first)
   await write(first)
-  await expect(write(second)).rejects.toThrow(`The folder /data belongs to cluster ${first}`)
+  await expect(write(second)).rejects.toThrow(`The directory /data belongs to cluster ${first}`)
   expect(await openDirectories(world, ['/data'], 1)).toMatchObject([{ clusterId: first }])
 })

@@ -276,11 +276,14 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
   })
 
   it.each([
-    ['ssl.client.auth=required', 'it would restrict nobody'],
-    ['listener.name.plaintext.ssl.client.auth=required', 'it would restrict nobody'],
-    ['sasl.enabled.mechanisms=PLAIN', 'it would restrict nobody'],
-    ['listener.name.plaintext.scram-sha-256.sasl.jaas.config=x required password="hush";', 'it would restrict nobody'],
-    ['peer.principals=User:node', 'every program could act as a node'],
+    ['ssl.client.auth=required', 'otherwise it has no effect'],
+    ['listener.name.plaintext.ssl.client.auth=required', 'otherwise it has no effect'],
+    ['sasl.enabled.mechanisms=PLAIN', 'otherwise it has no effect'],
+    [
+      'listener.name.plaintext.scram-sha-256.sasl.jaas.config=x required password="hush";',
+      'otherwise it has no effect',
+    ],
+    ['peer.principals=User:node', 'any client could act as a node'],
     ['sasl.server.callback.handler.class=com.example.Handler', 'it would not verify any credentials'],
     ['create.topic.policy.class.name=com.example.Policy', 'nothing would be checked'],
   ])('is refused with %s, because the node would be less secure than configured', (line, reason) => {

@@ -100,7 +100,7 @@ describe('a node whose log directories cannot be read', () => {
     await using cluster = await createTestCluster({ properties: TWO })
     await cluster.stop(1)
     cluster.breakFolder(1, '/data')
-    await expect(cluster.start(1)).rejects.toThrow('The folder /data of the metadata log cannot be used')
+    await expect(cluster.start(1)).rejects.toThrow('The directory /data of the metadata log cannot be used')
     cluster.mendFolder(1, '/data')
     await cluster.start(1)
   })

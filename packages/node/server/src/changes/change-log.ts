@@ -11,10 +11,10 @@ const USUAL_FAILURES = 3
 const RETRY_US = 1_000_000
 const REQUEST_TIMEOUT_MS = 5_000
 const DELIVERY_TIMEOUT_MS = 10_000
-/** What the node has just been told should be written before it ends, but must not keep it from ending. */
+/** The grace period for writing pending changes at shutdown. */
 const LONGEST_END_US = 1_000_000
 const SEGMENT_BYTES = 100 * 1024 * 1024
-/** Clients of nodes have it for internal topics, as Kafka's own tools have. */
+/** Node clients use it for internal topics, as Kafka's own tools do. */
 const CLIENT_ID = '__admin_client'
 
 export interface ChangeLogParts {
@@ -24,7 +24,7 @@ export interface ChangeLogParts {
 }
 
 /**
- * Writes who has changed what into the topic `__changes`. The topic is created with the first change. While it cannot be written, the changes wait in memory;
+ * Writes the audit log to the topic `__changes`. The topic is created with the first change. While it cannot be written, the changes wait in memory;
  * the oldest are dropped when there are too many.
  */
 export class ChangeLog {
@@ -53,7 +53,7 @@ export class ChangeLog {
     })
   }
 
-  /** Null if the settings of the node turn it off. */
+  /** Null if the settings of the node disable it. */
   static of(parts: ChangeLogParts): ChangeLog | null {
     const isOn = brokerConfigValue(parts.broker.config.properties, 'changes.topic.enable')
     return isOn?.trim().toLowerCase() === 'true' ? new ChangeLog(parts) : null
@@ -64,7 +64,7 @@ export class ChangeLog {
     if (!this.isStopped) this.writing ??= this.write()
   }
 
-  /** Gives what waits a moment to be written. */
+  /** Waits briefly for pending changes to be written. */
   async stop(): Promise<void> {
     await Promise.race([this.writing, this.pause(LONGEST_END_US)])
     this.isStopped = true
@@ -95,10 +95,10 @@ export class ChangeLog {
       this.reportDropped()
       return true
     }
-    // A new topic has no leader for a moment, as one whose leader has ended.
+    // A new topic has no leader for a moment, like one whose leader has stopped.
     if (this.failures >= USUAL_FAILURES)
-      this.log.warn('failed', { topic: CHANGES_TOPIC, error }, 'cannot write who has changed what; trying again')
-    // Without a client nothing was sent, so no record was refused.
+      this.log.warn('failed', { topic: CHANGES_TOPIC, error }, 'cannot write the audit log; retrying')
+    // Without a client nothing was sent, so no record was rejected.
     const isSent = this.client !== null
     if (!isSent) this.producer = null
     const isRefused = (one: Error | null | undefined): boolean => isSent && !isRetriable(one)
@@ -115,12 +115,12 @@ export class ChangeLog {
 
   private async open(): Promise<Producer> {
     const cluster = await this.parts.openCluster()
-    if (this.isStopped) throw new MillraceError('UNREACHABLE', 'The node ends.')
+    if (this.isStopped) throw new MillraceError('UNREACHABLE', 'The node is stopping.')
     this.client = cluster.client({ clientId: CLIENT_ID })
     return this.client.producer({ deliveryTimeoutMs: DELIVERY_TIMEOUT_MS, requestTimeoutMs: REQUEST_TIMEOUT_MS })
   }
 
-  /** Lets these changes wait, as far as there is room. A node that has ended writes none of them. */
+  /** Queues these changes, as far as there is room. A stopped node writes none of them. */
   private keep(changes: readonly WrittenChange[]): void {
     const surplus = this.isStopped ? changes.length : surplusOf(changes)
     this.waiting = changes.slice(surplus)
@@ -146,11 +146,14 @@ export class ChangeLog {
     )
   }
 
-  /** The lines before were limited. This one has all. */
+  /** The previous log lines were rate-limited; this one has the total. */
   private reportDropped(): void {
     this.failures = 0
     if (this.dropped.count === 0) return
-    this.parts.world.log.warn({ ...this.dropped }, 'so many changes of this time are missing in __changes')
+    this.parts.world.log.warn(
+      { ...this.dropped },
+      'total number of changes that are missing in __changes for this period',
+    )
     this.dropped = { ...NONE_DROPPED }
   }
 

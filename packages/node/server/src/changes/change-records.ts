@@ -4,7 +4,7 @@ import type { Change, ChangeRecord } from '@millrace/kafka-api'
 const MAX_PARTS = 1_000
 /** As many as a request can name. */
 const MAX_WAITING = 20_000
-/** Large changes are fewer, so that nobody can fill the memory of a node with them. */
+/** A size limit in addition to the count, so that large changes cannot exhaust the memory of a node. */
 const MAX_CHARACTERS = 64 * 1024 * 1024
 
 /** A record for the topic `__changes`. */

@@ -10,7 +10,7 @@ import {
   type SocketHandler,
 } from '@millrace/client'
 
-/** Where a client inside of a node lives: it has the clock and the timers of the node, and reaches the brokers by `streams`. */
+/** The environment of an embedded client: it has the clock and the timers of the node, and reaches the brokers by `streams`. */
 export class NodeClientWorld implements ClientWorld {
   private readonly world: World
   private readonly streams: NodeConnector
@@ -64,7 +64,7 @@ export class NodeClientWorld implements ClientWorld {
   }
 
   warn(code: string, message: string): void {
-    this.world.log.warn({ code, message }, 'a warning of the Kafka client inside this node')
+    this.world.log.warn({ code, message }, 'warning from the embedded Kafka client')
   }
 
   connect(to: Address, _tls: null, handler: SocketHandler): ClientSocket {
@@ -72,7 +72,7 @@ export class NodeClientWorld implements ClientWorld {
   }
 }
 
-/** A node ends its clients itself, so their timers never keep it running. */
+/** A node closes its clients itself, so their timers never keep it running. */
 class NodeTimer implements ClientTimer {
   private readonly timer: Timer
 

@@ -10,21 +10,21 @@ import { readFrom } from './node-request.ts'
 export interface NodeClusterParts {
   readonly world: World
   readonly broker: Broker
-  /** What protects the HTTP servers of this node. */
+  /** The security settings of this node's HTTP servers. */
   readonly protection: HttpProtection
-  /** The same with its files opened, and the logins prepared. */
+  /** The same with its keystores loaded and authentication prepared. */
   readonly security: ListenerSecurity
 }
 
 /**
- * The cluster for what runs inside of a node, such as the schema registry. It is reached over the connections between nodes, so that neither the address of a
- * listener nor a login is needed. Whoever gets a client must close it.
+ * Cluster access for embedded services, such as the schema registry. It uses the connections between nodes, so it needs neither a listener
+ * address nor credentials. The caller must close each client.
  */
 export class NodeCluster {
   readonly broker: Broker
   readonly protection: HttpProtection
   readonly security: ListenerSecurity
-  /** Finds out who sends a request over HTTP, by passwords, tokens and certificates as on the Kafka listener. */
+  /** Authenticates HTTP requests by passwords, tokens and certificates as on the Kafka listener. */
   readonly logins: HttpLogins
   private readonly world: World
 
@@ -36,12 +36,12 @@ export class NodeCluster {
     this.logins = new HttpLogins(security, protection.needsCertificate)
   }
 
-  /** A client with the rights of a node: it may do everything, without quotas. */
+  /** A client with the privileges of a node: authorized for all operations, without quotas. */
   client(options: Partial<ClientOptions> = {}): Client {
     return this.clientOver(this.broker.nodeStreams, options)
   }
 
-  /** A client with the rights and quotas of a user. The audit logs of all nodes name this user. Nodes of older releases refuse its connections. */
+  /** A client with the permissions and quotas of a user, whom the audit logs of all nodes name. Nodes of older releases reject its connections. */
   clientAs({ principal, host }: Caller, options: Partial<ClientOptions> = {}): Client {
     const name = principal === ANONYMOUS ? null : principal.name
     return this.clientOver(this.broker.nodeStreams.as({ name, host }), options)
@@ -49,23 +49,23 @@ export class NodeCluster {
 
   /**
    * Reads a path of another node's HTTP endpoint, or of this one's, such as `/metrics`. The other node needs no `http.listener`. Rejects with a `NodeRefusal`
-   * if it answers with an error, and with `UNREACHABLE` if it does not answer.
+   * if it returns an error, and with `UNREACHABLE` if it does not respond.
    */
   async get(node: number, path: string): Promise<string> {
     const { nodeStreams } = this.broker
     const address = nodeStreams.addressOf(node)
-    if (address === null) throw new MillraceError('UNREACHABLE', `This node knows no node ${node}.`)
+    if (address === null) throw new MillraceError('UNREACHABLE', `Node ${node} is unknown to this node.`)
     return readFrom(nodeStreams.http, address, path).catch((error: unknown) => {
       if (error instanceof MillraceError) throw error
       const { message } = error as Error
-      throw new MillraceError('UNREACHABLE', `Node ${node} does not answer: ${message}`, {
+      throw new MillraceError('UNREACHABLE', `Node ${node} does not respond: ${message}`, {
         retriable: true,
         cause: error,
       })
     })
   }
 
-  /** The clock and the timers of the node, for what works beside its clients. */
+  /** The clock and the timers of the node, for embedded services. */
   get clock(): NodeClientWorld {
     return new NodeClientWorld(this.world, this.broker.nodeStreams)
   }

@@ -4,16 +4,16 @@ import { type Address, type ByteHandler, MillraceError } from '@millrace/base'
 import type { NodeConnector } from '@millrace/broker'
 import { StreamSocket } from '../http/stream-socket.ts'
 
-/** Nodes answer within milliseconds, unless their event loop is blocked. */
+/** Nodes respond within milliseconds, unless their event loop is blocked. */
 const TIMEOUT_MS = 8_000
-/** What a node answers when it has no time, or cannot tell yet. */
+/** The status that a node returns when it is overloaded or not ready. */
 const RETRIABLE: ReadonlySet<number> = new Set([429, 503])
 
-/** A node has answered that it cannot tell what was asked for. */
+/** An error response from a node. */
 export class NodeRefusal extends MillraceError {
-  /** The status of HTTP. */
+  /** The HTTP status code. */
   readonly status: number
-  /** The whole answer, usually JSON. */
+  /** The response body, usually JSON. */
   readonly body: string
 
   constructor(status: number, body: string) {
@@ -29,7 +29,7 @@ export async function readFrom(streams: NodeConnector, to: Address, path: string
   try {
     return await new Promise<string>((resolve, reject) => {
       const signal = AbortSignal.timeout(TIMEOUT_MS)
-      // The connection is kept until the whole answer is here.
+      // The connection stays open until the response is complete.
       const headers = { connection: 'keep-alive' }
       const request = send({ path, headers, signal, createConnection: () => socket }, (response) => {
         const { statusCode: status = 0 } = response

@@ -14,10 +14,10 @@ import { openSchemas, type OwnSchemas } from './own-schemas.ts'
 
 /** A browser has up to six connections. */
 const LIMITS: HttpLimits = { connections: 600, answers: 100 }
-/** A page that waits for the cluster must not keep the node from ending. */
+/** A page that waits for the cluster must not block shutdown. */
 const LONGEST_END_MS = 1_000
 
-/** The console of a node. It uses the cluster over the connections between nodes, with the rights of the people who have logged in. */
+/** The console of a node. It uses the cluster over the connections between nodes, with the permissions of the authenticated user. */
 export class NodeConsole implements NodeService {
   private readonly parts: { readonly console: Console; readonly schemas: OwnSchemas; readonly log: Logger }
 
@@ -45,13 +45,13 @@ export class NodeConsole implements NodeService {
   async stop(): Promise<void> {
     const { console, schemas, log } = this.parts
     const end = Promise.all([console.close(), schemas.close()]).catch((error: unknown) => {
-      log.warn({ error }, 'the console ended with an error')
+      log.warn({ error }, 'the console stopped with an error')
     })
     await Promise.race([end, sleep(LONGEST_END_MS, undefined, { ref: false })])
   }
 }
 
-/** Serves on the streams of the node, which have the encryption of its Kafka listener. */
+/** Serves on the streams of the node, which use the TLS settings of its Kafka listener. */
 async function serve(
   world: World,
   { protection, security: { streams } }: NodeCluster,

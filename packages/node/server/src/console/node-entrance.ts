@@ -5,16 +5,16 @@ import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { RefusedEntry } from '../http/access.ts'
 
 const CLIENT = { clientId: 'console', retryTimeoutMs: 5_000 }
-/** Those who do not log in all see the same, so rules for single hosts do not count. */
+/** All anonymous users see the same, so host-specific ACLs do not apply. */
 export const ANYBODY: Caller = { principal: ANONYMOUS, host: '0.0.0.0' }
 
 const REFUSALS: Readonly<Record<RefusedEntry, string>> = {
   'needs certificate': 'The browser needs a client certificate, as clients of the Kafka listener do.',
   'needs login': 'The cluster does not accept this name with this password.',
-  'too many logins': 'Too many logins of this address were refused. Try again in a second.',
+  'too many logins': 'Too many failed authentication attempts from this address. Try again in a second.',
 }
 
-/** The cluster as the console of a node reaches it, and who gets in: whoever can log in at the Kafka listener, or everybody if it has no logins. */
+/** The cluster access of a node's console. Users authenticate as on the Kafka listener; if it has no authentication, the console is open. */
 export function clusterFor(inside: NodeCluster): ConsoleCluster {
   const { config, image } = inside.broker.context
   const entrance = entranceOf(inside)
@@ -25,7 +25,7 @@ export function clusterFor(inside: NodeCluster): ConsoleCluster {
     authorizer.isAllowed(ANYBODY, Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME)
   const get = async (node: number, path: string): Promise<string> => {
     if (mayDescribe()) return inside.get(node, path)
-    throw new MillraceError('REQUEST_REFUSED', 'People who do not log in may not describe the cluster.')
+    throw new MillraceError('REQUEST_REFUSED', 'Anonymous users are not authorized to describe the cluster.')
   }
   return { client: inside.clientAs(ANYBODY, CLIENT), nodes: { get }, entrance }
 }
@@ -35,9 +35,13 @@ function entranceOf(inside: NodeCluster): Entrance {
   const { authenticator } = security
   if (authenticator === null && !protection.needsCertificate) return { kind: 'open', mayChange: false }
   if (authenticator === null || authenticator.settings.mechanisms.every((one) => one === 'OAUTHBEARER'))
-    throw new MillraceError('CONFIG_INVALID', 'People could not log in, because the Kafka listener has no passwords.', {
-      fix: 'Enable PLAIN or SCRAM in sasl.enabled.mechanisms, or run "millrace console" on a machine of your own.',
-    })
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      'Users cannot log in, because the Kafka listener has no password authentication.',
+      {
+        fix: 'Enable PLAIN or SCRAM in sasl.enabled.mechanisms, or run "millrace console" on a machine of your own.',
+      },
+    )
   return {
     kind: 'login',
     enter: async ({ user, password, host, certificateSubject }) => {

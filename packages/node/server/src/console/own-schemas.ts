@@ -26,7 +26,7 @@ export interface OwnSchemas {
 }
 
 /**
- * Starts a schema registry for the console of this node alone, so that the console needs neither the address of one nor a login for it. It reads its topic when a
+ * Starts a schema registry for the console of this node alone, so that the console needs neither a registry URL nor credentials. It reads its topic when a
  * page first needs a schema.
  */
 export async function openSchemas({ log }: World, inside: NodeCluster): Promise<OwnSchemas> {
@@ -64,7 +64,7 @@ class ReadingLog extends LateLog {
   }
 }
 
-/** The console itself decides what people see who have logged in. Those who have not see what the rules let everybody see. */
+/** The console itself authorizes authenticated users. Anonymous users see what the ACLs allow everyone to see. */
 function rightsIn({ broker, security }: NodeCluster): RegistryUser['may'] {
   const { config, image } = broker.context
   const hasLogin = security.authenticator !== null
@@ -72,7 +72,7 @@ function rightsIn({ broker, security }: NodeCluster): RegistryUser['may'] {
   return (operation, type, name) => authorizer?.isAllowed(ANYBODY, operation, type, name) ?? true
 }
 
-/** Other programs of this machine reach the port, too, but do not know the token. */
+/** Other processes on this machine reach the port, too, but do not know the token. */
 function accessWith(token: string, may: RegistryUser['may']): RegistryAccess {
   const expected = Buffer.from(`Bearer ${token}`)
   return {

@@ -5,23 +5,23 @@ import type { Authenticator, ListenerSecurity } from '@millrace/kafka-api'
 import { ANONYMOUS, type Caller } from '@millrace/security'
 import type { NodeConfig } from '../node-config.ts'
 import type { ListenerProtection } from '../security/node-security.ts'
-import { type Answer, problem } from './answers.ts'
+import { type Answer, problem } from './routes.ts'
 
 const LISTENER = 'HTTP'
 
-/** Whether a path is for probes, which have no credentials and must always get an answer. */
+/** Whether a path is for probes, which have no credentials and must always get a response. */
 export function isProbe(path: string): boolean {
   return path === '/livez' || path === '/readyz'
 }
 
-/** Who sent a request, as far as the connection and the headers tell. */
+/** The sender of a request, as identified by its connection and headers. */
 export interface HttpCaller {
   readonly host: string
   readonly certificateSubject: string | undefined
   readonly headers: IncomingHttpHeaders
 }
 
-/** What protects the HTTP endpoint. */
+/** The security settings of the HTTP endpoint. */
 export interface HttpProtection extends ListenerProtection {
   /** Not asked for in the handshake, because probes must be able to connect. */
   readonly needsCertificate: boolean
@@ -54,10 +54,10 @@ export function usesHttps(config: Pick<NodeConfig, 'security' | 'listeners'>): b
   return httpProtection(config).tls !== null
 }
 
-/** Why the credentials of a request are refused. */
+/** Why the credentials of a request are rejected. */
 export type RefusedEntry = 'needs certificate' | 'needs login' | 'too many logins'
 
-/** Finds out who sends a request over HTTP, by the certificates and logins of a Kafka listener. */
+/** Authenticates HTTP requests with the certificates and credentials of a Kafka listener. */
 export class HttpLogins {
   private readonly security: ListenerSecurity
   private readonly needsCertificate: boolean
@@ -91,30 +91,34 @@ export class HttpLogins {
   }
 }
 
-/** Decides who may read the HTTP endpoint: whoever could see the same on the Kafka listener with the same credentials. */
+/** Authorizes access to the HTTP endpoint for anyone who could see the same on the Kafka listener with the same credentials. */
 export class HttpAccess {
   private readonly logins: HttpLogins
   private readonly mayRead: (caller: Caller) => boolean
 
-  /** `mayRead` decides about clients that have proved who they are. */
+  /** `mayRead` authorizes authenticated clients. */
   constructor(logins: HttpLogins, mayRead: (caller: Caller) => boolean) {
     this.logins = logins
     this.mayRead = mayRead
   }
 
-  /** The answer to a request that is refused; null if it may be answered. */
+  /** The response to a rejected request; null if the request is allowed. */
   async refusalOf(path: string, request: HttpCaller): Promise<Answer | null> {
     if (isProbe(path)) return null
     const caller = await this.logins.callerOf(request)
     if (typeof caller === 'string') return REFUSALS[caller]
     if (this.mayRead(caller)) return null
-    return problem(403, 'CLUSTER_AUTHORIZATION_FAILED', `${caller.principal.name} may not describe the cluster.`)
+    return problem(
+      403,
+      'CLUSTER_AUTHORIZATION_FAILED',
+      `${caller.principal.name} is not authorized to describe the cluster.`,
+    )
   }
 }
 
 interface Checked {
   readonly user: string
-  /** Why the credentials are refused; null if they are right. */
+  /** Why the credentials are rejected; null if they are valid. */
   readonly reason: string | null
 }
 
@@ -125,7 +129,8 @@ async function check(authenticator: Authenticator, login: HttpCredentials): Prom
     const isRight = await authenticator.checkPassword(user, password)
     return { user, reason: isRight ? null : 'unknown user or wrong password' }
   }
-  if (login.scheme !== 'bearer' || verifyToken === null) return { user: '', reason: 'the listener has no such login' }
+  if (login.scheme !== 'bearer' || verifyToken === null)
+    return { user: '', reason: 'the listener does not support this authentication scheme' }
   return verifyToken(login.token).then(
     ({ name }) => ({ user: name, reason: null }),
     (error: Error) => ({ user: '', reason: error.message }),
@@ -140,14 +145,18 @@ const REFUSALS: Readonly<Record<RefusedEntry, Answer>> = {
   ),
   // Each check of a password takes one of the few threads that also read and write the disks.
   'too many logins': {
-    ...problem(429, 'TOO_MANY_LOGINS', 'Too many logins of this address were refused. Try again in a second.'),
+    ...problem(
+      429,
+      'TOO_MANY_LOGINS',
+      'Too many failed authentication attempts from this address. Try again in a second.',
+    ),
     headers: { 'retry-after': '1' },
   },
   'needs login': {
     ...problem(
       401,
       'LOGIN_REQUIRED',
-      'Log in with a user of the Kafka listener: HTTP Basic with its password, or a bearer token.',
+      'Authenticate as a user of the Kafka listener: HTTP Basic with its password, or a bearer token.',
     ),
     headers: { 'www-authenticate': HTTP_CHALLENGE },
   },

@@ -13,12 +13,8 @@ function compaction(name: string, help: string): MetricFamily {
 
 /** The first metrics have the names and labels of kafka-lag-exporter, so that its dashboards and alerts work. */
 export const METRICS = {
-  latestOffset: gauge('kafka_partition_latest_offset', PARTITION, 'The offset at which the log of a partition ends.'),
-  earliestOffset: gauge(
-    'kafka_partition_earliest_offset',
-    PARTITION,
-    'The offset at which the log of a partition begins.',
-  ),
+  latestOffset: gauge('kafka_partition_latest_offset', PARTITION, 'The log end offset of a partition.'),
+  earliestOffset: gauge('kafka_partition_earliest_offset', PARTITION, 'The log start offset of a partition.'),
   offset: gauge('kafka_consumergroup_group_offset', GROUP_PARTITION, 'The last committed offset of a group.'),
   lag: gauge('kafka_consumergroup_group_lag', GROUP_PARTITION, 'Number of records that a group has not read yet.'),
   lagSeconds: gauge(
@@ -66,17 +62,17 @@ export const METRICS = {
   isolated: gauge(
     'millrace_broker_isolated',
     [],
-    '1 while this broker sends clients to other brokers, because it reaches no controller and the cluster may have one; otherwise 0.',
+    '1 while this broker redirects clients to other brokers, because it reaches no controller and the cluster may have one; otherwise 0.',
   ),
   underReplicated: gauge(
     'millrace_broker_under_replicated_partitions',
     [],
-    'Number of partitions that this broker leads and that have replicas out of sync.',
+    'Number of under-replicated partitions that this broker leads.',
   ),
   underMinIsr: gauge(
     'millrace_broker_under_min_isr_partitions',
     [],
-    'Number of partitions that this broker leads and that refuse acks=all writes, because fewer replicas than min.insync.replicas are in sync.',
+    'Number of partitions that this broker leads and that reject acks=all writes, because fewer replicas than min.insync.replicas are in sync.',
   ),
   leaderless: gauge(
     'millrace_cluster_leaderless_partitions',
@@ -101,7 +97,7 @@ export const METRICS = {
   directoryState: gauge(
     'millrace_broker_directory_state',
     [...DIRECTORY, 'state'],
-    'online, full (no records are written until there is free space), stalled (its disk does not answer) or offline (it failed): 1 for the state of a log directory, 0 for the others.',
+    'online, full (no records are written until there is free space), stalled (its disk does not respond) or offline (it failed): 1 for the state of a log directory, 0 for the others.',
   ),
   directoryFree: gauge('millrace_broker_directory_free_bytes', DIRECTORY, 'Free space on the disk of a log directory.'),
   directoryTotal: gauge('millrace_broker_directory_total_bytes', DIRECTORY, 'The size of the disk of a log directory.'),
@@ -113,7 +109,7 @@ export const METRICS = {
   journalWrites: {
     name: 'millrace_broker_journal_writes_total',
     type: 'counter',
-    help: 'Writes of the journal since the broker started. All have the way thread_pool.',
+    help: 'Journal writes since the broker started. The label way is always thread_pool.',
     labels: [...DIRECTORY, 'way'],
   },
   journalBlocked: {
@@ -143,7 +139,7 @@ const COUNTERS: readonly BrokerCounter[] = [
   counter('producedBatches', 'produced_batches_total', 'Batches written by producers.'),
   counter('fetchedBytes', 'fetched_bytes_total', 'Bytes read by clients.'),
   counter('followerBytes', 'replicated_bytes_total', 'Bytes that this broker copied from leaders.'),
-  counter('refusedAppends', 'refused_appends_total', 'Batches that were refused, for any reason.'),
+  counter('refusedAppends', 'refused_appends_total', 'Batches that were rejected, for any reason.'),
   counter('syncRounds', 'syncs_total', 'Synced writes, each for all appends since the last one.'),
   counter('isrChanges', 'isr_changes_total', 'Changes of the ISR of partitions that this broker led.'),
   counter('truncations', 'truncations_total', 'Truncations of logs that had diverged from their leader.'),

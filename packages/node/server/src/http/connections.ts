@@ -2,23 +2,23 @@ import type { Timer, World } from '@millrace/base'
 import type { StreamSocket } from './stream-socket.ts'
 
 export interface HttpLimits {
-  /** A further connection takes the place of the one that has waited longest for its next request, or else for an answer. */
+  /** At this limit a new connection evicts the one that has been idle longest, or else the one that has waited longest for a response. */
   readonly connections: number
-  /** The most requests that are answered at a time, apart from those of probes. So there is always a connection that can be closed for a new one. */
+  /** The maximum number of concurrent requests, excluding probes. It ensures that some connection can always be evicted. */
   readonly answers: number
 }
 
-/** How long a connection may take for the next complete request, and a client to read an answer. */
+/** How long a connection may take for the next complete request, and a client to read a response. */
 const TIMEOUT_US = 30_000_000
 
 interface Connection {
   timer: Timer
-  /** Requests without a complete answer, and those of them that are counted. */
+  /** Requests without a complete response, and those of them that are counted. */
   requests: number
   counted: number
 }
 
-/** The connections of an HTTP server. Clients that are slow, or only hold connections open, keep no probe out. */
+/** The connections of an HTTP server. Clients that are slow, or only hold connections open, cannot lock out probes. */
 export class HttpConnections {
   private readonly world: World
   private readonly limits: HttpLimits
@@ -38,7 +38,7 @@ export class HttpConnections {
     socket.on('close', () => this.remove(socket))
   }
 
-  /** A request has arrived. Returns false if it cannot be answered now, else `answered` must follow. */
+  /** A request has arrived. Returns false if it cannot be handled now, else `answered` must follow. */
   begin(socket: StreamSocket, isProbe: boolean): boolean {
     if (!isProbe && this.answers >= this.limits.answers) return false
     const connection = this.open.get(socket)
@@ -50,7 +50,7 @@ export class HttpConnections {
     return true
   }
 
-  /** The answer is complete, or the connection is closed. */
+  /** The response is complete, or the connection is closed. */
   answered(socket: StreamSocket, isProbe: boolean): void {
     const connection = this.open.get(socket)
     if (connection === undefined) return

@@ -23,7 +23,7 @@ const METRICS = {
   voters: gauge(
     'millrace_controller_voters',
     [...CLUSTER, 'state'],
-    'Number of voters of the controller quorum that answer the active controller (online), and of those that do not (offline). Only the active controller reports it.',
+    'Number of voters of the controller quorum that respond to the active controller (online), and of those that do not (offline). Only the active controller reports it.',
   ),
   brokers: gauge(
     'millrace_controller_brokers',
@@ -32,7 +32,7 @@ const METRICS = {
   ),
 }
 
-/** A voter that has not answered for this long counts as offline. The active controller contacts each one several times a second. */
+/** A voter that has not responded for this long is treated as offline. The active controller contacts each one several times a second. */
 const OFFLINE_AFTER_MS = 5_000
 
 /** Adds the metrics of a controller. */

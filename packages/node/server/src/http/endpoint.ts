@@ -5,7 +5,7 @@ import type { Address, ByteStreams, Done, World } from '@millrace/base'
 import type { NodeConfig } from '../node-config.ts'
 import { streamsOf } from '../security/protections.ts'
 import { type HttpCaller, httpProtection, isProbe } from './access.ts'
-import { type Answer, problem } from './answers.ts'
+import { type Answer, problem } from './routes.ts'
 import { HttpConnections, type HttpLimits } from './connections.ts'
 import { StreamServer } from './stream-server.ts'
 import type { StreamSocket } from './stream-socket.ts'
@@ -13,10 +13,10 @@ import type { StreamSocket } from './stream-socket.ts'
 const MAX_HEADER_BYTES = 16 * 1024
 const LIMITS: HttpLimits = { connections: 64, answers: 32 }
 
-/** Answers a GET request for any path. The caller is null if it may read everything. */
+/** Handles a GET request for any path. The caller is null if it may read everything. */
 type Read = (path: string, caller: HttpCaller | null) => Promise<Answer>
 
-/** An endpoint that is encrypted as the settings of a node say. `read` decides who gets an answer. It is not started yet. */
+/** Creates an endpoint with the TLS settings of a node, without starting it. `read` authorizes the requests. */
 export async function protectedEndpoint(
   world: World,
   config: Pick<NodeConfig, 'security' | 'listeners'>,
@@ -75,14 +75,14 @@ export class HttpEndpoint {
   }
 
   private failed(request: IncomingMessage, response: ServerResponse, error: unknown): void {
-    // The client closed the connection during the answer.
+    // The client closed the connection during the response.
     if (request.socket.destroyed) return
-    this.world.log.error({ path: request.url, error }, 'cannot answer an HTTP request')
+    this.world.log.error({ path: request.url, error }, 'cannot handle an HTTP request')
     if (response.headersSent) return void response.destroy()
     const { status, type, body } = problem(
       500,
       'UNKNOWN_SERVER_ERROR',
-      'The node could not answer because of an error. See its log.',
+      'The node could not handle the request because of an internal error. See its log.',
     )
     response.writeHead(status, { 'content-type': type })
     response.end([...body].join(''))
@@ -90,7 +90,7 @@ export class HttpEndpoint {
 }
 
 const BUSY: Answer = {
-  ...problem(503, 'TOO_MANY_REQUESTS', 'The node is answering too many other requests. Try again in a second.'),
+  ...problem(503, 'TOO_MANY_REQUESTS', 'The node is handling too many other requests. Try again in a second.'),
   headers: { 'retry-after': '1' },
 }
 

@@ -22,7 +22,7 @@ export interface HealthReason {
   readonly message: string
 }
 
-/** The answer of `/readyz`. */
+/** The response of `/readyz`. */
 export interface Readiness {
   readonly ready: boolean
   /** Why the node is not ready; empty if it is. */
@@ -34,25 +34,25 @@ export interface Readiness {
 const NO_CONTROLLER: HealthReason = {
   reason: 'no-controller',
   message:
-    'The cluster has no active controller. An election takes about a second; if this stays, start most nodes of controller.quorum.voters.',
+    'The cluster has no active controller. An election takes about a second; if this persists, start a majority of the nodes in controller.quorum.voters.',
 }
 
 const ISOLATED: HealthReason = {
   reason: 'isolated',
   message:
-    'The node cannot reach the active controller, although other brokers can, so it sends all clients to them. Check the network between this node and the controllers.',
+    'The node cannot reach the active controller, although other brokers can, so it redirects all clients to them. Check the network between this node and the controllers.',
 }
 
 const MAYBE_ISOLATED: HealthReason = {
   reason: 'isolated',
   message:
-    'The node reaches no controller, and other nodes do not answer. It sends clients to other brokers, and serves those that come back. Check the network and the other nodes.',
+    'The node reaches no controller, and other nodes do not respond. It redirects clients to other brokers, and serves those that come back. Check the network and the other nodes.',
 }
 
 const METADATA_DISK: HealthReason = {
   reason: 'disk-stalled',
   message:
-    'The disk of the metadata log does not answer in time, or is full, so this node is the active controller only if no other one can be. Check the disk and its mount.',
+    'The disk of the metadata log does not respond in time, or is full, so this node is the active controller only if no other one can be. Check the disk and its mount.',
 }
 
 /** What is wrong with the controller role of a node. The other voters do its work, so the node stays ready. */
@@ -62,7 +62,7 @@ export function controllerWarnings({ diskStalled }: Controller['status']): reado
 
 const COPYING_METADATA: HealthReason = {
   reason: 'catching-up',
-  message: 'The node copies the metadata log from the active controller.',
+  message: 'The node is replicating the metadata log from the active controller.',
 }
 
 /**
@@ -134,7 +134,7 @@ export class Health {
       if (leader === -1 || isr.includes(this.nodeId) || addingReplicas.includes(this.nodeId)) continue
       const directory = directories[replicas.indexOf(this.nodeId)]
       if (broker !== undefined && directory !== undefined && isOffline(broker, directory)) onOfflineDisks++
-      // Waiting would not help: the partition takes no records, and this replica cannot copy any, until somebody makes room.
+      // Waiting would not help: the partition rejects writes, and this replica cannot copy any, until somebody makes room.
       else if ([leader, this.nodeId].every((id) => isOnFullDisk(image, partition, id))) withoutRoom++
       else copied++
     }
@@ -144,7 +144,7 @@ export class Health {
 }
 
 interface MissingReplicas {
-  /** Those that copy the records that they missed. */
+  /** Those that are catching up. */
   readonly copied: number
   /** Those that wait until their disk is repaired or given up. */
   readonly onOfflineDisks: number
@@ -167,28 +167,27 @@ function isOnFullDisk({ brokers }: ClusterImage, { replicas, directories }: Part
 }
 
 function copyingRecords(replicas: number): HealthReason {
-  const message = `Since its start the node copies the records that it missed: ${replicas} of its replicas are not in sync yet.`
+  const message = `The node is catching up after its start: ${replicas} of its replicas are not in sync yet.`
   return { reason: 'catching-up', message }
 }
 
 /** Why the node does not serve clients; null if it does. */
 function notServing({ phase, controllerId, fenced, serving, isolation }: BrokerStatus): HealthReason | null {
   if (phase === 'new' || phase === 'opening')
-    return { reason: 'opening-logs', message: 'The node opens and checks its logs.' }
+    return { reason: 'opening-logs', message: 'The node is opening and checking its logs.' }
   if (phase === 'draining' || phase === 'stopped')
-    return { reason: 'stopping', message: 'The node hands its leaderships over and stops.' }
+    return { reason: 'stopping', message: 'The node is transferring leadership and shutting down.' }
   if (phase === 'starting' && controllerId === -1) return NO_CONTROLLER
   if (phase === 'starting')
-    return { reason: 'starting', message: 'The node joins the cluster and creates its replicas.' }
+    return { reason: 'starting', message: 'The node is joining the cluster and creating its replicas.' }
   if (isolation === 'certain') return ISOLATED
   if (fenced)
     return {
       reason: 'fenced',
       message:
-        'The controller lets the node lead no partitions, because it got no heartbeat or the node has just started.',
+        'The node is fenced and leads no partitions, because the controller received no heartbeat or the node has just started.',
     }
-  const paused =
-    'The process did not run for a while. The node serves clients again when the controller has confirmed it.'
+  const paused = 'The process was paused. The node serves clients again when the controller has confirmed it.'
   return serving ? null : { reason: 'paused', message: paused }
 }
 
@@ -197,14 +196,14 @@ function diskProblem({ path, state, neededBytes }: BrokerStatus['directories'][n
     return [
       {
         reason: 'disk-full',
-        message: `The disk of log directory ${path} is full, so it takes no records until ${Math.ceil(neededBytes / 2 ** 20)} MiB are free. Make room, or lower retention.ms or retention.bytes.`,
+        message: `The disk of log directory ${path} is full, so it rejects writes until ${Math.ceil(neededBytes / 2 ** 20)} MiB are free. Free up space, or lower retention.ms or retention.bytes.`,
       },
     ]
   if (state === 'stalled')
     return [
       {
         reason: 'disk-stalled',
-        message: `The disk of log directory ${path} does not answer, so it takes no records, and other in-sync replicas lead its partitions. Check the disk and its mount.`,
+        message: `The disk of log directory ${path} does not respond, so it rejects writes, and other in-sync replicas lead its partitions. Check the disk and its mount.`,
       },
     ]
   if (state === 'offline')

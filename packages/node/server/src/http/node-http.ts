@@ -1,7 +1,7 @@
 import type { Accepted, Address, PeerStream, Refusal, World } from '@millrace/base'
 import { NodeStreamListener } from '@millrace/broker'
 import { type Hello, PROTOCOL_VERSION } from '@millrace/rpc'
-import type { Answer } from './answers.ts'
+import type { Answer } from './routes.ts'
 import { HttpEndpoint } from './endpoint.ts'
 
 export interface NodeHttpParts {

@@ -10,7 +10,7 @@ export interface StreamServerParts {
   readonly connections: HttpConnections
 }
 
-/** Lets an HTTP server of Node answer on the streams of a node, which can be encrypted, or simulated. */
+/** Runs a Node HTTP server on the streams of a node, which can use TLS or be simulated. */
 export class StreamServer {
   private readonly parts: StreamServerParts
   private listener: Listener | null = null
@@ -33,7 +33,7 @@ export class StreamServer {
     })
   }
 
-  /** Takes no further connections, and closes those that are open when `answered` resolves; at once without it. */
+  /** Accepts no further connections, and closes those that are open when `answered` resolves; at once without it. */
   async close(answered?: Promise<void>): Promise<void> {
     const { listener } = this
     this.listener = null

@@ -7,7 +7,7 @@ export class StreamSocket extends Duplex {
   readonly handler: ByteHandler
   /** The client at the other end. */
   readonly stream: ByteStream
-  /** As a socket of Node with TLS has it. Its server knows. */
+  /** As on Node's `TLSSocket`. Set by the server. */
   encrypted = false
 
   constructor(stream: ByteStream) {
@@ -21,7 +21,7 @@ export class StreamSocket extends Duplex {
     }
   }
 
-  /** As a socket of Node has it. */
+  /** As on Node's `Socket`. */
   get remoteAddress(): string {
     return remoteAddress(this.stream.remote)
   }

@@ -14,7 +14,7 @@ const AMOUNTS = {
 const TOPIC = { labels: ['topic'], of: 'by topic' }
 const CLIENT = {
   labels: ['user', 'client_id'],
-  of: 'by user and client id. Those of quiet clients are together under empty names',
+  of: 'by user and client id. Low-traffic clients are aggregated under empty names',
 }
 type Subject = typeof TOPIC
 
@@ -45,7 +45,7 @@ const TOPIC_AMOUNTS = amountsOf('topic', TOPIC)
 const CLIENT_AMOUNTS = amountsOf('client', CLIENT)
 const TOPIC_SECONDS = secondsOf('topic', 'Requests that wrote or returned records', TOPIC)
 const CLIENT_SECONDS = secondsOf('client', 'All requests', CLIENT)
-const THROTTLED = counter('client_throttled_seconds', 'Time for which clients had to wait because of quotas', CLIENT)
+const THROTTLED = counter('client_throttled_seconds', 'Time for which clients were throttled by quotas', CLIENT)
 
 /** Adds what topics and clients read and write. Nothing is added for what did not happen, so idle topics have no series. */
 export function addTrafficMetrics(into: Exposition, traffic: Traffic): void {

@@ -1,7 +1,7 @@
 import { isInternalTopic } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 
-/** Clients that pause for a shorter time still count. */
+/** Clients that pause for a shorter time are still treated as active. */
 const REMEMBERED_US = 10_000_000
 
 /** Notices whether clients use a broker: they read from it, or write to partitions of which it has a replica. */
@@ -10,7 +10,7 @@ export class ClientActivity {
   private readonly fetchedBytes: () => number
   private last: { readonly written: number; readonly fetched: number } | null = null
   private untilUs = 0
-  /** What the last look has found. The first one cannot tell, and assumes that there are clients. */
+  /** The result of the last check. The first check has no baseline, and assumes that there are clients. */
   isActive = true
 
   constructor(broker: BrokerContext, fetchedBytes: () => number) {

@@ -23,7 +23,7 @@ const LOOK_US = 1_000_000
 /** A copy that is so far behind and fails is a warning of the node. */
 const STILL_MS = 60_000
 const WITHOUT_SOURCE =
-  'This node leads copies of topics of another cluster, but has no migration.source.config, so they stand still. Set it and restart the node.'
+  'This node leads copies of topics of another cluster, but has no migration.source.config, so they are stalled. Set it and restart the node.'
 
 interface Running {
   readonly source: Client
@@ -33,7 +33,7 @@ interface Running {
   readonly clients: ClientActivity
 }
 
-/** Copies topics of another cluster as long as there are any that copy. */
+/** Mirrors topics of another cluster while any mirror topic is active. */
 export class NodeMigration {
   private readonly parts: NodeMigrationParts
   private readonly led: LedPartitions
@@ -72,7 +72,7 @@ export class NodeMigration {
     await this.end()
   }
 
-  /** Nodes without a source look only when somebody asks. */
+  /** Nodes without a source check only on request. */
   private get idle(): string | null {
     const isNeeded = this.parts.openSource === null && this.hasCopies && [...this.led.all()].length > 0
     return isNeeded ? WITHOUT_SOURCE : null
@@ -98,7 +98,7 @@ export class NodeMigration {
       () => void (this.problem = null),
       (error: Error) => {
         const problem = `This node cannot copy topics: ${error.message}`
-        if (problem !== this.problem) log.error({ error }, 'cannot copy topics of the other cluster; trying again')
+        if (problem !== this.problem) log.error({ error }, 'cannot copy topics from the source cluster; retrying')
         this.problem = problem
       },
     )
@@ -149,7 +149,7 @@ export class NodeMigration {
   }
 }
 
-/** Names one of the copies that have stopped, stand still or lack records; null if there is none. What fails for a moment is left to `/migration`. */
+/** Names one copy that has stopped, is stalled or lacks records; null if there is none. Transient failures are left to `/migration`. */
 export function aboutCopies(copies: readonly CopyStatus[]): string | null {
   const troubles = copies.flatMap(troubleOf).toSorted((one, other) => one.rank - other.rank)
   const [first] = troubles
@@ -167,7 +167,7 @@ function troubleOf({
 }: CopyStatus): { rank: number; text: string }[] {
   const copy = `The copy of ${topic}-${partition}`
   if (state === 'stopped') return [{ rank: 0, text: `${copy} has stopped: ${problem}.` }]
-  if (problem !== null && behindMs >= STILL_MS) return [{ rank: 1, text: `${copy} stands still: ${problem}.` }]
+  if (problem !== null && behindMs >= STILL_MS) return [{ rank: 1, text: `${copy} is stalled: ${problem}.` }]
   return warning === null ? [] : [{ rank: 2, text: `${copy} goes on, but ${warning}.` }]
 }
 

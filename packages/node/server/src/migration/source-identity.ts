@@ -5,7 +5,7 @@ const ANSWER_MS = 5_000
 const PAUSE_US = 2_000_000
 
 /**
- * Finds out which cluster `migration.source.config` names, so that commands can refuse another one before the first copy exists. The source is asked at the
+ * Finds out which cluster `migration.source.config` names, so that commands can reject another one before the first copy exists. The source is asked at the
  * start and when somebody wants to know, but never by a timer: it may have been shut down long ago.
  */
 export class SourceIdentity {
@@ -13,7 +13,7 @@ export class SourceIdentity {
   private readonly openSource: () => Promise<Client>
   private known: string | null = null
   private source: Client | null = null
-  /** Infinite while a question is under way. */
+  /** Infinite while a request is in flight. */
   private nextUs = 0
   private isStopped = false
 
@@ -23,7 +23,7 @@ export class SourceIdentity {
     void this.ask()
   }
 
-  /** The last answer of the source; null if it gave none. */
+  /** The last response of the source; null if it gave none. */
   clusterId(): string | null {
     if (!this.isStopped && this.clock.monotonicUs() >= this.nextUs) void this.ask()
     return this.known
@@ -36,7 +36,7 @@ export class SourceIdentity {
 
   private async ask(): Promise<void> {
     this.nextUs = Number.POSITIVE_INFINITY
-    // "millrace migrate plan" reports a source that does not answer, and the node does so as soon as it has copies.
+    // "millrace migrate plan" reports a source that does not respond, and the node does so as soon as it has copies.
     this.known = await this.describe().catch(() => null)
     this.nextUs = this.clock.monotonicUs() + PAUSE_US
   }

@@ -1,7 +1,7 @@
 import type { OpenRegistryLog, RegistryLog } from '@millrace/registry-server'
 
 /**
- * Opens the log of a schema registry with the first request that needs it, or when it is told to. So a node whose registry nobody uses reads no topic and
+ * Opens the log of a schema registry with the first request that needs it, or on demand. So a node whose registry nobody uses reads no topic and
  * creates none.
  */
 export class LateLog implements RegistryLog {
@@ -19,9 +19,9 @@ export class LateLog implements RegistryLog {
   }
 
   open(): Promise<RegistryLog> {
-    if (this.listener === null) return Promise.reject(new Error('the schema registry does not run'))
+    if (this.listener === null) return Promise.reject(new Error('the schema registry is not running'))
     return (this.opened ??= this.openNow(...this.listener).catch((error: unknown) => {
-      // The next request tries again, because somebody may have repaired the topic.
+      // The next request retries, because somebody may have repaired the topic.
       this.opened = null
       throw error
     }))

@@ -35,13 +35,13 @@ import { registryAccess } from './registry-access.ts'
 type Answers = Map<string, number>
 
 const TOPIC = '_schemas'
-/** Programs keep their connections. The registry itself limits what it does at a time. */
+/** Clients keep their connections open. The registry itself limits what it does at a time. */
 const LIMITS: HttpLimits = { connections: 1000, answers: Infinity }
-/** Shorter than the time after which clients give up, so that they learn the reason. */
+/** Shorter than the timeout of clients, so that they receive the reason. */
 const ANSWER_MS = 8_000
-/** How long the client repeats a request that fails. It ends before `ANSWER_MS`, so that the answer can give the reason. */
+/** How long the client retries a failed request. Shorter than `ANSWER_MS`, so that the response can give the reason. */
 const RETRY_MS = 4_000
-/** A request that waits for the cluster must not keep the node from ending. */
+/** A request that waits for the cluster must not block shutdown. */
 const LONGEST_END_MS = 1_000
 
 interface Started {
@@ -108,7 +108,7 @@ export class NodeRegistry implements NodeService {
     const [first] = brokenRecords
     if (first === undefined) return []
     const records = brokenRecords.length === 1 ? 'a record' : `${brokenRecords.length} records`
-    const message = `The schema registry cannot use ${records} of the topic ${TOPIC}, the first at offset ${first.offset}. The log of the node says why. All other schemas are served.`
+    const message = `The schema registry cannot use ${records} of the topic ${TOPIC}, the first at offset ${first.offset}. See the log of the node for the reason. All other schemas are served.`
     return [{ reason: 'schema-registry', message }]
   }
 
@@ -119,14 +119,14 @@ export class NodeRegistry implements NodeService {
 
   async stop(): Promise<void> {
     const end = this.registry.close().catch((error: unknown) => {
-      this.log.warn({ error }, 'the schema registry ended with an error')
+      this.log.warn({ error }, 'the schema registry stopped with an error')
     })
     await Promise.race([end, sleep(LONGEST_END_MS, undefined, { ref: false })])
     await this.client.close({ timeoutMs: 0 })
   }
 }
 
-/** Null if everybody who reaches the node may do everything. */
+/** Null if neither authentication nor authorization is required. */
 function accessOf(
   { broker, protection, security, logins }: NodeCluster,
   changes: RegistryChanges | null,
@@ -172,6 +172,6 @@ const BROKEN = gauge(
 const REQUESTS: MetricFamily = {
   name: 'millrace_schema_registry_requests_total',
   type: 'counter',
-  help: 'Requests to the schema registry of this node, by the first digit of the status of their answers.',
+  help: 'Requests to the schema registry of this node, by the first digit of the response status.',
   labels: ['status'],
 }

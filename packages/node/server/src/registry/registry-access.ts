@@ -6,12 +6,12 @@ const REFUSALS: Readonly<Record<RefusedEntry, readonly [status: number, message:
   'needs certificate': [403, 'The schema registry needs a client certificate, as the Kafka listener does.'],
   'needs login': [
     401,
-    'Log in with a user of the Kafka listener: HTTP Basic with its password, or a bearer token. Clients have the setting basic.auth.user.info for it.',
+    'Authenticate as a user of the Kafka listener: HTTP Basic with its password, or a bearer token. Clients have the setting basic.auth.user.info for it.',
   ],
-  'too many logins': [429, 'Too many logins of this address were refused. Try again in a second.'],
+  'too many logins': [429, 'Too many failed authentication attempts from this address. Try again in a second.'],
 }
 
-/** Lets the users of a node's Kafka listener use its schema registry. Without an authorizer they may do everything. `entered` gets the name of who has logged in. */
+/** Opens the registry to the users of the Kafka listener; without an authorizer they are unrestricted. `entered` receives the authenticated name. */
 export function registryAccess(
   logins: HttpLogins,
   authorizer: Authorizer | null,

@@ -6,7 +6,7 @@ import type { RegistryLog } from '@millrace/registry-server'
 type Decide<T> = () => { readonly records: readonly WrittenRecord[]; readonly answer: T }
 type WrittenRecord = ReturnType<Parameters<RegistryLog['write']>[0]>['records'][number]
 
-/** Who sent the request that is being answered. */
+/** Who sent the request that is being handled. */
 interface Sender {
   readonly host: string
   readonly program: string | null
@@ -19,7 +19,7 @@ export interface RegistryChangesParts {
   readonly changed: (record: ChangeRecord) => void
 }
 
-/** Tells what requests to the schema registry of a node have changed. What they write into its topic is what has changed. */
+/** Reports the changes made by requests to a node's schema registry, as derived from their writes to its topic. */
 export class RegistryChanges {
   private readonly parts: RegistryChangesParts
   private readonly senders = new AsyncLocalStorage<Sender>()
@@ -38,7 +38,7 @@ export class RegistryChanges {
     if (sender !== undefined) sender.user = user
   }
 
-  /** The same log, whose writes are told. */
+  /** The same log, whose writes are reported. */
   over(log: RegistryLog): RegistryLog {
     return {
       current: () => log.current(),

@@ -9,13 +9,13 @@ const TIMEOUT_MS = 5_000
 const MIN_INTERVAL_MS = 30_000
 
 /**
- * The keys with which an issuer signs its tokens, from an HTTP URL or a file. They stay in use while the place cannot be read or has none. A key that the
- * issuer has replaced counts until the next regular reading, because clients still have tokens that it signed.
+ * The signing keys of a token issuer (JWKS), from an HTTP URL or a file. They stay cached while the source is unreadable or empty. A key that the
+ * issuer has rotated out stays valid until the next regular refresh, because clients still have tokens that it signed.
  */
 export class IssuerKeys {
   private readonly url: URL
   private readonly refreshMs: number
-  /** When each key was last at the place. */
+  /** When each key was last seen in the JWKS. */
   private seenMs: ReadonlyMap<string, number> = new Map()
   private find: JWTVerifyGetKey | null = null
   private nextMs = -Infinity
@@ -33,14 +33,14 @@ export class IssuerKeys {
   async current(log?: Logger): Promise<JWTVerifyGetKey> {
     if (this.find === null || performance.now() >= this.nextMs) {
       const reading = this.read(log)
-      // After a failure the old keys are used at once, so that a place that does not answer delays no login.
+      // After a failure the cached keys are used immediately, so that an unresponsive endpoint does not delay authentication.
       if (this.find === null || this.failure === null || this.refreshMs === 0) await reading
     }
     if (this.find !== null) return this.find
     throw new Error(`the keys of the issuer cannot be read from ${this.url.href}: ${this.failure?.message}`)
   }
 
-  /** Reads the keys again for a token that fits none. Returns false if they were read only a moment ago. */
+  /** Reads the keys again for a token that matches none. Returns false if they were read only a moment ago. */
   async readAgain(log?: Logger): Promise<boolean> {
     if (performance.now() - this.triedMs < MIN_INTERVAL_MS && this.reading === null) return false
     await this.read(log)
@@ -71,7 +71,7 @@ export class IssuerKeys {
     if (this.failure === null && this.find !== null)
       log?.warn(
         { url: this.url.href, reason: error.message },
-        'the keys of the issuer of tokens cannot be read; the old ones stay in use',
+        'cannot refresh the JWKS of the token issuer; the cached keys stay in use',
       )
     this.failure = error
     if (this.refreshMs > 0) this.nextMs = this.triedMs + Math.min(this.refreshMs, MIN_INTERVAL_MS)
@@ -82,6 +82,6 @@ async function contentOf(url: URL): Promise<unknown> {
   if (url.protocol === 'file:') return JSON.parse(await readFile(url, 'utf8'))
   const headers = { accept: 'application/json, application/jwk-set+json' }
   const answer = await fetch(url, { headers, redirect: 'manual', signal: AbortSignal.timeout(TIMEOUT_MS) })
-  if (answer.status !== 200) throw new Error(`the answer has the status ${answer.status}`)
+  if (answer.status !== 200) throw new Error(`the response has the status ${answer.status}`)
   return answer.json()
 }

@@ -2,7 +2,7 @@ import type { NamedValue } from '@millrace/base'
 import { BROKER_KEYS } from '@millrace/settings'
 import type { Property } from '../properties.ts'
 
-/** Reports a problem of a setting. The message says what to write. */
+/** Reports a problem of a setting. The message includes the fix. */
 export type Report = (key: string, message: string) => void
 
 /** The settings as one listener sees them: its own ones come before those of the whole node. */
@@ -18,7 +18,7 @@ export class ListenerSettings {
     this.used = used
   }
 
-  /** The value with the key under which it was found; null if none is set. An empty value counts as none. */
+  /** The value with the key under which it was found; null if none is set. An empty value is treated as unset. */
   find(key: string, mechanism?: string): NamedValue | null {
     for (const candidate of this.keysOf(key, mechanism)) {
       const value = this.all.get(candidate)?.value.trim()

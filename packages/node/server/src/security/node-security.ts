@@ -5,7 +5,7 @@ import type { SaslSettings } from '@millrace/kafka-api'
 import { parsePrincipalMapping, type PrincipalMapping } from '@millrace/security'
 import type { Property } from '../properties.ts'
 import { ListenerSettings, type Report } from './listener-settings.ts'
-import { readLogin } from './login-settings.ts'
+import { readLogin } from './sasl-settings.ts'
 import { readTls } from './tls-settings.ts'
 
 /** How a listener protects its connections. Nothing is null that its protocol needs. */
@@ -13,7 +13,7 @@ export interface ListenerProtection {
   readonly protocol: SecurityProtocol
   readonly tls: TlsSettings | null
   readonly login: SaslSettings | null
-  /** How certificates of clients become names. */
+  /** Maps client certificates to principal names. */
   readonly certificates: PrincipalMapping
 }
 
@@ -45,7 +45,7 @@ export interface SecurityInput {
   readonly interBroker: { readonly protocol: string; readonly source: string }
 }
 
-/** Reads all settings of encryption and authentication. Reports everything that would make the node more open than its file says. */
+/** Reads all TLS and authentication settings. Reports everything that would make the node less secure than its configuration implies. */
 export function readSecurity(input: SecurityInput, report: Report): NodeSecurity {
   const { settings, clients, used } = input
   const listeners = new Map(
@@ -73,7 +73,7 @@ function readListener(settings: ListenerSettings, protocol: SecurityProtocol, re
   if (protocol === 'SSL' && !settings.has('ssl.client.auth'))
     report(
       'ssl.client.auth',
-      `ssl.client.auth is missing: on listener ${settings.name}, which uses SSL, only certificates tell who a client is. Write ssl.client.auth=required, or none to let everybody in`,
+      `ssl.client.auth is missing: on listener ${settings.name}, which uses SSL, clients can authenticate only with certificates. Write ssl.client.auth=required, or none to allow anonymous clients`,
     )
   return {
     protocol,
@@ -95,7 +95,7 @@ function readPeers({ settings, peer, interBroker, used }: SecurityInput, report:
   if (usesSasl(peer.protocol)) {
     report(
       'listener.security.protocol.map',
-      `listener ${peer.name} is for nodes, which prove who they are with certificates, not with ${peer.protocol}: write ${peer.name}:SSL in listener.security.protocol.map`,
+      `listener ${peer.name} is for nodes, which authenticate with certificates, not with ${peer.protocol}: write ${peer.name}:SSL in listener.security.protocol.map`,
     )
     return null
   }
@@ -147,7 +147,7 @@ function readNodes(settings: ListenerSettings, report: Report): NodeCertificates
   if (names.length === 0) {
     report(
       'peer.principals',
-      `peer.principals is missing: it has the names in the certificates of all nodes, so that no client can act as a node on listener ${settings.name}. Write e.g. peer.principals=User:CN=node-1,O=Example;User:CN=node-2,O=Example`,
+      `peer.principals is missing: it lists the certificate principals of all nodes, so that no client can act as a node on listener ${settings.name}. Write e.g. peer.principals=User:CN=node-1,O=Example;User:CN=node-2,O=Example`,
     )
     return null
   }
@@ -187,7 +187,7 @@ function checkUnused({ settings, protocols }: SecurityInput, report: Report): vo
       if (plain === restrictive && restricts.test(value.trim()) && !users.some((protocol) => usedBy(protocol)))
         report(
           key,
-          `${key}: must be removed, or a listener must use ${need} in listener.security.protocol.map; now it would restrict nobody`,
+          `${key}: must be removed, or a listener must use ${need} in listener.security.protocol.map; otherwise it has no effect`,
         )
   }
 }
@@ -214,6 +214,6 @@ function checkOpenPeers({ settings, peer }: SecurityInput, report: Report): void
   if (peer.protocol === 'PLAINTEXT' && (settings.get('peer.principals')?.value ?? '') !== '')
     report(
       'peer.principals',
-      `peer.principals: must be removed, or the listener for nodes must use SSL in listener.security.protocol.map; now every program could act as a node`,
+      `peer.principals: must be removed, or the listener for nodes must use SSL in listener.security.protocol.map; otherwise any client could act as a node`,
     )
 }

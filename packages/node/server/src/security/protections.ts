@@ -15,7 +15,7 @@ export interface ProtectionParts {
   readonly image: () => ClusterImage
 }
 
-/** Opens the files of a listener, and prepares its logins. */
+/** Loads the keystores of a listener, and prepares its authentication. */
 export async function openProtection(
   { tls, login, certificates }: ListenerProtection,
   { world, authenticationFailures, image }: ProtectionParts,
@@ -35,7 +35,11 @@ export function streamsOf(world: World, tls: TlsSettings | null): Promise<Pick<B
 
 function tlsOf({ tls }: World): Tls {
   if (tls !== undefined) return tls
-  throw new MillraceError('CONFIG_INVALID', 'This node cannot use TLS, because it runs inside another program.', {
-    fix: 'Use PLAINTEXT or SASL_PLAINTEXT in listener.security.protocol.map, or run the node with "millrace server".',
-  })
+  throw new MillraceError(
+    'CONFIG_INVALID',
+    'This node cannot use TLS, because it is embedded in another application.',
+    {
+      fix: 'Use PLAINTEXT or SASL_PLAINTEXT in listener.security.protocol.map, or run the node with "millrace server".',
+    },
+  )
 }

@@ -6,7 +6,7 @@ const VERSIONS: readonly string[] = ['TLSv1.2', 'TLSv1.3'] satisfies readonly Tl
 const CLIENT_AUTH: readonly string[] = ['none', 'requested', 'required'] satisfies readonly TlsSettings['clientAuth'][]
 const STORE_TYPES: readonly string[] = ['PEM', 'PKCS12', 'JKS'] satisfies readonly TlsStore['type'][]
 
-/** Whose connections are encrypted: those of clients with certificates, of clients that log in, or of nodes. */
+/** The users of a TLS listener: clients with certificates, clients that authenticate with SASL, or nodes. */
 export type TlsUse = 'clients' | 'logins' | 'nodes'
 
 /** Reads `ssl.*` for a listener. Returns null after it has reported a problem. */
@@ -27,7 +27,7 @@ export function readTls(settings: ListenerSettings, use: TlsUse, report: Report)
   }
 }
 
-/** As in Kafka, clients that log in need a certificate only if the listener itself asks for it (KIP-684). */
+/** As in Kafka, SASL clients need a certificate only if the listener itself asks for it (KIP-684). */
 function readClientAuth(settings: ListenerSettings, use: TlsUse, report: Report): TlsSettings['clientAuth'] | null {
   if (use === 'logins' && !settings.hasOwn('ssl.client.auth')) return 'none'
   const found = settings.find('ssl.client.auth')
@@ -71,7 +71,7 @@ function readTruststore(settings: ListenerSettings, use: TlsUse, report: Report)
         : 'ssl.client.auth asks clients for certificates'
     report(
       'ssl.truststore.location',
-      `ssl.truststore.location is missing for listener ${settings.name}: ${why}. Write ssl.truststore.type=PEM and the file with the certificate of the authority, e.g. ssl.truststore.location=/etc/millrace/ca.pem`,
+      `ssl.truststore.location is missing for listener ${settings.name}: ${why}. Write ssl.truststore.type=PEM and the file with the CA certificate, e.g. ssl.truststore.location=/etc/millrace/ca.pem`,
     )
     return null
   }
@@ -107,7 +107,7 @@ function readStore(
   return null
 }
 
-/** Nodes are all ours, so they use only the newest version unless the file says otherwise. */
+/** All peers are Millrace nodes, so they use only the newest TLS version unless configured otherwise. */
 function readVersions(settings: ListenerSettings, use: TlsUse, report: Report): readonly TlsVersion[] | null {
   const found = settings.find('ssl.enabled.protocols')
   if (found === null) return use === 'nodes' ? ['TLSv1.3'] : ['TLSv1.2', 'TLSv1.3']

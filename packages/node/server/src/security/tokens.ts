@@ -3,7 +3,7 @@ import type { TokenUser, VerifyToken } from '@millrace/kafka-api'
 import { errors, type JWTPayload, jwtVerify, type JWTVerifyGetKey, type JWTVerifyOptions } from 'jose'
 import { IssuerKeys } from './issuer-keys.ts'
 
-/** What a token must be like. */
+/** The requirements for a valid token. */
 export interface TokenSettings {
   /** Where the issuer publishes its keys: an HTTP URL or a file. */
   readonly url: URL

@@ -84,7 +84,7 @@ test('changes wait in order while the topic cannot be written', async () => {
   cluster.failure = null
   await cluster.until(() => cluster.sent.length === 3)
   expect(cluster.sent.map(({ key }) => key)).toStrictEqual(['topic a', 'topic b', 'topic c'])
-  expect(cluster.log.lines.map(({ event }) => event)).toStrictEqual(['cannot write who has changed what; trying again'])
+  expect(cluster.log.lines.map(({ event }) => event)).toStrictEqual(['cannot write the audit log; retrying'])
 })
 
 test('the oldest changes are dropped when too many wait, and the log says how many', async () => {

@@ -5,7 +5,7 @@ import type { Address, World } from '@millrace/base'
 import { memoryWorld } from '@millrace/runtime'
 import { afterEach, expect, test } from 'vitest'
 import type { HttpCaller } from '../../src/http/access.ts'
-import type { Answer } from '../../src/http/answers.ts'
+import type { Answer } from '../../src/http/routes.ts'
 import { HttpEndpoint } from '../../src/http/endpoint.ts'
 import { promised } from '../../src/promised.ts'
 

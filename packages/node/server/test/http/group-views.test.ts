@@ -3,7 +3,7 @@ import type { GroupLag, PartitionLag } from '@millrace/broker'
 import type { GroupView, Rebalance } from '@millrace/groups'
 import type { ClusterImage } from '@millrace/metadata'
 import { describe, expect, test } from 'vitest'
-import { answerTo, type Roles } from '../../src/http/answers.ts'
+import { answerTo, type Roles } from '../../src/http/routes.ts'
 import { groupDetail, groupRebalances } from '../../src/http/group-views.ts'
 import { Health } from '../../src/http/health.ts'
 

@@ -65,7 +65,7 @@ describe('a node', () => {
     const directories = [DIRECTORY, { ...DIRECTORY, path: '/more', state: 'full' as const }]
     const { ready, warnings } = new Health(1).readiness({ ...RUNNING, directories }, image([1, 2]))
     expect([ready, warnings.map(({ reason }) => reason)]).toEqual([true, ['disk-full']])
-    expect(warnings[0]?.message).toContain('it takes no records until 80 MiB are free')
+    expect(warnings[0]?.message).toContain('it rejects writes until 80 MiB are free')
   })
 
   it('is ready after a start only when its replicas are in sync, and later also if one falls behind', () => {

@@ -95,7 +95,7 @@ describe('the keys of an issuer', () => {
       passedMs = hours * 3_600_000
       expect(await verify(await one.token(), log)).toMatchObject({ name: 'carol' })
     }
-    expect(log.lines.map(({ event }) => event)).toEqual([expect.stringContaining('the old ones stay in use')])
+    expect(log.lines.map(({ event }) => event)).toEqual([expect.stringContaining('the cached keys stay in use')])
     if (bad === null) return
     publish(two.jwk)
     passedMs = 4 * 3_600_000

@@ -61,7 +61,7 @@ it('a node that sees that a disk is not mounted goes on without it, and waits fo
   const told = await operated([unmount(1, 4 * S), unmount(0, 9 * S)], { mounts, properties })
   const texts = told.map(([, text]) => text)
   expect(texts.some((text) => text.includes('log directory /more is offline'))).toBe(true)
-  expect(texts.some((text) => text.startsWith('node2: could not start: The folder /data of the metadata log'))).toBe(
+  expect(texts.some((text) => text.startsWith('node2: could not start: The directory /data of the metadata log'))).toBe(
     true,
   )
 })

@@ -19,7 +19,7 @@ import type { NodeCopies } from '@millrace/migration'
 import { addTrafficMetrics } from './traffic-metrics.ts'
 import { controllerWarnings, type Health, type HealthReason, type Readiness } from './health.ts'
 
-/** What a node tells about itself. It has at least one of the roles. */
+/** What a node reports about itself. It has at least one of the roles. */
 export interface Roles {
   readonly nodeId: number
   readonly broker: Broker | null
@@ -47,7 +47,7 @@ const ENDPOINTS = ['/livez', '/readyz', '/metrics']
 const GROUP_ENDPOINTS = ['/groups', '/groups/NAME', '/groups/NAME/rebalances']
 const JSON_TYPE = 'application/json; charset=utf-8'
 
-/** Answers a GET request for any path. */
+/** Handles a GET request for any path. */
 export async function answerTo(roles: Roles, health: Health, path: string): Promise<Answer> {
   const { nodeId, broker } = roles
   // Kubernetes restarts a node that fails this. A restart repairs no other node and no disk, so only the process is checked.
@@ -75,7 +75,7 @@ function readinessOf({ broker, controller, services }: Roles, health: Health): R
 const CERTIFICATE_END = gauge(
   'millrace_certificate_end_timestamp_seconds',
   ['listener'],
-  'When the certificate of a listener ends, in seconds since 1970.',
+  'Expiry time of the certificate of a listener, in seconds since the Unix epoch.',
 )
 
 async function metricsOf({ broker, controller, kafka, services, certificates }: Roles): Promise<Iterable<string>> {
@@ -192,7 +192,7 @@ function decoded(name: string): string | null {
 const THROTTLED: MetricFamily = {
   name: 'millrace_quota_throttled_seconds_total',
   type: 'counter',
-  help: 'Time for which clients had to wait because of a quota. An empty user or client_id stands for all together.',
+  help: 'Time for which clients were throttled by a quota. An empty user or client_id means that the quota is shared by all.',
   labels: ['quota', 'user', 'client_id'],
 }
 const CONNECTIONS = gauge('millrace_broker_connections', ['listener'], 'Number of client connections.')
@@ -200,7 +200,7 @@ const CONNECTIONS = gauge('millrace_broker_connections', ['listener'], 'Number o
 const REFUSED: MetricFamily = {
   name: 'millrace_broker_refused_connections_total',
   type: 'counter',
-  help: 'Client connections that were refused because of a limit, since the broker started.',
+  help: 'Client connections that were rejected because of a limit, since the broker started.',
   labels: ['limit'],
 }
 

@@ -44,7 +44,7 @@ function readMechanisms(settings: ListenerSettings, report: Report): readonly Me
   if (found === null) {
     report(
       'sasl.enabled.mechanisms',
-      `sasl.enabled.mechanisms is missing: it says how clients log in on listener ${settings.name}. Write e.g. sasl.enabled.mechanisms=SCRAM-SHA-512`,
+      `sasl.enabled.mechanisms is missing: it defines how clients authenticate on listener ${settings.name}. Write e.g. sasl.enabled.mechanisms=SCRAM-SHA-512`,
     )
     return []
   }
@@ -63,7 +63,7 @@ function readPlainUsers(settings: ListenerSettings, report: Report): ReadonlyMap
   const module = readModule(settings, { mechanism: 'PLAIN', expected: 'PlainLoginModule' }, report)
   if (module === null) {
     if (settings.find(JAAS, 'PLAIN')?.key !== key)
-      report(key, `${key} is missing: it has the users of PLAIN. Write ${example}`)
+      report(key, `${key} is missing: it defines the users of PLAIN. Write ${example}`)
     return new Map()
   }
   const users = new Map<string, string>()
@@ -72,11 +72,11 @@ function readPlainUsers(settings: ListenerSettings, report: Report): ReadonlyMap
     if (password === '') report(key, `${key}: ${option} has no password`)
     users.set(option.slice(USER_OPTION.length), password)
   }
-  if (users.size === 0) report(key, `${key}: it has no users, so nobody could log in. Write ${example}`)
+  if (users.size === 0) report(key, `${key}: it has no users, so no client could authenticate. Write ${example}`)
   return users
 }
 
-/** In Kafka this is the user as which the node itself logs in. Here it can log in from the first start on, and create the other users. */
+/** In Kafka this is the user that the node itself authenticates as. Here it is a bootstrap user, which can create the other users. */
 function readFirstUsers(
   settings: ListenerSettings,
   mechanisms: readonly Mechanism[],
@@ -128,7 +128,7 @@ function readTokens(settings: ListenerSettings, report: Report): VerifyToken | n
     )
   if (issuer === '') missing('expected.issuer', 'https://login.example.com')
   if (!settings.has('sasl.oauthbearer.expected.audience'))
-    missing('expected.audience', 'kafka, or leave the value empty to accept tokens for other programs')
+    missing('expected.audience', 'kafka, or leave the value empty to accept tokens for any audience')
   if (url === '' || !URL.canParse(url)) return null
   return tokenVerifier({
     url: new URL(url),
