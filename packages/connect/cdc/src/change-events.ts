@@ -126,11 +126,7 @@ export class ChangeEvents {
   failed(error: unknown, position: SourcePosition): void {
     const mode = this.options.config['event.processing.failure.handling.mode']
     if (mode === 'fail') throw error
-    if (mode === 'warn')
-      this.options.log.warn(
-        { error, position: position.sourceOffset },
-        'skipped a change event that cannot be converted',
-      )
+    if (mode === 'warn') this.options.log.warn({ error, position: position.sourceOffset }, 'a change was skipped')
   }
 }
 

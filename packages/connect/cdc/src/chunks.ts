@@ -5,7 +5,7 @@ import type { Logger } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
 import type { Chunk, ChunkRequest, IncrementalSnapshot } from './incremental-snapshot.ts'
 import type { DescribedTable } from './removals.ts'
-import { type Signal, type RequestedTable, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
+import { type Signal, type TableToRead, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
 import type { TableEvents } from './table-events.ts'
 import type { Table } from './types.ts'
 
@@ -81,7 +81,7 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
 export function chunkColumns(
   table: Table,
   { columns }: TableEvents,
-  { name, surrogateKey }: RequestedTable,
+  { name, surrogateKey }: TableToRead,
 ): { readonly order: readonly string[]; readonly identity: readonly string[] } {
   const order = surrogateKey === null ? table.key : [surrogateKey]
   const identity = table.key.length > 0 ? table.key : order

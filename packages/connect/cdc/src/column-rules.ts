@@ -83,19 +83,18 @@ function ruleOf(key: string): { readonly order: number; readonly apply: Rule['ap
   return { order: version === undefined ? 3 : 4, apply: hashed(algorithm, salt, version === undefined) }
 }
 
-function truncated(maxLength: number): Rule['apply'] {
+function truncated(max: number): Rule['apply'] {
   return ({ schema, type: { length } }) => {
-    if (!isText(schema) || (length !== undefined && length <= maxLength)) return { schema }
-    const change = (value: unknown): unknown => (typeof value === 'string' ? firstOf(value, maxLength) : value)
-    return { schema: withParameters(schema, { truncateLength: String(maxLength) }), change }
+    if (!isText(schema) || (length !== undefined && length <= max)) return { schema }
+    const change = (value: unknown): unknown => (typeof value === 'string' ? firstOf(value, max) : value)
+    return { schema: withParameters(schema, { truncateLength: String(max) }), change }
   }
 }
 
 /** The first code points, as databases count characters: an emoji is one, not two. */
-function firstOf(text: string, maxLength: number): string {
+function firstOf(text: string, max: number): string {
   let end = 0
-  for (let count = 0; count < maxLength && end < text.length; count++)
-    end += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1
+  for (let count = 0; count < max && end < text.length; count++) end += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1
   return text.slice(0, end)
 }
 

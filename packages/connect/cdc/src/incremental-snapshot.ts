@@ -1,13 +1,6 @@
 import type { Logger, SourceMap } from '@millrace/connect'
 import { Removals } from './removals.ts'
-import {
-  type Signal,
-  stoppedTables,
-  type RequestedTable,
-  requestedTables,
-  WINDOW_CLOSE,
-  WINDOW_OPEN,
-} from './signals.ts'
+import { type Signal, stoppedTables, type TableToRead, tablesToRead, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
 import type { TableEvents } from './table-events.ts'
 import type { Operation, Row, Table } from './types.ts'
 
@@ -33,7 +26,7 @@ export interface Chunk {
 
 /** The chunk to read next: the first rows of a table after one key, up to another. */
 export interface ChunkRequest {
-  readonly table: RequestedTable
+  readonly table: TableToRead
   readonly after: RowKey | null
   readonly until: RowKey | null
   /** The sort order of the chunk that `after` and `until` come from. They are meaningless in any other order. */
@@ -62,7 +55,7 @@ interface ChangedRow {
 
 interface State {
   /** The first one is being read. */
-  readonly tables: readonly RequestedTable[]
+  readonly tables: readonly TableToRead[]
   readonly after: RowKey | null
   readonly until: RowKey | null
   readonly order?: string
@@ -158,7 +151,7 @@ export class IncrementalSnapshot {
   }
 
   /** Queues a table, without a signal. */
-  want(table: RequestedTable): void {
+  want(table: TableToRead): void {
     this.state = { ...this.state, tables: [...this.state.tables, table] }
   }
 
@@ -274,7 +267,7 @@ export class IncrementalSnapshot {
 
   private add(signal: Signal, known: readonly string[]): void {
     const { tables } = this.state
-    const { tables: wanted, missing } = requestedTables(signal, known)
+    const { tables: wanted, missing } = tablesToRead(signal, known)
     if (missing.length > 0)
       this.log.warn({ signal: signal.id, missing }, 'a signal names tables that the connector does not capture')
     // A signal may be replayed after a restart.

@@ -53,22 +53,20 @@ export class Removals {
     { id, type, data }: Signal,
     known: readonly string[],
   ): (DescribedTable & { readonly rows: readonly Row[] }) | null {
-    const request = parseExactly(data ?? '') as Pick<Watch, 'table' | 'columns'> & { watch: string; keys: unknown[][] }
+    const body = parseExactly(data ?? '') as Pick<Watch, 'table' | 'columns'> & { watch: string; keys: unknown[][] }
     if (type === WATCH_KEYS) {
-      if (typeof request.table !== 'string' || !Array.isArray(request.columns))
-        throw new Error('it names no table and key')
+      if (typeof body.table !== 'string' || !Array.isArray(body.columns)) throw new Error('it names no table and key')
       // Connectors may share the signaling table.
-      if (!known.includes(request.table)) throw new Error(`the connector does not capture ${request.table}`)
-      this.watch = { id, table: request.table, columns: request.columns, changed: new Set(), described: null }
+      if (!known.includes(body.table)) throw new Error(`the connector does not capture ${body.table}`)
+      this.watch = { id, table: body.table, columns: body.columns, changed: new Set(), described: null }
     }
-    const watch = this.watch?.id === request.watch ? this.watch : null
+    const watch = this.watch?.id === body.watch ? this.watch : null
     if (type === END_WATCH && watch !== null) this.watch = null
     if (type !== REMOVE_KEYS) return null
     if (watch === null || watch.described === null) throw new Error('the task no longer watches the keys')
     const columns = watch.described.events.keyColumns
-    if (columns.map(({ name }) => name).join() !== watch.columns.join())
-      throw new Error('the table has a different key')
-    const rows = request.keys.map((values) =>
+    if (columns.map(({ name }) => name).join() !== watch.columns.join()) throw new Error('the key has changed')
+    const rows = body.keys.map((values) =>
       Object.fromEntries(columns.map(({ name, schema }, at) => [name, decodeValue(schema, values[at])])),
     )
     return { ...watch.described, rows: rows.filter((row) => !watch.changed.has(nameOf(row, watch.columns))) }

@@ -14,7 +14,7 @@ export const WINDOW_OPEN = 'snapshot-window-open'
 export const WINDOW_CLOSE = 'snapshot-window-close'
 
 /** A table that a signal requests a snapshot of. */
-export interface RequestedTable {
+export interface TableToRead {
   /** Such as `public.orders`. */
   readonly name: string
   /** An SQL condition that filters the rows. */
@@ -97,10 +97,10 @@ function namesTable(names: readonly string[], table: string): boolean {
 }
 
 /** The captured tables that an `execute-snapshot` signal requests, and the names that match none. Throws with the reason if it is invalid. */
-export function requestedTables(
+export function tablesToRead(
   signal: Signal,
   known: readonly string[],
-): { readonly tables: readonly RequestedTable[]; readonly missing: readonly string[] } {
+): { readonly tables: readonly TableToRead[]; readonly missing: readonly string[] } {
   const value = snapshotDataOf(signal)
   const { 'data-collections': names = [], 'additional-conditions': conditions = [] } = value
   if (names.length === 0) throw new Error('data-collections names no table')

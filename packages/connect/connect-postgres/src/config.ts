@@ -35,11 +35,7 @@ export const CONFIG = {
     importance: 'MEDIUM',
     doc: 'The replication slot. It is created if it is missing. Each connector needs its own.',
   },
-  'slot.failover': {
-    type: 'BOOLEAN',
-    default: false,
-    doc: 'Create a failover slot, which is synchronized to standbys (PostgreSQL 17).',
-  },
+  'slot.failover': { type: 'BOOLEAN', default: false, doc: 'Synchronize the slot to standbys (PostgreSQL 17).' },
   'publication.name': {
     type: 'STRING',
     default: 'dbz_publication',

@@ -143,10 +143,7 @@ export class Rereads {
       if (isRetriable(error) || this.parts.context.signal.aborted) throw error
       const { message } = error as Error
       if (message !== this.problem)
-        this.parts.context.log.warn(
-          { table: this.snapshot.table, reason: message },
-          'a replaced table cannot be read yet and will be retried',
-        )
+        this.parts.context.log.warn({ table: this.snapshot.table, reason: message }, 'a reread will be retried')
       this.problem = message
       this.dueMs = performance.now() + RETRY_MS
       this.rest()

@@ -36,10 +36,7 @@ export class SnapshotLock {
         return await this.lockTables(await tables())
       } catch (error) {
         if (!RETRIABLE.includes(codeOf(error))) throw error
-        this.log.info(
-          { seconds, reason: (error as Error).message },
-          'the snapshot could not acquire its locks and will retry',
-        )
+        this.log.info({ seconds, reason: (error as Error).message }, 'the snapshot failed to lock and will retry')
       }
       await pause(BACKOFF_FACTOR * seconds * 1000, { signal })
       signal.throwIfAborted()

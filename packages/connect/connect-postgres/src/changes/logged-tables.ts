@@ -90,10 +90,10 @@ export class LoggedTables {
   async describe(logged: LoggedTable, transaction: number | null): Promise<boolean> {
     const { events, includes, wasMoved } = this.parts
     const { id, path } = logged
-    const isSignalTable = events.signals.has(path)
-    if (isSignalTable || this.signals === id) this.signals = isSignalTable ? id : null
+    const isForSignals = events.signals.has(path)
+    if (isForSignals || this.signals === id) this.signals = isForSignals ? id : null
     const table = includes(path) ? await this.known(logged, transaction) : null
-    const name = table === null || isSignalTable ? null : keyOf(path)
+    const name = table === null || isForSignals ? null : keyOf(path)
     const before = this.tables.get(id)?.logged.path ?? path
     const isMoved = name !== null && !this.topics.has(name) && (keyOf(before) !== name || (await wasMoved(logged)))
     this.tables.set(id, { logged, transaction, table, name, isMoved })

@@ -2,7 +2,7 @@ import { type Client, DatabaseError, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { quick } from '../server/connection.ts'
 import { INSUFFICIENT_PRIVILEGE } from '../server/errors.ts'
-import { SHORT_IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
+import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { leavesOf, rowsOf } from '../tables/published-tables.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
@@ -123,7 +123,7 @@ export class OwnPublications {
   /** Puts tables in the right publication. Returns false if one of them is locked. */
   async place(sql: Client, tables: readonly Placement[]): Promise<boolean> {
     const isPlaced = await unlessLocked(sql, async () => {
-      for (const statement of [SHORT_IDLE_TIMEOUT, ...placing(tables)]) await sql.query(quick(statement))
+      for (const statement of [IDLE_TIMEOUT, ...placing(tables)]) await sql.query(quick(statement))
       return true
     })
     return isPlaced ?? false

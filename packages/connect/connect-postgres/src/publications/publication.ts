@@ -1,7 +1,7 @@
 import type { SourceContext } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { SHORT_IDLE_TIMEOUT } from '../server/locks.ts'
+import { IDLE_TIMEOUT } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { missingTables, namesIn } from '../tables/table-filter.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
@@ -64,7 +64,7 @@ async function ensurePublication(
   const content =
     mode === 'all_tables' ? ' FOR ALL TABLES' : mode === 'filtered' ? ` FOR TABLE ${tables.join(', ')}` : ''
   const root = config['publish.via.partition.root'] ? ' WITH (publish_via_partition_root = true)' : ''
-  await sql.query(`BEGIN; ${SHORT_IDLE_TIMEOUT}`)
+  await sql.query(`BEGIN; ${IDLE_TIMEOUT}`)
   await sql.query(`CREATE PUBLICATION ${escapeIdentifier(name)}${content}${root}`)
   await noteCreation(sql, name, 'Made by the connector')
   await sql.query('COMMIT')

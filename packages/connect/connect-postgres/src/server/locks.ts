@@ -6,7 +6,7 @@ import { LOCK_NOT_AVAILABLE } from './errors.ts'
 export const SHORT_LOCK_MS = 100
 export const SHORT_LOCKS = `SET LOCAL lock_timeout = ${SHORT_LOCK_MS}`
 /** PostgreSQL terminates the session of a worker that stalls while applications wait for its locks. The worker reconnects. */
-export const SHORT_IDLE_TIMEOUT = 'SET LOCAL idle_in_transaction_session_timeout = 1000'
+export const IDLE_TIMEOUT = 'SET LOCAL idle_in_transaction_session_timeout = 1000'
 
 /** Runs `work` in a transaction that blocks nobody for long, not even to wait for a synchronous standby. Returns null if something is locked. */
 export async function unlessLocked<Result>(sql: Client, work: () => Promise<Result>): Promise<Result | null> {

@@ -159,9 +159,7 @@ export class LaterTables {
     for (const table of misplaced)
       if (!tables.includes(table) && this.isDue(table.id)) await this.attempt(table, () => own.place(sql, [table]))
     // Signals can trigger snapshots of the other tables.
-    const [signals = [], others = []] = [true, false].map((is) =>
-      tables.filter((one) => this.isSignalTable(one) === is),
-    )
+    const [signals = [], others = []] = [true, false].map((is) => tables.filter((one) => this.isForSignals(one) === is))
     if (!this.hasSearched) this.oldSignals = signals.find((one) => this.isOld(one))?.id ?? null
     this.hasSearched = true
     return [...others, ...signals]
@@ -172,7 +170,7 @@ export class LaterTables {
     const { context, log } = this.parts
     const { path, wanted, present, isUnread } = table
     if (wanted === null || (present === whole && !isUnread)) return false
-    if (this.isSignalTable(table)) return isUnread || present === null
+    if (this.isForSignals(table)) return isUnread || present === null
     if (!this.isOld(table) || log.tables.topics.has(keyOf(path))) return true
     // These modes never read existing rows. Tables that are found at startup may be old ones that were included since.
     return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
@@ -183,7 +181,7 @@ export class LaterTables {
     return !this.hasSearched && !isUnread && this.parts.oldTables.has(id)
   }
 
-  private isSignalTable({ path }: Pick<Placement, 'path'>): boolean {
+  private isForSignals({ path }: Pick<Placement, 'path'>): boolean {
     return this.parts.events.signals.has(path)
   }
 
@@ -202,10 +200,7 @@ export class LaterTables {
       this.delays.set(id, { table, attempts, notBeforeMs: Date.now() + LOCKED_MS, reason: null })
       if (attempts === 1) log.info({ table }, 'a new table is locked, and will be read later')
       if (lockMs(attempts) === MAX_LOCK_MS)
-        log.warn(
-          { table, attempts },
-          'a new table is not read yet, because transactions that write to it are still open',
-        )
+        log.warn({ table, attempts }, 'a new table is not read yet, because it has open write transactions')
     } catch (error) {
       if (!(error instanceof DatabaseError) || !REJECTED.test(error.code ?? '')) throw error
       if (GONE.test(error.code ?? '')) return
@@ -234,7 +229,7 @@ export class LaterTables {
     if (snapshot === null) return false
     const { reader, lsn } = snapshot
     try {
-      if (this.isSignalTable(table)) {
+      if (this.isForSignals(table)) {
         await this.followSignals(reader, table)
         this.unconfirmed = [...this.unconfirmed, { id, lsn }]
         return true

@@ -4,7 +4,7 @@ import { lsnOf } from '../replication/position.ts'
 import { createSlot } from '../replication/slot.ts'
 import { closed, connect, quick } from '../server/connection.ts'
 import { INSUFFICIENT_PRIVILEGE } from '../server/errors.ts'
-import { isLocked, SHORT_LOCKS, SHORT_IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
+import { isLocked, SHORT_LOCKS, IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { hasName, type PublishedTable, rowsOf } from '../tables/published-tables.ts'
 import { beginWith } from './snapshot.ts'
 
@@ -66,9 +66,7 @@ function underLock(sql: Client, { table, lockMs, publish }: TableRequest, begin:
   return unlessLocked(sql, async () => {
     // Nobody can be waiting for this transaction yet, so a long wait aborts no application. The lock on a partitioned table is one of many.
     if (!table.isPartitioned) await sql.query(quick(`SET LOCAL lock_timeout = ${lockMs}`))
-    await sql.query(
-      quick(`${SHORT_IDLE_TIMEOUT}; LOCK TABLE ${rowsOf(table)} IN SHARE ROW EXCLUSIVE MODE; ${SHORT_LOCKS}`),
-    )
+    await sql.query(quick(`${IDLE_TIMEOUT}; LOCK TABLE ${rowsOf(table)} IN SHARE ROW EXCLUSIVE MODE; ${SHORT_LOCKS}`))
     const { rows } = await sql.query<{ snapshot: string }>(quick('SELECT pg_export_snapshot() AS snapshot'))
     const lsn = await markLog(sql)
     if (!(await hasName(sql, table)) || !(await begin(rows[0]?.snapshot ?? ''))) return null
