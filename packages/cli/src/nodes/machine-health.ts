@@ -1,4 +1,4 @@
-import { type Answer, type HttpCaller, problem } from '@millrace/server'
+import { type HttpResponse, type HttpCaller, problem } from '@millrace/server'
 import { mergedMetrics } from './merged-metrics.ts'
 import type { NodeProcess } from './node-process.ts'
 
@@ -12,15 +12,15 @@ export class MachineHealth {
     this.nodes = nodes
   }
 
-  async read(path: string, caller: HttpCaller | null): Promise<Answer> {
+  async read(path: string, caller: HttpCaller | null): Promise<HttpResponse> {
     // The supervisor starts ended nodes again, so a lost node is no reason to restart all of them.
     if (path === '/livez') return json(200, { alive: true })
     if (path === '/readyz') return this.readiness()
-    return (await this.refusalOf(caller)) ?? this.answerTo(path)
+    return (await this.refusalOf(caller)) ?? this.responseTo(path)
   }
 
   /** The nodes know the users and the access rules, and each of them decides in the same way. */
-  private async refusalOf(caller: HttpCaller | null): Promise<Answer | null> {
+  private async refusalOf(caller: HttpCaller | null): Promise<HttpResponse | null> {
     for (const node of this.nodes) {
       const answer = await node.ask('/', caller)
       if (answer !== null) return answer.status === 200 ? null : answer
@@ -28,7 +28,7 @@ export class MachineHealth {
     return problem(503, 'NO_NODE_ANSWERS', 'No node of this machine answers. See their logs.')
   }
 
-  private answerTo(path: string): Promise<Answer> | Answer {
+  private responseTo(path: string): Promise<HttpResponse> | HttpResponse {
     if (path === '/metrics') return this.metrics()
     const nodes = this.nodes.map(({ node: { id, url } }) => ({ node: id, url }))
     if (path === '/') return json(200, { endpoints: ['/livez', '/readyz', '/metrics'], nodes })
@@ -36,7 +36,7 @@ export class MachineHealth {
     return json(404, { error: 'NO_SUCH_PATH', message, nodes })
   }
 
-  private async readiness(): Promise<Answer> {
+  private async readiness(): Promise<HttpResponse> {
     const nodes = await Promise.all(this.nodes.map(async (one) => ({ node: one.node.id, ...(await one.readiness()) })))
     const told = (kind: 'reasons' | 'warnings'): readonly object[] =>
       nodes.flatMap((one) =>
@@ -46,7 +46,7 @@ export class MachineHealth {
     return json(ready ? 200 : 503, { ready, reasons: told('reasons'), warnings: told('warnings') })
   }
 
-  private async metrics(): Promise<Answer> {
+  private async metrics(): Promise<HttpResponse> {
     const texts = await Promise.all(
       this.nodes.map(async (one) => {
         const answer = await one.ask('/metrics', null)
@@ -57,6 +57,6 @@ export class MachineHealth {
   }
 }
 
-function json(status: number, value: object): Answer {
+function json(status: number, value: object): HttpResponse {
   return { status, type: JSON_TYPE, body: [`${JSON.stringify(value, null, 2)}\n`] }
 }

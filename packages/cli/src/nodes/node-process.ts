@@ -1,6 +1,6 @@
 import type { Logger } from '@millrace/base'
 import { thisSystem } from '@millrace/runtime'
-import type { Answer, HttpCaller } from '@millrace/server'
+import type { HttpResponse, HttpCaller } from '@millrace/server'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -36,7 +36,7 @@ export interface Answered {
   readonly answer: NodeAnswer | null
 }
 
-export interface NodeAnswer extends Answer {
+export interface NodeAnswer extends HttpResponse {
   readonly body: readonly string[]
 }
 

@@ -56,7 +56,7 @@ const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[]
 ]
 
 /** What is known of a directory of `log.dirs` during the start. */
-interface Folder {
+interface DirectoryState {
   readonly path: string
   readonly meta: MetaProperties | null
   /** Why its meta.properties must be written: the directory is new, or the file was damaged and is restored from the other directories. */
@@ -65,7 +65,7 @@ interface Folder {
   readonly failure: IoError | null
 }
 
-type Step = (folder: Folder) => Promise<Partial<Folder>>
+type Step = (dir: DirectoryState) => Promise<Partial<DirectoryState>>
 
 /**
  * Reads and locks all directories, and formats the empty ones. A directory that cannot be read or written is returned with its failure. Rejects if all of
@@ -102,22 +102,22 @@ class DirectoryStart {
   }
 
   async run(paths: readonly string[]): Promise<readonly FormattedDirectory[]> {
-    const folders = paths.map((path) => ({ path, meta: null, unwritten: null, mountPoint: null, failure: null }))
-    const seen = await this.each(folders, async ({ path }) => ({ meta: await readMeta(this.disk, path, this.nodeId) }))
+    const dirs = paths.map((path) => ({ path, meta: null, unwritten: null, mountPoint: null, failure: null }))
+    const seen = await this.each(dirs, async ({ path }) => ({ meta: await readMeta(this.disk, path, this.nodeId) }))
     this.isFormatted = seen.some(({ meta }) => meta !== null)
     this.known = seen.flatMap(({ meta }) => meta?.known ?? [])
     this.clusterId = seen.find(({ meta }) => meta !== null && meta.clusterId !== null)?.meta?.clusterId ?? null
-    const restored = seen.map((folder) => this.restoreDamaged(folder))
+    const restored = seen.map((dir) => this.restoreDamaged(dir))
     const identified = await this.each(restored, async ({ path, meta }) =>
       meta === null ? this.checkUnformatted(path) : {},
     )
-    const opened = await this.each(identified, (folder) => this.open(folder))
+    const opened = await this.each(identified, (dir) => this.open(dir))
     checkTogether(opened)
     const known = this.knownDirectories(opened)
-    const written = await this.each(opened, (folder) => this.write(folder, known))
+    const written = await this.each(opened, (dir) => this.write(dir, known))
     const broken = written.filter(({ failure }) => failure !== null)
     if (broken.length === written.length) throw noneUsable(written)
-    for (const folder of broken) this.report(folder)
+    for (const dir of broken) this.report(dir)
     return written.map(({ path, meta, failure }) => ({
       path,
       directoryId: meta?.directoryId ?? this.knownAt(path)?.directoryId ?? ZERO_UUID,
@@ -127,21 +127,21 @@ class DirectoryStart {
   }
 
   /** Runs a step for all directories that have not failed. A disk that fails or hangs concerns only its directory; any other error aborts startup. */
-  private async each(folders: readonly Folder[], step: Step): Promise<readonly Folder[]> {
-    const next: Folder[] = []
-    for (const folder of folders)
+  private async each(dirs: readonly DirectoryState[], step: Step): Promise<readonly DirectoryState[]> {
+    const next: DirectoryState[] = []
+    for (const dir of dirs)
       try {
-        next.push(folder.failure === null ? { ...folder, ...(await this.limit(folder.path, step(folder))) } : folder)
+        next.push(dir.failure === null ? { ...dir, ...(await this.limit(dir.path, step(dir))) } : dir)
       } catch (error) {
-        next.push({ ...folder, failure: diskFailure(folder.path, error) })
+        next.push({ ...dir, failure: diskFailure(dir.path, error) })
       }
     return next
   }
 
-  private restoreDamaged(folder: Folder): Folder {
-    const damage = folder.failure?.cause
-    const meta = damage instanceof MillraceError && damage.code === 'STORE_DAMAGED' ? this.knownMeta(folder.path) : null
-    return meta === null ? folder : { ...folder, failure: null, meta, unwritten: 'restored' }
+  private restoreDamaged(dir: DirectoryState): DirectoryState {
+    const damage = dir.failure?.cause
+    const meta = damage instanceof MillraceError && damage.code === 'STORE_DAMAGED' ? this.knownMeta(dir.path) : null
+    return meta === null ? dir : { ...dir, failure: null, meta, unwritten: 'restored' }
   }
 
   /** The ids of a directory according to the other directories; null if they do not know it. */
@@ -150,7 +150,7 @@ class DirectoryStart {
     return before === undefined ? null : { directoryId: before.directoryId, clusterId: this.clusterId, known: [] }
   }
 
-  private async open({ path, meta }: Folder): Promise<Partial<Folder>> {
+  private async open({ path, meta }: DirectoryState): Promise<Partial<DirectoryState>> {
     if (meta !== null) await new Promise<void>((ready) => makeRoomToStart(this.disk, path, ready))
     await this.lock(path)
     const mountPoint = await this.mountPointOf(path)
@@ -168,7 +168,7 @@ class DirectoryStart {
   }
 
   /** Checks whether a directory without meta.properties may be formatted. Creates it if it does not exist; changes nothing if it is rejected. */
-  private async checkUnformatted(path: string): Promise<Partial<Folder>> {
+  private async checkUnformatted(path: string): Promise<Partial<DirectoryState>> {
     const before = this.knownAt(path)
     if (before !== undefined) await this.checkMounted(before)
     else await this.checkName(path)
@@ -218,15 +218,18 @@ class DirectoryStart {
   }
 
   /** The list of all directories, which each of them stores so that one can be recognised when it is missing. Empty if there is only one. */
-  private knownDirectories(folders: readonly Folder[]): readonly KnownDirectory[] {
-    if (folders.length === 1) return []
-    return folders.flatMap(({ path, meta, mountPoint, failure }) => {
+  private knownDirectories(dirs: readonly DirectoryState[]): readonly KnownDirectory[] {
+    if (dirs.length === 1) return []
+    return dirs.flatMap(({ path, meta, mountPoint, failure }) => {
       if (failure === null && meta !== null) return [{ path, directoryId: meta.directoryId, mountPoint }]
       return this.knownAt(path) ?? []
     })
   }
 
-  private async write({ path, meta, unwritten }: Folder, known: readonly KnownDirectory[]): Promise<Partial<Folder>> {
+  private async write(
+    { path, meta, unwritten }: DirectoryState,
+    known: readonly KnownDirectory[],
+  ): Promise<Partial<DirectoryState>> {
     const next = { ...(meta as MetaProperties), known }
     if (unwritten === null && JSON.stringify(meta?.known) === JSON.stringify(known)) return {}
     try {
@@ -245,7 +248,7 @@ class DirectoryStart {
     return { meta: next }
   }
 
-  private report({ path, failure }: Folder): void {
+  private report({ path, failure }: DirectoryState): void {
     const error = failure as IoError
     this.world.log.error({ directory: path, error }, `log directory ${path} is offline: ${adviceOnDisk(error)}`)
   }
@@ -259,16 +262,16 @@ function diskFailure(path: string, error: unknown): IoError {
   throw error
 }
 
-function noneUsable(folders: readonly Folder[]): MillraceError {
-  const [first] = folders
+function noneUsable(dirs: readonly DirectoryState[]): MillraceError {
+  const [first] = dirs
   const cause = first?.failure as IoError
-  if (folders.length === 1 && cause.cause instanceof MillraceError) return cause.cause
-  if (folders.length === 1)
+  if (dirs.length === 1 && cause.cause instanceof MillraceError) return cause.cause
+  if (dirs.length === 1)
     return new MillraceError('IO_FAILED', `The log directory ${first?.path} cannot be used: ${cause.message}`, {
       cause,
       fix: `Reason: ${adviceOnDisk(cause)}.`,
     })
-  const details = folders.map(({ path, failure }) => `${path}: ${failure?.message}`).join('\n')
+  const details = dirs.map(({ path, failure }) => `${path}: ${failure?.message}`).join('\n')
   return new MillraceError('IO_FAILED', `None of the log directories can be used.\n${details}`, {
     cause,
     fix: 'Repair one of the disks, or set another directory in log.dirs.',
@@ -276,9 +279,9 @@ function noneUsable(folders: readonly Folder[]): MillraceError {
 }
 
 /** Rejects directories that cannot belong to the same node. */
-function checkTogether(folders: readonly Folder[]): void {
-  const found = folders.flatMap(({ meta, failure }) => (meta === null || failure !== null ? [] : [meta]))
-  const paths = folders.map(({ path }) => path).join(', ')
+function checkTogether(dirs: readonly DirectoryState[]): void {
+  const found = dirs.flatMap(({ meta, failure }) => (meta === null || failure !== null ? [] : [meta]))
+  const paths = dirs.map(({ path }) => path).join(', ')
   const clusters = new Set(found.flatMap(({ clusterId }) => clusterId ?? []))
   if (clusters.size > 1)
     throw foreign(
@@ -300,7 +303,7 @@ function checkTogether(folders: readonly Folder[]): void {
 export async function writeClusterId(
   { disk, timers }: World,
   { path, nodeId, clusterId }: { readonly path: string; readonly nodeId: number; readonly clusterId: Uuid },
-  goesOn: () => boolean,
+  shouldRetry: () => boolean,
 ): Promise<void> {
   const meta = await readMeta(disk, path, nodeId)
   if (meta === null || meta.clusterId === clusterId) return
@@ -311,7 +314,7 @@ export async function writeClusterId(
     )
   const write = (done: Done<void>): void =>
     void writeMeta(disk, path, nodeId, { ...meta, clusterId }).then(() => done(null), done)
-  await promised(untilRoom(timers, goesOn, write))
+  await promised(untilRoom(timers, shouldRetry, write))
 }
 
 /**
@@ -319,8 +322,8 @@ export async function writeClusterId(
  * that this process may not open or that are read-only are skipped, because it cannot have created anything in them.
  */
 async function syncNames(disk: Disk, path: string): Promise<void> {
-  for (let folder = path; parentOf(folder) !== folder; folder = parentOf(folder)) {
-    const parent = parentOf(folder)
+  for (let dir = path; parentOf(dir) !== dir; dir = parentOf(dir)) {
+    const parent = parentOf(dir)
     await promised<void>((done) =>
       disk.syncDir(parent, (error) => done(error !== null && NOT_WRITABLE.has(error.code) ? null : error)),
     )

@@ -4,7 +4,7 @@ import type { ByteHandler, ByteStream, ByteStreams, Timer, World } from '@millra
  * How long a connection waits for a broker that is starting. It is shorter than the timeouts of clients: some never recover from a broker that accepts a
  * connection and does not respond.
  */
-const LONGEST_WAIT_US = 1_000_000
+const MAX_WAIT_US = 1_000_000
 
 type Acceptor = Pick<ByteStreams, 'listen'>
 
@@ -34,7 +34,7 @@ export function gateStreams({ streams: inner, timers }: Pick<World, 'streams' | 
     stream.pause()
     waiting.set(
       stream,
-      timers.after(LONGEST_WAIT_US, () => stream.close()),
+      timers.after(MAX_WAIT_US, () => stream.close()),
     )
     return {
       opened: () => handler.opened(),

@@ -67,12 +67,12 @@ function knownIn(values: ReadonlyMap<string, string>): readonly KnownDirectory[]
     .filter(([key]) => key.startsWith(PATH))
     .map(([key, path]) => {
       const directoryId = key.slice(PATH.length)
-      return { path: folderPath(path), directoryId, mountPoint: values.get(MOUNT + directoryId) ?? null }
+      return { path: directoryPath(path), directoryId, mountPoint: values.get(MOUNT + directoryId) ?? null }
     })
 }
 
 /** The one form of a directory's path by which this node knows it: `/data/` is `/data`. */
-export function folderPath(text: string): string {
+export function directoryPath(text: string): string {
   return text.replace(/\/+/g, '/').replace(/(.)\/$/, '$1')
 }
 

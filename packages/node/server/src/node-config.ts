@@ -14,7 +14,7 @@ import {
 } from '@millrace/settings'
 import type { BrokerListenerConfig } from '@millrace/broker'
 import { readListeners } from './listener-config.ts'
-import { folderPath } from './meta-properties.ts'
+import { directoryPath } from './meta-properties.ts'
 import { isAllInterfaces, parseAddresses, parseHttpListener, parseVoters } from './listeners.ts'
 import { type ConfigProblem, parseProperties, type Property } from './properties.ts'
 import type { NodeSecurity } from './security/node-security.ts'
@@ -199,11 +199,11 @@ class Reader {
       roles.controller && peer !== null && nodeId !== null ? { id: nodeId, peer } : null,
     )
     const http = this.http((own[0] ?? peer)?.advertised.host)
-    const logDirs = [...new Set(this.list('log.dirs').map(folderPath))]
+    const logDirs = [...new Set(this.list('log.dirs').map(directoryPath))]
     if (logDirs.length === 0)
       this.missing('log.dirs', 'log.dirs is missing: set the directory for the data, e.g. log.dirs=/var/lib/millrace')
     if (nodeId === null || peer === null) return null
-    const metadataDir = folderPath(this.set.get('metadata.log.dir')?.value ?? logDirs[0] ?? '')
+    const metadataDir = directoryPath(this.set.get('metadata.log.dir')?.value ?? logDirs[0] ?? '')
     const properties = this.properties()
     // As in Kafka, the node id can also be read as broker.id.
     properties.set('broker.id', String(nodeId))

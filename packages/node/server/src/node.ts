@@ -21,8 +21,8 @@ import { type Caller, CLUSTER_NAME, createAuthorizer, Operation, ResourceType } 
 import { ChangeLog } from './changes/change-log.ts'
 import type { NodeCluster } from './cluster/node-cluster.ts'
 import { type FormattedDirectory, type LockDirectory, writeClusterId } from './directories.ts'
-import { HttpAccess, HttpLogins, httpProtection } from './http/access.ts'
-import { type Answer, answerTo } from './http/routes.ts'
+import { HttpAccess, HttpAuthenticator, httpProtection } from './http/access.ts'
+import { type HttpResponse, responseTo } from './http/routes.ts'
 import { HttpEndpoint } from './http/endpoint.ts'
 import { Health } from './http/health.ts'
 import { NodeHttp } from './http/node-http.ts'
@@ -242,11 +242,11 @@ class RunningNode implements Node {
     return new NodeCluster({ world, broker, protection, security })
   }
 
-  private answer(path: string): Promise<Answer> {
+  private answer(path: string): Promise<HttpResponse> {
     const { broker, controller, kafkaServer: kafka, services, world } = this
     const certificates = () => world.tls?.certificates() ?? []
     const roles = { nodeId: this.config.nodeId, broker, controller, kafka, services, certificates }
-    return answerTo(roles, this.health, path)
+    return responseTo(roles, this.health, path)
   }
 
   private async listenForHttp(): Promise<void> {
@@ -255,7 +255,7 @@ class RunningNode implements Node {
     if (http === null) return
     const protection = httpProtection(this.config)
     const security = await openProtection(protection, this.protectionParts())
-    const logins = new HttpLogins(security, protection.needsCertificate)
+    const logins = new HttpAuthenticator(security, protection.needsCertificate)
     const access = new HttpAccess(logins, this.mayDescribeCluster())
     const endpoint = new HttpEndpoint(
       world,
@@ -306,11 +306,11 @@ class RunningNode implements Node {
     this.directories = this.directories.map((directory) => ({ ...directory, clusterId: id }))
     const { world } = this
     const { nodeId } = this.config
-    const goesOn = (): boolean => this.stopping === null
+    const shouldRetry = (): boolean => this.stopping === null
     for (const { path } of unmarked)
-      writeClusterId(world, { path, nodeId, clusterId: id }, goesOn).catch((error: unknown) => {
+      writeClusterId(world, { path, nodeId, clusterId: id }, shouldRetry).catch((error: unknown) => {
         // In a later event, because a fatal error may throw, and nothing handles a rejection of this promise.
-        if (goesOn()) world.timers.after(0, () => this.clusterIdNotWritten(path, error))
+        if (shouldRetry()) world.timers.after(0, () => this.clusterIdNotWritten(path, error))
       })
   }
 

@@ -12,7 +12,7 @@ const RETRY_US = 1_000_000
 const REQUEST_TIMEOUT_MS = 5_000
 const DELIVERY_TIMEOUT_MS = 10_000
 /** The grace period for writing pending changes at shutdown. */
-const LONGEST_END_US = 1_000_000
+const SHUTDOWN_GRACE_US = 1_000_000
 const SEGMENT_BYTES = 100 * 1024 * 1024
 /** Node clients use it for internal topics, as Kafka's own tools do. */
 const CLIENT_ID = '__admin_client'
@@ -66,7 +66,7 @@ export class ChangeLog {
 
   /** Waits briefly for pending changes to be written. */
   async stop(): Promise<void> {
-    await Promise.race([this.writing, this.pause(LONGEST_END_US)])
+    await Promise.race([this.writing, this.pause(SHUTDOWN_GRACE_US)])
     this.isStopped = true
     await this.client?.close({ timeoutMs: 0 })
     this.keep(this.waiting)

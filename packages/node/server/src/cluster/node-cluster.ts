@@ -3,7 +3,7 @@ import type { Broker, NodeConnector } from '@millrace/broker'
 import type { Client, ClientOptions } from '@millrace/client'
 import type { ListenerSecurity } from '@millrace/kafka-api'
 import { ANONYMOUS, type Caller } from '@millrace/security'
-import { HttpLogins, type HttpProtection } from '../http/access.ts'
+import { HttpAuthenticator, type HttpProtection } from '../http/access.ts'
 import { NodeClientWorld } from './node-client.ts'
 import { readFrom } from './node-request.ts'
 
@@ -25,7 +25,7 @@ export class NodeCluster {
   readonly protection: HttpProtection
   readonly security: ListenerSecurity
   /** Authenticates HTTP requests by passwords, tokens and certificates as on the Kafka listener. */
-  readonly logins: HttpLogins
+  readonly logins: HttpAuthenticator
   private readonly world: World
 
   constructor({ world, broker, protection, security }: NodeClusterParts) {
@@ -33,7 +33,7 @@ export class NodeCluster {
     this.broker = broker
     this.protection = protection
     this.security = security
-    this.logins = new HttpLogins(security, protection.needsCertificate)
+    this.logins = new HttpAuthenticator(security, protection.needsCertificate)
   }
 
   /** A client with the privileges of a node: authorized for all operations, without quotas. */
@@ -48,7 +48,7 @@ export class NodeCluster {
   }
 
   /**
-   * Reads a path of another node's HTTP endpoint, or of this one's, such as `/metrics`. The other node needs no `http.listener`. Rejects with a `NodeRefusal`
+   * Reads a path of another node's HTTP endpoint, or of this one's, such as `/metrics`. The other node needs no `http.listener`. Rejects with a `NodeResponseError`
    * if it returns an error, and with `UNREACHABLE` if it does not respond.
    */
   async get(node: number, path: string): Promise<string> {

@@ -10,7 +10,7 @@ const TIMEOUT_MS = 8_000
 const RETRIABLE: ReadonlySet<number> = new Set([429, 503])
 
 /** An error response from a node. */
-export class NodeRefusal extends MillraceError {
+export class NodeResponseError extends MillraceError {
   /** The HTTP status code. */
   readonly status: number
   /** The response body, usually JSON. */
@@ -23,7 +23,7 @@ export class NodeRefusal extends MillraceError {
   }
 }
 
-/** Reads a path of the HTTP endpoint at this address for other nodes. Rejects with a `NodeRefusal` unless the status is 200. */
+/** Reads a path of the HTTP endpoint at this address for other nodes. Rejects with a `NodeResponseError` unless the status is 200. */
 export async function readFrom(streams: NodeConnector, to: Address, path: string): Promise<string> {
   const socket = connect(streams, to)
   try {
@@ -34,7 +34,7 @@ export async function readFrom(streams: NodeConnector, to: Address, path: string
       const request = send({ path, headers, signal, createConnection: () => socket }, (response) => {
         const { statusCode: status = 0 } = response
         text(response).then(
-          (body) => (status === 200 ? resolve(body) : reject(new NodeRefusal(status, body))),
+          (body) => (status === 200 ? resolve(body) : reject(new NodeResponseError(status, body))),
           (error: unknown) => reject(error as Error),
         )
       })

@@ -15,7 +15,7 @@ import { openSchemas, type OwnSchemas } from './own-schemas.ts'
 /** A browser has up to six connections. */
 const LIMITS: HttpLimits = { connections: 600, answers: 100 }
 /** A page that waits for the cluster must not block shutdown. */
-const LONGEST_END_MS = 1_000
+const SHUTDOWN_GRACE_MS = 1_000
 
 /** The console of a node. It uses the cluster over the connections between nodes, with the permissions of the authenticated user. */
 export class NodeConsole implements NodeService {
@@ -47,7 +47,7 @@ export class NodeConsole implements NodeService {
     const end = Promise.all([console.close(), schemas.close()]).catch((error: unknown) => {
       log.warn({ error }, 'the console stopped with an error')
     })
-    await Promise.race([end, sleep(LONGEST_END_MS, undefined, { ref: false })])
+    await Promise.race([end, sleep(SHUTDOWN_GRACE_MS, undefined, { ref: false })])
   }
 }
 

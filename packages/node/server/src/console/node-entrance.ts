@@ -2,16 +2,16 @@ import { MillraceError } from '@millrace/base'
 import type { ConsoleCluster, Entrance } from '@millrace/console'
 import { ANONYMOUS, type Caller, CLUSTER_NAME, createAuthorizer, Operation, ResourceType } from '@millrace/security'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
-import type { RefusedEntry } from '../http/access.ts'
+import type { AuthenticationProblem } from '../http/access.ts'
 
 const CLIENT = { clientId: 'console', retryTimeoutMs: 5_000 }
 /** All anonymous users see the same, so host-specific ACLs do not apply. */
 export const ANYBODY: Caller = { principal: ANONYMOUS, host: '0.0.0.0' }
 
-const REFUSALS: Readonly<Record<RefusedEntry, string>> = {
+const REFUSALS: Readonly<Record<AuthenticationProblem, string>> = {
   'needs certificate': 'The browser needs a client certificate, as clients of the Kafka listener do.',
   'needs login': 'The cluster does not accept this name with this password.',
-  'too many logins': 'Too many failed authentication attempts from this address. Try again in a second.',
+  'too many failures': 'Too many failed authentication attempts from this address. Try again in a second.',
 }
 
 /** The cluster access of a node's console. Users authenticate as on the Kafka listener; if it has no authentication, the console is open. */

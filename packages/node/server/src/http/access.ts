@@ -5,7 +5,7 @@ import type { Authenticator, ListenerSecurity } from '@millrace/kafka-api'
 import { ANONYMOUS, type Caller } from '@millrace/security'
 import type { NodeConfig } from '../node-config.ts'
 import type { ListenerProtection } from '../security/node-security.ts'
-import { type Answer, problem } from './routes.ts'
+import { type HttpResponse, problem } from './routes.ts'
 
 const LISTENER = 'HTTP'
 
@@ -55,10 +55,10 @@ export function usesHttps(config: Pick<NodeConfig, 'security' | 'listeners'>): b
 }
 
 /** Why the credentials of a request are rejected. */
-export type RefusedEntry = 'needs certificate' | 'needs login' | 'too many logins'
+export type AuthenticationProblem = 'needs certificate' | 'needs login' | 'too many failures'
 
 /** Authenticates HTTP requests with the certificates and credentials of a Kafka listener. */
-export class HttpLogins {
+export class HttpAuthenticator {
   private readonly security: ListenerSecurity
   private readonly needsCertificate: boolean
 
@@ -67,12 +67,12 @@ export class HttpLogins {
     this.needsCertificate = needsCertificate
   }
 
-  async callerOf(request: HttpCaller): Promise<Caller | RefusedEntry> {
+  async callerOf(request: HttpCaller): Promise<Caller | AuthenticationProblem> {
     const { certificateSubject: subject, host } = request
     const named = subject === undefined ? null : this.security.certificates.nameOf(subject)
     if (this.needsCertificate && named === null) return 'needs certificate'
     const { authenticator, authenticationFailures } = this.security
-    if (authenticator !== null && authenticationFailures.blocks(host)) return 'too many logins'
+    if (authenticator !== null && authenticationFailures.blocks(host)) return 'too many failures'
     const user = authenticator === null ? named : await this.loggedIn(authenticator, request)
     if (authenticator !== null && user === null) return 'needs login'
     return { principal: user === null ? ANONYMOUS : { type: 'User', name: user }, host }
@@ -80,11 +80,11 @@ export class HttpLogins {
 
   /** The name of the user; null if the request has no valid credentials. */
   private async loggedIn(authenticator: Authenticator, { headers, host }: HttpCaller): Promise<string | null> {
-    const login = readHttpCredentials(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
-    if (login === null) return null
-    const { user, reason } = await check(authenticator, login)
+    const credentials = readHttpCredentials(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
+    if (credentials === null) return null
+    const { user, reason } = await check(authenticator, credentials)
     if (reason === null) return user
-    const mechanism = login.scheme === 'other' ? login.name : login.scheme
+    const mechanism = credentials.scheme === 'other' ? credentials.name : credentials.scheme
     this.security.authenticationFailures.add({ listener: LISTENER, host, mechanism, user, reason })
     await sleep(authenticator.settings.failureDelayMs)
     return null
@@ -93,17 +93,17 @@ export class HttpLogins {
 
 /** Authorizes access to the HTTP endpoint for anyone who could see the same on the Kafka listener with the same credentials. */
 export class HttpAccess {
-  private readonly logins: HttpLogins
+  private readonly logins: HttpAuthenticator
   private readonly mayRead: (caller: Caller) => boolean
 
   /** `mayRead` authorizes authenticated clients. */
-  constructor(logins: HttpLogins, mayRead: (caller: Caller) => boolean) {
+  constructor(logins: HttpAuthenticator, mayRead: (caller: Caller) => boolean) {
     this.logins = logins
     this.mayRead = mayRead
   }
 
   /** The response to a rejected request; null if the request is allowed. */
-  async refusalOf(path: string, request: HttpCaller): Promise<Answer | null> {
+  async refusalOf(path: string, request: HttpCaller): Promise<HttpResponse | null> {
     if (isProbe(path)) return null
     const caller = await this.logins.callerOf(request)
     if (typeof caller === 'string') return REFUSALS[caller]
@@ -122,29 +122,29 @@ interface Checked {
   readonly reason: string | null
 }
 
-async function check(authenticator: Authenticator, login: HttpCredentials): Promise<Checked> {
+async function check(authenticator: Authenticator, credentials: HttpCredentials): Promise<Checked> {
   const { verifyToken } = authenticator.settings
-  if (login.scheme === 'basic') {
-    const { user, password } = login
-    const isRight = await authenticator.checkPassword(user, password)
-    return { user, reason: isRight ? null : 'unknown user or wrong password' }
+  if (credentials.scheme === 'basic') {
+    const { user, password } = credentials
+    const isValid = await authenticator.checkPassword(user, password)
+    return { user, reason: isValid ? null : 'unknown user or wrong password' }
   }
-  if (login.scheme !== 'bearer' || verifyToken === null)
+  if (credentials.scheme !== 'bearer' || verifyToken === null)
     return { user: '', reason: 'the listener does not support this authentication scheme' }
-  return verifyToken(login.token).then(
+  return verifyToken(credentials.token).then(
     ({ name }) => ({ user: name, reason: null }),
     (error: Error) => ({ user: '', reason: error.message }),
   )
 }
 
-const REFUSALS: Readonly<Record<RefusedEntry, Answer>> = {
+const REFUSALS: Readonly<Record<AuthenticationProblem, HttpResponse>> = {
   'needs certificate': problem(
     403,
     'CERTIFICATE_REQUIRED',
     'This endpoint needs a client certificate, as the Kafka listener does.',
   ),
   // Each check of a password takes one of the few threads that also read and write the disks.
-  'too many logins': {
+  'too many failures': {
     ...problem(
       429,
       'TOO_MANY_LOGINS',

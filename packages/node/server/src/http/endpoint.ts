@@ -5,7 +5,7 @@ import type { Address, ByteStreams, Done, World } from '@millrace/base'
 import type { NodeConfig } from '../node-config.ts'
 import { streamsOf } from '../security/protections.ts'
 import { type HttpCaller, httpProtection, isProbe } from './access.ts'
-import { type Answer, problem } from './routes.ts'
+import { type HttpResponse, problem } from './routes.ts'
 import { HttpConnections, type HttpLimits } from './connections.ts'
 import { StreamServer } from './stream-server.ts'
 import type { StreamSocket } from './stream-socket.ts'
@@ -14,7 +14,7 @@ const MAX_HEADER_BYTES = 16 * 1024
 const LIMITS: HttpLimits = { connections: 64, answers: 32 }
 
 /** Handles a GET request for any path. The caller is null if it may read everything. */
-type Read = (path: string, caller: HttpCaller | null) => Promise<Answer>
+type Read = (path: string, caller: HttpCaller | null) => Promise<HttpResponse>
 
 /** Creates an endpoint with the TLS settings of a node, without starting it. `read` authorizes the requests. */
 export async function protectedEndpoint(
@@ -69,7 +69,7 @@ export class HttpEndpoint {
     else await pipeline(Readable.from(body), response)
   }
 
-  private readFor(path: string, { socket, headers }: IncomingMessage): Promise<Answer> {
+  private readFor(path: string, { socket, headers }: IncomingMessage): Promise<HttpResponse> {
     const { remoteAddress: host, certificateSubject } = socket as unknown as StreamSocket
     return this.read(path, { host, certificateSubject, headers })
   }
@@ -89,12 +89,12 @@ export class HttpEndpoint {
   }
 }
 
-const BUSY: Answer = {
+const BUSY: HttpResponse = {
   ...problem(503, 'TOO_MANY_REQUESTS', 'The node is handling too many other requests. Try again in a second.'),
   headers: { 'retry-after': '1' },
 }
 
-const NOT_ALLOWED: Answer = {
+const NOT_ALLOWED: HttpResponse = {
   ...problem(405, 'METHOD_NOT_ALLOWED', 'Only GET and HEAD are allowed: this endpoint is read-only.'),
   headers: { allow: 'GET, HEAD' },
 }

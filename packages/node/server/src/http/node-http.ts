@@ -1,7 +1,7 @@
 import type { Accepted, Address, PeerStream, Refusal, World } from '@millrace/base'
 import { NodeStreamListener } from '@millrace/broker'
 import { type Hello, PROTOCOL_VERSION } from '@millrace/rpc'
-import type { Answer } from './routes.ts'
+import type { HttpResponse } from './routes.ts'
 import { HttpEndpoint } from './endpoint.ts'
 
 export interface NodeHttpParts {
@@ -9,7 +9,7 @@ export interface NodeHttpParts {
   readonly nodeId: number
   /** The address for other nodes. */
   readonly at: Address
-  readonly answer: (path: string) => Promise<Answer>
+  readonly answer: (path: string) => Promise<HttpResponse>
 }
 
 /** The HTTP endpoint as other nodes see it. They may read everything, and need no `http.listener`. It begins with the first request. */

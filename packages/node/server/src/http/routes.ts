@@ -36,7 +36,7 @@ export interface Roles {
 }
 
 /** The response to a request. */
-export interface Answer {
+export interface HttpResponse {
   readonly status: number
   readonly type: string
   readonly body: Iterable<string>
@@ -48,7 +48,7 @@ const GROUP_ENDPOINTS = ['/groups', '/groups/NAME', '/groups/NAME/rebalances']
 const JSON_TYPE = 'application/json; charset=utf-8'
 
 /** Handles a GET request for any path. */
-export async function answerTo(roles: Roles, health: Health, path: string): Promise<Answer> {
+export async function responseTo(roles: Roles, health: Health, path: string): Promise<HttpResponse> {
   const { nodeId, broker } = roles
   // Kubernetes restarts a node that fails this. A restart repairs no other node and no disk, so only the process is checked.
   if (path === '/livez') return json(200, { alive: true, phase: broker?.status().phase ?? 'running' })
@@ -59,7 +59,7 @@ export async function answerTo(roles: Roles, health: Health, path: string): Prom
   if (path === '/metrics') return { status: 200, type: EXPOSITION_TYPE, body: await metricsOf(roles) }
   if (path === '/') return json(200, { node: nodeId, endpoints: endpointsOf(broker) })
   if (broker === null) return unknownPath(path, broker)
-  return path === '/migration' ? json(200, roles.services.migration ?? {}) : answerAboutGroups(broker, path)
+  return path === '/migration' ? json(200, roles.services.migration ?? {}) : groupsResponse(broker, path)
 }
 
 function readinessOf({ broker, controller, services }: Roles, health: Health): Readiness {
@@ -91,7 +91,7 @@ async function metricsOf({ broker, controller, kafka, services, certificates }: 
   return into.texts()
 }
 
-function answerAboutGroups(broker: Broker, path: string): Answer {
+function groupsResponse(broker: Broker, path: string): HttpResponse {
   const [first, name, what, ...rest] = path.split('/').slice(1)
   if (first !== 'groups' || rest.length > 0 || (what !== undefined && what !== 'rebalances'))
     return unknownPath(path, broker)
@@ -111,15 +111,15 @@ function answerAboutGroups(broker: Broker, path: string): Answer {
 }
 
 /** An error as JSON: its code, a message, and details that help to correct the request. */
-export function problem(status: number, error: string, message: string, more: object = {}): Answer {
+export function problem(status: number, error: string, message: string, more: object = {}): HttpResponse {
   return json(status, { error, message, ...more })
 }
 
-function json(status: number, value: object): Answer {
+function json(status: number, value: object): HttpResponse {
   return { status, type: JSON_TYPE, body: [`${JSON.stringify(value, null, 2)}\n`] }
 }
 
-function unknownPath(path: string, broker: Broker | null): Answer {
+function unknownPath(path: string, broker: Broker | null): HttpResponse {
   const why = broker === null && path.startsWith('/groups') ? ' This node is only a controller: ask a broker.' : ''
   return problem(404, 'NO_SUCH_PATH', `There is no endpoint ${path}.${why}`, { endpoints: endpointsOf(broker) })
 }
@@ -155,7 +155,7 @@ function urlOf(broker: Broker, nodeId: number): string | null {
   return `${scheme}://${addressText(endpoint)}`
 }
 
-function refusal(broker: Broker, groupId: string, error: ErrorCode): Answer {
+function refusal(broker: Broker, groupId: string, error: ErrorCode): HttpResponse {
   if (error === ErrorCode.GROUP_ID_NOT_FOUND)
     return problem(
       404,
@@ -170,7 +170,7 @@ function refusal(broker: Broker, groupId: string, error: ErrorCode): Answer {
   return { ...answer, headers: { 'retry-after': '1' } }
 }
 
-function elsewhere(broker: Broker, groupId: string): Answer {
+function elsewhere(broker: Broker, groupId: string): HttpResponse {
   const node = broker.context.groups.homeOf(groupId)?.leader ?? -1
   const url = urlOf(broker, node)
   const where = url === null ? 'which has no HTTP endpoint (http.listener)' : `with the endpoint ${url}`

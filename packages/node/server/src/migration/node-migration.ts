@@ -19,7 +19,7 @@ export interface NodeMigrationParts {
   readonly openSource: (() => Promise<Client>) | null
 }
 
-const LOOK_US = 1_000_000
+const CHECK_INTERVAL_US = 1_000_000
 /** A copy that is so far behind and fails is a warning of the node. */
 const STILL_MS = 60_000
 const WITHOUT_SOURCE =
@@ -102,7 +102,9 @@ export class NodeMigration {
         this.problem = problem
       },
     )
-    void this.looking.then(() => (this.timer = this.isStopped ? null : timers.after(LOOK_US, () => this.look())))
+    void this.looking.then(
+      () => (this.timer = this.isStopped ? null : timers.after(CHECK_INTERVAL_US, () => this.look())),
+    )
   }
 
   private async follow(): Promise<void> {

@@ -1,7 +1,7 @@
 import type { World } from '@millrace/base'
 import type { Client } from '@millrace/client'
 
-const ANSWER_MS = 5_000
+const RESPONSE_TIMEOUT_MS = 5_000
 const PAUSE_US = 2_000_000
 
 /**
@@ -44,7 +44,7 @@ export class SourceIdentity {
   private async describe(): Promise<string | null> {
     const source = (this.source = await this.openSource())
     try {
-      return this.isStopped ? null : (await source.admin.describeCluster({ timeoutMs: ANSWER_MS })).clusterId
+      return this.isStopped ? null : (await source.admin.describeCluster({ timeoutMs: RESPONSE_TIMEOUT_MS })).clusterId
     } finally {
       this.source = null
       await source.close({ timeoutMs: 0 })

@@ -32,22 +32,22 @@ import { LateLog } from './late-log.ts'
 import { registryAccess } from './registry-access.ts'
 
 /** How many requests got which kind of status. */
-type Answers = Map<string, number>
+type StatusCounts = Map<string, number>
 
 const TOPIC = '_schemas'
 /** Clients keep their connections open. The registry itself limits what it does at a time. */
 const LIMITS: HttpLimits = { connections: 1000, answers: Infinity }
 /** Shorter than the timeout of clients, so that they receive the reason. */
-const ANSWER_MS = 8_000
-/** How long the client retries a failed request. Shorter than `ANSWER_MS`, so that the response can give the reason. */
+const RESPONSE_TIMEOUT_MS = 8_000
+/** How long the client retries a failed request. Shorter than `RESPONSE_TIMEOUT_MS`, so that the response can give the reason. */
 const RETRY_MS = 4_000
 /** A request that waits for the cluster must not block shutdown. */
-const LONGEST_END_MS = 1_000
+const SHUTDOWN_GRACE_MS = 1_000
 
 interface Started {
   readonly client: Client
   readonly registry: Registry
-  readonly answers: Answers
+  readonly answers: StatusCounts
   readonly log: Logger
 }
 
@@ -55,7 +55,7 @@ interface Started {
 export class NodeRegistry implements NodeService {
   private readonly client: Client
   private readonly registry: Registry
-  private readonly answers: Answers
+  private readonly answers: StatusCounts
   private readonly log: Logger
 
   private constructor({ client, registry, answers, log }: Started) {
@@ -73,9 +73,9 @@ export class NodeRegistry implements NodeService {
     const { clock } = cluster
     const client = cluster.client({ clientId: 'schema-registry', retryTimeoutMs: RETRY_MS })
     // Opened without waiting for the cluster, so that each request gets the reason why its schemas cannot be read.
-    const times = { timeoutMs: ANSWER_MS, openTimeoutMs: 0 }
+    const times = { timeoutMs: RESPONSE_TIMEOUT_MS, openTimeoutMs: 0 }
     const log = new LateLog(topicLog({ ...times, client, clock, topic: TOPIC, log: world.log }))
-    const answers: Answers = new Map()
+    const answers: StatusCounts = new Map()
     const nodeId = cluster.broker.context.config.nodeId
     const changes = parts.changed === null ? null : new RegistryChanges({ world, nodeId, changed: parts.changed })
     try {
@@ -121,7 +121,7 @@ export class NodeRegistry implements NodeService {
     const end = this.registry.close().catch((error: unknown) => {
       this.log.warn({ error }, 'the schema registry stopped with an error')
     })
-    await Promise.race([end, sleep(LONGEST_END_MS, undefined, { ref: false })])
+    await Promise.race([end, sleep(SHUTDOWN_GRACE_MS, undefined, { ref: false })])
     await this.client.close({ timeoutMs: 0 })
   }
 }
@@ -139,7 +139,7 @@ function accessOf(
 
 interface Noted {
   readonly world: World
-  readonly answers: Answers
+  readonly answers: StatusCounts
   readonly changes: RegistryChanges | null
 }
 

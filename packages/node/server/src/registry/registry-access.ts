@@ -1,19 +1,19 @@
 import { type RegistryAccess, RegistryRefusal } from '@millrace/registry-server'
 import { ANONYMOUS, type Authorizer } from '@millrace/security'
-import type { HttpLogins, RefusedEntry } from '../http/access.ts'
+import type { HttpAuthenticator, AuthenticationProblem } from '../http/access.ts'
 
-const REFUSALS: Readonly<Record<RefusedEntry, readonly [status: number, message: string]>> = {
+const REFUSALS: Readonly<Record<AuthenticationProblem, readonly [status: number, message: string]>> = {
   'needs certificate': [403, 'The schema registry needs a client certificate, as the Kafka listener does.'],
   'needs login': [
     401,
     'Authenticate as a user of the Kafka listener: HTTP Basic with its password, or a bearer token. Clients have the setting basic.auth.user.info for it.',
   ],
-  'too many logins': [429, 'Too many failed authentication attempts from this address. Try again in a second.'],
+  'too many failures': [429, 'Too many failed authentication attempts from this address. Try again in a second.'],
 }
 
 /** Opens the registry to the users of the Kafka listener; without an authorizer they are unrestricted. `entered` receives the authenticated name. */
 export function registryAccess(
-  logins: HttpLogins,
+  logins: HttpAuthenticator,
   authorizer: Authorizer | null,
   entered: (user: string) => void,
 ): RegistryAccess {

@@ -81,7 +81,7 @@ export class IssuerKeys {
 async function contentOf(url: URL): Promise<unknown> {
   if (url.protocol === 'file:') return JSON.parse(await readFile(url, 'utf8'))
   const headers = { accept: 'application/json, application/jwk-set+json' }
-  const answer = await fetch(url, { headers, redirect: 'manual', signal: AbortSignal.timeout(TIMEOUT_MS) })
-  if (answer.status !== 200) throw new Error(`the response has the status ${answer.status}`)
-  return answer.json()
+  const response = await fetch(url, { headers, redirect: 'manual', signal: AbortSignal.timeout(TIMEOUT_MS) })
+  if (response.status !== 200) throw new Error(`the response has the status ${response.status}`)
+  return response.json()
 }

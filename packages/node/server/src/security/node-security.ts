@@ -5,7 +5,7 @@ import type { SaslSettings } from '@millrace/kafka-api'
 import { parsePrincipalMapping, type PrincipalMapping } from '@millrace/security'
 import type { Property } from '../properties.ts'
 import { ListenerSettings, type Report } from './listener-settings.ts'
-import { readLogin } from './sasl-settings.ts'
+import { readSasl } from './sasl-settings.ts'
 import { readTls } from './tls-settings.ts'
 
 /** How a listener protects its connections. Nothing is null that its protocol needs. */
@@ -77,8 +77,8 @@ function readListener(settings: ListenerSettings, protocol: SecurityProtocol, re
     )
   return {
     protocol,
-    tls: usesTls(protocol) ? readTls(settings, usesSasl(protocol) ? 'logins' : 'clients', report) : null,
-    login: usesSasl(protocol) ? readLogin(settings, report) : null,
+    tls: usesTls(protocol) ? readTls(settings, usesSasl(protocol) ? 'sasl' : 'clients', report) : null,
+    login: usesSasl(protocol) ? readSasl(settings, report) : null,
     certificates: usesTls(protocol) ? readMapping(settings, report) : { nameOf: () => null },
   }
 }

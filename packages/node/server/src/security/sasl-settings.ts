@@ -9,7 +9,7 @@ const USER_OPTION = 'user_'
 const NAMES = MECHANISMS.join(', ')
 
 /** Reads `sasl.*` for a listener. Returns null after it has reported a problem. */
-export function readLogin(settings: ListenerSettings, report: Report): SaslSettings | null {
+export function readSasl(settings: ListenerSettings, report: Report): SaslSettings | null {
   let valid = true
   const check: Report = (key, message) => {
     valid = false

@@ -7,7 +7,7 @@ const CLIENT_AUTH: readonly string[] = ['none', 'requested', 'required'] satisfi
 const STORE_TYPES: readonly string[] = ['PEM', 'PKCS12', 'JKS'] satisfies readonly TlsStore['type'][]
 
 /** The users of a TLS listener: clients with certificates, clients that authenticate with SASL, or nodes. */
-export type TlsUse = 'clients' | 'logins' | 'nodes'
+export type TlsUse = 'clients' | 'sasl' | 'nodes'
 
 /** Reads `ssl.*` for a listener. Returns null after it has reported a problem. */
 export function readTls(settings: ListenerSettings, use: TlsUse, report: Report): TlsSettings | null {
@@ -29,7 +29,7 @@ export function readTls(settings: ListenerSettings, use: TlsUse, report: Report)
 
 /** As in Kafka, SASL clients need a certificate only if the listener itself asks for it (KIP-684). */
 function readClientAuth(settings: ListenerSettings, use: TlsUse, report: Report): TlsSettings['clientAuth'] | null {
-  if (use === 'logins' && !settings.hasOwn('ssl.client.auth')) return 'none'
+  if (use === 'sasl' && !settings.hasOwn('ssl.client.auth')) return 'none'
   const found = settings.find('ssl.client.auth')
   if (found === null) return 'none'
   const { key, value } = found

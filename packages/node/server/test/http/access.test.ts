@@ -1,7 +1,7 @@
 import { memoryWorld } from '@millrace/runtime'
 import { AuthenticationFailures } from '@millrace/kafka-api'
 import { expect, test } from 'vitest'
-import { HttpAccess, HttpLogins } from '../../src/http/access.ts'
+import { HttpAccess, HttpAuthenticator } from '../../src/http/access.ts'
 
 test('an address with too many wrong passwords has to wait, because each check takes a thread from the disks', async () => {
   let checks = 0
@@ -15,7 +15,7 @@ test('an address with too many wrong passwords has to wait, because each check t
   const clock = { monotonicUs: () => 0, wallMs: () => 0 }
   const authenticationFailures = new AuthenticationFailures({ ...memoryWorld({ name: 'n1' }), clock })
   const security = { authenticator, authenticationFailures, certificates: { nameOf: () => null } }
-  const access = new HttpAccess(new HttpLogins(security as never, false), () => true)
+  const access = new HttpAccess(new HttpAuthenticator(security as never, false), () => true)
   const ask = async (host: string, password: string, path = '/metrics') => {
     const headers = { authorization: `Basic ${Buffer.from(`ada:${password}`).toString('base64')}` }
     const refusal = await access.refusalOf(path, { host, certificateSubject: undefined, headers })

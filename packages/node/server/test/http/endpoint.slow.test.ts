@@ -5,7 +5,7 @@ import type { Address, World } from '@millrace/base'
 import { memoryWorld } from '@millrace/runtime'
 import { afterEach, expect, test } from 'vitest'
 import type { HttpCaller } from '../../src/http/access.ts'
-import type { Answer } from '../../src/http/routes.ts'
+import type { HttpResponse } from '../../src/http/routes.ts'
 import { HttpEndpoint } from '../../src/http/endpoint.ts'
 import { promised } from '../../src/promised.ts'
 
@@ -19,7 +19,7 @@ let callers: string[] = []
 
 async function start(world: World = memoryWorld({ name: 'n1' }), host = '127.0.0.1'): Promise<void> {
   callers = []
-  const read = async (path: string, caller: HttpCaller | null): Promise<Answer> => {
+  const read = async (path: string, caller: HttpCaller | null): Promise<HttpResponse> => {
     callers.push(caller?.host ?? '')
     return { status: 200, type: 'text/plain', body: path === '/long' ? Array.from({ length: 20 }, () => LONG) : ['ok'] }
   }
