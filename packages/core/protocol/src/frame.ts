@@ -11,7 +11,7 @@ import type { ApiVersionsResponse } from './messages/18-api-versions.ts'
 const RESPONSE_LIMITS: DecodeLimits = { maxElements: 10_000_000 }
 
 /**
- * The maximum array elements of a request, nested ones included. Kafka's tools name all groups or topics that a broker has in one request. Every element
+ * The maximum number of array elements in a request, nested ones included. Kafka's tools name all groups or topics that a broker has in one request. Every element
  * keeps the broker busy for some microseconds.
  */
 export const MAX_REQUEST_ELEMENTS = 100_000

@@ -173,7 +173,7 @@ describe('a secure node', () => {
 
   test('has a schema registry for the users of its listeners, who may do there what they may do with the topics', async () => {
     await expect.poll(() => schema('', 'GET', '/readyz').catch(() => [])).toContain(200)
-    expect(await schema('', 'GET')).toEqual([401, expect.stringContaining('Log in')])
+    expect(await schema('', 'GET')).toEqual([401, expect.stringContaining('Authenticate as')])
     expect(await schema('alice', 'POST', '/subjects/orders-value/versions')).toEqual([
       403,
       expect.stringContaining("WRITE permission on the topic 'orders'"),
