@@ -1,4 +1,4 @@
-// Builds the package `millrace` in this folder, for installations from git and for the container image. npm runs it as `prepare` after every install in a
+// Builds the package `millrace` in this directory, for installations from git and for the container image. npm runs it as `prepare` after every install in a
 // checkout, too, where there is nothing to do. The builder is compiled first, because not every Node that runs Millrace runs TypeScript.
 import { execFileSync } from 'node:child_process'
 import { dirname, join } from 'node:path'

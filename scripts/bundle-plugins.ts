@@ -83,7 +83,7 @@ export function moduleUrl(): Plugin {
 const NODE_MODULES = /^import \{([^}]+)\} from (['"])node:(module|zlib)\2;?$/gm
 
 /**
- * Lets older versions of Node read the code, so that it can say which one it needs. They lack functions of these modules, and end with a SyntaxError at
+ * Lets older versions of Node read the code, so that it can report which one it needs. They lack functions of these modules, and fail with a SyntaxError at
  * an import that names them.
  */
 export function readableImports(): Plugin {

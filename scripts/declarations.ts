@@ -30,7 +30,7 @@ export class Declarations {
   private readonly entries: ReadonlyMap<string, string>
   private readonly open: string[]
 
-  /** `compiled` returns the folder with the compiler's files for a package. `provided` has the specifiers of workspace packages that come from a dependency. */
+  /** `compiled` returns the directory with the compiler's files for a package. `provided` has the specifiers of workspace packages that come from a dependency. */
   constructor(compiled: (name: string) => string, entries: readonly string[], provided: ReadonlyMap<string, string>) {
     this.compiled = compiled
     this.provided = provided
@@ -82,7 +82,7 @@ export class Declarations {
     return homes.get(name) ?? { path: `${folder}/index.ts`, name }
   }
 
-  /** The homes of all names that a file exports. */
+  /** Where each name that a file exports is declared. */
   private homesOf(path: string): ReadonlyMap<string, Home> {
     const text = this.read(path.replace(/ts$/, 'd.ts'))
     const homes = new Map(Array.from(text.matchAll(DECLARED), ([, name = '']) => [name, { path, name }]))

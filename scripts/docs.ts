@@ -30,7 +30,7 @@ function check(page: string, what: string, candidates: readonly string[]): void 
     problems.push(`${page} names ${what}, which does not exist`)
 }
 
-/** Returns the page with the present text of the files that its code blocks name. */
+/** Returns the page with the current text of the files that its code blocks name. */
 function withSources(page: string, text: string): string {
   return text.replace(/^(```\w+ (\S+)\n)(.*?)^```$/gms, (block, start: string, file: string) => {
     if (existsSync(join(ROOT, file))) return `${start}${readFileSync(join(ROOT, file), 'utf8')}\`\`\``
@@ -73,7 +73,7 @@ for (const page of pages) {
     if (section !== undefined && existsSync(target) && !sectionsOf(target).has(section))
       problems.push(`${page} links to ${link}#${section}, which has no such heading`)
   }
-  // Source files are named from the root, from packages/, or in a package's own README from its folder or its src.
+  // Source files are named from the root, from packages/, or in a package's own README from its directory or its src.
   for (const [, file = ''] of text.matchAll(/`([\w@.-]+(?:\/[\w@.-]+)+\.(?:ts|js|mjs|yaml|proto|txt))`/g))
     check(
       page,

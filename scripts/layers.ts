@@ -13,11 +13,11 @@ import {
   workspacePackages,
 } from './workspace.ts'
 
-/** The folders of `packages/`. A group imports only from itself and from the groups before it. */
+/** The directories of `packages/`. A group imports only from itself and from the groups before it. */
 const GROUPS = ['core', 'cluster', 'sdk', 'services', 'connect', 'node', 'verify', 'cli']
 /** These import only from themselves and from `core`, so that the SDK never contains a broker. */
 const ONLY_CORE = ['cluster', 'sdk']
-/** The folders of `test-e2e/src`, under the same rule. */
+/** The directories of `test-e2e/src`, under the same rule. */
 const E2E_GROUPS = ['harness', 'faults', 'compat', 'bench', 'features']
 /** What end-to-end programs may import although its package does not export it: test tools, and the hooks into a process. */
 const E2E_INTERNALS =
@@ -248,7 +248,7 @@ function checkGroup(name: string, allowed: readonly string[]): void {
       problems.push(`scripts/layers.ts: ${name} in ${group} may not import ${other} in ${groupOf(other)}`)
 }
 
-/** The files that each file under a folder imports by a relative path. */
+/** The files that each file under a directory imports by a relative path. */
 function importsUnder(folder: string): ReadonlyMap<string, readonly string[]> {
   const importsOf = (path: string): string[] =>
     Array.from(readFileSync(path, 'utf8').matchAll(/from\s*'(\.[^']+)'/g), ([, file = '']) => join(dirname(path), file))

@@ -31,7 +31,7 @@ const COMMAND_LINE = 'cli'
 /** A dependency that is only an ES module. The CommonJS files contain it, because their loaders could not require it. */
 const ONLY_MODULE = 'jose'
 
-/** Specifiers of the workspace's packages that come from a dependency, by folder. */
+/** Specifiers of the workspace's packages that come from a dependency, by directory. */
 type Provided = ReadonlyMap<string, string>
 /** Source files, by their path in `dist` without its extension. */
 type Input = Readonly<Record<string, string>>
@@ -42,7 +42,7 @@ export class PackageBuilder {
   private readonly packages: ReadonlyMap<string, Package>
   private readonly declarations = mkdtempSync(join(tmpdir(), 'millrace-declarations-'))
 
-  /** Compiles the declarations of the workspace into a temporary folder, which `close` removes. */
+  /** Compiles the declarations of the workspace into a temporary directory, which `close` removes. */
   constructor(root: string) {
     this.root = root
     this.engines = readManifest(root).engines?.['node'] ?? ''
@@ -59,13 +59,13 @@ export class PackageBuilder {
   /** Writes the files of `millrace`. It contains everything and depends on no other package of the workspace, so that git is enough to install it. */
   async millrace(target: string): Promise<void> {
     const entries = exportedPackages(readManifest(this.root))
-    // The command line starts processes with these files, in the folder above its code.
+    // The command line starts processes with these files, in the directory above its code.
     const programs = { main: this.source(COMMAND_LINE, 'main.js'), ...this.queryEngine }
     await this.write(target, entries, new Map(), programs)
     writeFileSync(join(target, 'dist', 'millrace.cjs'), launcher(this.engines), { mode: 0o755 })
   }
 
-  /** Writes a complete folder for each public package and returns their paths. */
+  /** Writes a complete directory for each public package and returns their paths. */
   async all(target: string): Promise<readonly string[]> {
     const millrace = join(target, 'millrace')
     await this.millrace(millrace)
@@ -130,10 +130,10 @@ export class PackageBuilder {
       mkdirSync(dirname(join(dist, path)), { recursive: true })
       writeFileSync(join(dist, path), text)
     }
-    // The code that reads peer.proto looks for it two folders above itself.
+    // The code that reads peer.proto looks for it two directories above itself.
     const needsProto = chunks.some(({ code }) => code.includes('/peer.proto'))
     if (needsProto && target !== this.root) cpSync(join(this.root, 'proto'), join(target, 'proto'), { recursive: true })
-    // The console looks for them in the folder above its code.
+    // The console looks for them in the directory above its code.
     if (chunks.some(({ code }) => code.includes('"console.css"'))) await this.writeAssets(join(dist, 'assets'))
     const written = new Set(chunks.map(({ fileName }) => fileName))
     // The bundler also names imports that it has removed.
@@ -152,7 +152,7 @@ export class PackageBuilder {
       banner: ({ fileName }) =>
         `import "./${posix.relative(posix.dirname(fileName), BUNDLED_REQUIRE.file)}"; ${nodeCheck(this.engines)}`,
       sourcemap: true,
-      // The map contains the sources. Their paths tell where they are in the repository.
+      // The map contains the sources. Their paths show where they are in the repository.
       sourcemapPathTransform: (path, map) => relative(this.root, join(dirname(map), path)),
     })
     writeFileSync(join(dist, BUNDLED_REQUIRE.file), BUNDLED_REQUIRE.code)

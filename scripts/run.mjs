@@ -48,7 +48,7 @@ function say(text) {
   if (!process.env.MILLRACE_QUIET) process.stderr.write(`${text}\n`)
 }
 
-/** Runs a program until it ends, and prints the elapsed time in growing intervals. Resolves with true if it succeeded. */
+/** Runs a program until it exits, and prints the elapsed time in growing intervals. Resolves with true if it succeeded. */
 function finished(what, file, args, options) {
   say(`millrace: ${what}`)
   const since = Date.now()
@@ -109,7 +109,7 @@ async function installTools() {
   if (pnpmEntry() === null) missing.push(`pnpm@${PNPM}`)
   if (missing.length === 0) return
   mkdirSync(tools, { recursive: true })
-  // On Windows npm is a batch file, which only a shell runs. The shell would split a path at its spaces, so the folder is relative.
+  // On Windows npm is a batch file, which only a shell runs. The shell would split a path at its spaces, so the directory is relative.
   const args = [
     'install',
     '--prefix',
@@ -158,7 +158,7 @@ function environment(node) {
   return env
 }
 
-/** `e2e NAME` runs the program in the folder with this name, or a suite of tests. Without a known name it lists them. */
+/** `e2e NAME` runs the program in the directory with this name, or a suite of tests. Without a known name it lists them. */
 function commandOf(name, args) {
   if (name === 'e2e') {
     const [what, ...options] = args
@@ -183,7 +183,7 @@ function runCommand(node, name, args) {
   // sends them to the child too, and `kill` would end it without a clean stop.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
     process.on(signal, () => isWindows || (signal === 'SIGINT' && isatty(0)) || child.kill(signal))
-  // npm sends signals only to its shell, which ends without passing them on. End the child when the shell has ended.
+  // npm sends signals only to its shell, which exits without forwarding them. Stop the child when the shell has exited.
   const parent = process.ppid
   if (process.env.npm_lifecycle_event !== undefined)
     setInterval(() => process.ppid === parent || child.kill('SIGTERM'), 500).unref()

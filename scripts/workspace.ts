@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 
-/** The folder of the checkout. */
+/** The directory of the checkout. */
 export const ROOT = dirname(import.meta.dirname)
 
 /** The fields of a package.json that the scripts read. */
@@ -62,7 +62,7 @@ export interface Package {
   readonly manifest: Manifest
 }
 
-/** The packages, by their names without the scope. Each folder of `packages/` is a package or a group of them. */
+/** The packages, by their names without the scope. Each directory of `packages/` is a package or a group of them. */
 export function workspacePackages(root: string): ReadonlyMap<string, Package> {
   const isPackage = (folder: string): boolean => existsSync(join(root, folder, 'package.json'))
   const foldersIn = (folder: string): string[] =>
@@ -78,7 +78,7 @@ export function workspaceName(specifier: string): string | null {
   return /^@millrace\/([^/]+)/.exec(specifier)?.[1] ?? null
 }
 
-/** The name of the package that contains a path from the root, or the path's first folder if there is none. */
+/** The name of the package that contains a path from the root, or the path's first directory if there is none. */
 export function partOf(path: string): string {
   const [first = '', second = '', third = ''] = path.split(/[/\\]/)
   if (first !== 'packages') return first

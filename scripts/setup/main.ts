@@ -1,4 +1,4 @@
-// `npm run setup` installs what some tests need beside Node. Each part is a script in this folder.
+// `npm run setup` installs what some tests need beside Node. Each part is a script in this directory.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { parseOptions, refuse } from '../tests/options.ts'

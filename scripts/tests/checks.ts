@@ -20,7 +20,7 @@ export interface CheckResult {
 
 const OXLINT = ['node_modules/oxlint/bin/oxlint', '--deny-warnings']
 
-/** The next run checks only what has changed. One checker needs the least processor time, and tests use the other cores. */
+/** The next run checks only what has changed. One checker needs the least CPU time, and tests use the other cores. */
 function tsc(project: string): readonly string[] {
   const remembered = join('.cache', 'types', `${project.replaceAll('/', '-')}.tsbuildinfo`)
   return [
@@ -79,7 +79,7 @@ export async function runCheck({ name, commands }: Check): Promise<CheckResult> 
 
 /** Resolves with the output of a command that fails, and with null if it succeeds. */
 function failureOf(args: readonly string[]): Promise<string | null> {
-  // The type checker and the linter are Go programs. Fewer garbage collections save them processor time.
+  // The type checker and the linter are Go programs. Fewer garbage collections save them CPU time.
   const env = { GOGC: '300', ...process.env }
   const child = spawn(process.execPath, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'] })
   const output: Buffer[] = []

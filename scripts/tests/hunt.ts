@@ -6,7 +6,7 @@ import { ROOT } from '../workspace.ts'
 import { parseOptions, positive, refuse } from './options.ts'
 import { type Search, searchesFor } from './searches.ts'
 
-/** How long a search may clean up after it was told to stop. */
+/** The grace period in which a stopped search may clean up. */
 const STOP_MS = 30_000
 const PARTS = [...new Set(searchesFor([], 1).flatMap(({ parts }) => parts))].toSorted()
 
@@ -80,7 +80,7 @@ function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
   try {
     if (pid !== undefined) process.kill(process.platform === 'win32' ? pid : -pid, signal)
   } catch {
-    // It has ended already.
+    // It has exited already.
   }
 }
 
@@ -111,7 +111,7 @@ if (values.list) {
     say(`${outcome.padEnd(8)}${String(seconds).padStart(6)} s  ${name}${reason === undefined ? '' : `. ${reason}`}`)
   const count = (outcome: Result['outcome']): number => results.filter((one) => one.outcome === outcome).length
   const hasRun = count('skipped') < results.length
-  if (failed !== undefined) say(`Failed: ${failed.name}. The output above says how to reproduce it.`)
+  if (failed !== undefined) say(`Failed: ${failed.name}. The output above shows how to reproduce it.`)
   else if (hasRun)
     say(`Found no bug: ${count('passed')} passed, ${count('stopped')} stopped early, ${count('skipped')} skipped.`)
   else say('No search could run.')

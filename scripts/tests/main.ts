@@ -20,7 +20,7 @@ npm run lint                 types of the tests, and the lint rules that need ty
   --workers N            so many test files at once (default: two for each core)
   --coverage             prints the line coverage of each package, and writes coverage/coverage-final.json
   --times FILE           appends the seconds and the path of each test file
-  --without-simulation   leaves out the simulated clusters
+  --without-simulation   skips the simulated clusters
   --json                 prints the results as JSON, and all else to standard error`
 
 const { values, positionals } = parseOptions(USAGE, {

@@ -2,7 +2,7 @@ import { parseArgs, type ParseArgsOptionsConfig } from 'node:util'
 
 type Parsed<T extends ParseArgsOptionsConfig> = ReturnType<typeof parseArgs<{ options: T; allowPositionals: true }>>
 
-/** Reads the command line. Ends the process after --help, and with exit code 2 after an unknown option. */
+/** Reads the command line. Exits after --help, and with exit code 2 after an unknown option. */
 export function parseOptions<const T extends ParseArgsOptionsConfig>(usage: string, options: T): Parsed<T> {
   if (process.argv.includes('--help')) {
     process.stdout.write(`${usage}\n`)

@@ -5,7 +5,7 @@ import { SCENARIO_NAMES } from '../../packages/verify/sim/src/run/scenarios.ts'
 import { HAS_SERVERS, WITHOUT_SERVERS } from '../../packages/verify/test-servers/src/index.ts'
 import { partOf, ROOT } from '../workspace.ts'
 
-/** Random tests run so many times as many cases as in CI. */
+/** Random tests run this multiple of the cases that they run in CI. */
 const DEPTH = process.env['MILLRACE_DEPTH'] ?? '6'
 
 export interface Search {
@@ -17,7 +17,7 @@ export interface Search {
   readonly env?: Readonly<Record<string, string>>
   /** How long it runs in a round. Without this it is stopped when its time is up, so it must end at its first failure. */
   readonly seconds?: number
-  /** It plants bugs and has fixed seeds, so a second run tells nothing new. */
+  /** It plants bugs and has fixed seeds, so a second run finds nothing new. */
   readonly isPlanted?: true
   /** Why it cannot run on this machine, and how to change that. */
   readonly unavailable?: string | undefined
@@ -82,7 +82,7 @@ function simulations(seed: number): readonly Search[] {
       args: timed(SIMULATOR, '--cores'),
     },
     {
-      name: 'random lives of a log',
+      name: 'random operations on a log',
       parts: ['storage'],
       seconds: 60,
       args: timed('packages/cluster/storage/test/lives.ts'),

@@ -5,6 +5,6 @@ import { DEFAULTS } from '../../packages/node/testing/src/arguments.ts'
 // Property-based tests use the same random cases in every run, unless MILLRACE_SEED is set.
 configureGlobal({ ...readConfigureGlobal(), seed: Number(process.env['MILLRACE_SEED'] ?? 1) })
 
-// Test clusters may start and answer slowly, because the machines that run these tests are busy at times.
+// Test clusters may start and respond slowly, because the machines that run these tests are busy at times.
 DEFAULTS.timeoutMs = 240_000
 DEFAULTS.readyMs = 240_000

@@ -89,7 +89,7 @@ export async function runSuites(options: SuitesOptions): Promise<SuitesResult> {
   }
   const vitest = await startVitest([...options.filters], settings, {}, { stdout: options.output })
   await vitest.close()
-  // Vitest sets the exit code for errors that no reporter is told about.
+  // Vitest sets the exit code for errors that no reporter receives.
   return { passed: passed && !process.exitCode, seconds: (performance.now() - started) / 1000, files, coverage }
 }
 

@@ -1,4 +1,4 @@
-// Runs the conformance tests. See README.md in this folder.
+// Runs the conformance tests. See README.md in this directory.
 import { parseArgs } from 'node:util'
 import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 import { CLIENTS } from './clients/clients.ts'

@@ -96,7 +96,7 @@ test('the picture scales each load by its highest figure, and shows what is lost
   expect(svg).toContain('>9,990 †<')
 })
 
-test('the limit program plays only the loads of producers, and the backlog is read in one column', () => {
+test('the baseline program runs only the loads of producers, and the backlog is read in one column', () => {
   const entrants = entrantsOf(PLAN)
   const loadsOf = (name: string): string[] =>
     LOADS.filter((load) => entrants.some((one) => nameOf(one) === name && plays(one, load, PLAN))).map(
@@ -108,9 +108,9 @@ test('the limit program plays only the loads of producers, and the backlog is re
     'Millrace before',
     'Millrace',
     'Millrace, not synced',
-    'limit',
+    'baseline',
   ])
-  expect(loadsOf('limit')).toEqual(['bulk', 'large', 'lz4', 'zstd', 'one-by-one'])
+  expect(loadsOf('baseline')).toEqual(['bulk', 'large', 'lz4', 'zstd', 'one-by-one'])
   expect(loadsOf('Millrace')).toHaveLength(11)
   expect(loadsOf('Kafka, synced')).not.toContain('backlog')
 })

@@ -53,7 +53,7 @@ function describe(error: unknown): string {
   return [type, error.message, ...inner.map(describe)].filter((part) => part !== undefined).join(': ')
 }
 
-/** How the client must log in; null if it connects in plain text. */
+/** How the client must authenticate; null if it connects in plain text. */
 export function loginGiven(): Login | null {
   const text = process.env['CONFORMANCE_LOGIN']
   return text === undefined ? null : (JSON.parse(text) as Login)

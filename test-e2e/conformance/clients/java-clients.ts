@@ -13,12 +13,12 @@ export const JAVA_OPTIONS = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLe
 
 /** Checks that Java and Maven are installed. Returns a message if something is missing. */
 export async function missingJava(needs: { compiler?: boolean; jars: boolean }): Promise<string | null> {
-  if (!(await has('java', '-version'))) return 'this machine has no java'
-  if (needs.compiler === true && !(await has('javac', '-version'))) return 'this machine has no javac (a JDK)'
-  return !needs.jars || (await has('mvn', '--version')) ? null : 'this machine has no mvn to bring the jars with'
+  if (!(await has('java', '-version'))) return 'java is not installed'
+  if (needs.compiler === true && !(await has('javac', '-version'))) return 'javac (a JDK) is not installed'
+  return !needs.jars || (await has('mvn', '--version')) ? null : 'mvn, which downloads the jars, is not installed'
 }
 
-/** Downloads Maven artifacts (group:name:version) with their run-time dependencies into a folder of the cache. */
+/** Downloads Maven artifacts (group:name:version) with their run-time dependencies into a directory of the cache. */
 export function jars(
   name: string,
   artifacts: readonly string[],

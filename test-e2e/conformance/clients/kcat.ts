@@ -25,7 +25,7 @@ const QUICK = ['-X', 'fetch.wait.max.ms=250']
 class KcatAdapter implements Adapter {
   private readonly members = new Map<string, ProgramMember>()
 
-  /** The address, and how to log in. */
+  /** The address, and the authentication settings. */
   private readonly connection: readonly string[]
 
   constructor(bootstrap: string, login?: Login) {
@@ -143,7 +143,7 @@ class KcatAdapter implements Adapter {
       input,
       timeoutMs: 30_000,
     })
-    if (status !== 0) throw new Error(`kcat ${args[0]} ended with exit code ${status}: ${err.slice(-400)}`)
+    if (status !== 0) throw new Error(`kcat ${args[0]} exited with code ${status}: ${err.slice(-400)}`)
     return bytes
   }
 }

@@ -21,12 +21,12 @@ export const kafkajs: ClientSpec = {
 }
 
 const NO_GENERATION =
-  'as a classic member it requests offsets without its generation, which groups of the new protocol refuse, also in Kafka'
+  'as a classic member it requests offsets without its generation, which groups of the new protocol reject, also in Kafka'
 
 const ONE_ABORTED =
   'its consumer skips only the last of several aborted transactions of a producer in one response, also with Kafka'
 const FENCED =
-  'a new producer asks for producer id 0, which is refused if its transactional id has another one, also in Kafka'
+  'a new producer asks for producer id 0, which is rejected if its transactional id has another one, also in Kafka'
 
 export const platformatic: ClientSpec = {
   name: 'platformatic',

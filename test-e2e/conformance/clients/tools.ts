@@ -37,9 +37,9 @@ function toolRunner(command: ToolCommand): ToolRunner {
   return async (name, args, input = '') => {
     const program = command(name, args)
     const { status, out, err } = await runProgram(program.command, program.args, { input })
-    // Some tools print an error but end with exit code 0.
+    // Some tools print an error but exit with code 0.
     if (status !== 0 || /^(Error:|Error while executing)/m.test(out + err))
-      throw new Error(`${name} ended with exit code ${status}: ${complaint(`${out}\n${err}`)}`)
+      throw new Error(`${name} exited with code ${status}: ${complaint(`${out}\n${err}`)}`)
     return out
   }
 }
@@ -55,7 +55,7 @@ function loginOf(login?: Login): readonly string[] {
   return login === undefined ? [] : ['--command-config', login.properties]
 }
 
-/** Java clients read tokens only from addresses that are allowed. */
+/** Java clients read tokens only from URLs that are allowed. */
 function optionsFor(login?: Login): readonly string[] {
   if (login === undefined) return JAVA_OPTIONS
   return [...JAVA_OPTIONS, `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${login.tokenUrl}`]

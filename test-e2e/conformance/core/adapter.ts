@@ -5,9 +5,9 @@ import { type Answer, APIS, type Arguments, type OperationName } from './operati
 
 /** A running client under test. */
 export interface Adapter {
-  /** Runs an operation. Rejects with {@link ClientError} if the client reports an error or does not answer in time. */
+  /** Runs an operation. Rejects with {@link ClientError} if the client reports an error or does not respond in time. */
   ask<O extends OperationName>(operation: O, args: Arguments<O>): Promise<Answer<O>>
-  /** Ends the client and all processes that it started. */
+  /** Stops the client and all processes that it started. */
   close(): Promise<void>
   /** Kills the client. Only set if it is a program that runs as long as the test. */
   crash?(): Promise<void>
@@ -54,7 +54,7 @@ export class ProcessAdapter implements Adapter {
   private errors = ''
   private next = 1
 
-  /** Adapters read the login from variables: as JSON, and as a properties file for Java. */
+  /** Adapters read the credentials from environment variables: as JSON, and as a properties file for Java. */
   constructor(program: Program, bootstrap: string, login?: Login) {
     const variables =
       login === undefined ? {} : { CONFORMANCE_LOGIN: JSON.stringify(login), CONFORMANCE_PROPERTIES: login.properties }
@@ -63,9 +63,7 @@ export class ProcessAdapter implements Adapter {
       env: { ...process.env, ...variables },
     })
     this.gone = new Promise((resolve) => {
-      this.child.once('close', (code) =>
-        this.ended(`the program ended with exit code ${code}: ${this.errors}`, resolve),
-      )
+      this.child.once('close', (code) => this.ended(`the program exited with code ${code}: ${this.errors}`, resolve))
       this.child.once('error', (error) => this.ended(`cannot start the program: ${error.message}`, resolve))
     })
     this.child.stdin?.on('error', () => {})
@@ -81,11 +79,11 @@ export class ProcessAdapter implements Adapter {
       this.waiting.set(id, { resolve, reject, operation })
     })
     const late = setTimeout(
-      () => this.waiting.get(id)?.reject(new ClientError(operation, `no answer within ${ANSWER_MS / 1000} s`)),
+      () => this.waiting.get(id)?.reject(new ClientError(operation, `no response within ${ANSWER_MS / 1000} s`)),
       ANSWER_MS,
     )
     if (this.child.exitCode === null) this.child.stdin?.write(`${JSON.stringify({ id, operation, ...args })}\n`)
-    else this.waiting.get(id)?.reject(new ClientError(operation, `the program has ended: ${this.errors}`))
+    else this.waiting.get(id)?.reject(new ClientError(operation, `the program has exited: ${this.errors}`))
     try {
       return (await answer) as Answer<O>
     } finally {

@@ -4,7 +4,7 @@ import type { Limitations, ToolRunner } from './test-context.ts'
 
 /** An installed client. */
 export interface ReadyClient {
-  /** With a login the client connects over TLS. */
+  /** With credentials the client connects over TLS. */
   start(bootstrap: string, login?: Login): Adapter
   /** Runs Kafka's command line tools. Only set if these are the client. */
   readonly tool?: (bootstrap: string) => ToolRunner

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** The folder of the conformance tests. */
+/** The directory of the conformance tests. */
 export const HERE = dirname(dirname(fileURLToPath(import.meta.url)))
 const CACHE = join(dirname(dirname(HERE)), '.tools', 'conformance')
 const INSTALL_MS = 280_000
@@ -53,7 +53,7 @@ export async function has(command: string, ...args: string[]): Promise<boolean> 
   return (await runProgram(command, args)).status === 0
 }
 
-/** Returns a folder of the cache. Calls `fill` if the folder is missing or was filled for other `contents`. */
+/** Returns a directory of the cache. Calls `fill` if the directory is missing or was filled for other `contents`. */
 export async function cached(name: string, contents: string, fill: (folder: string) => Promise<void>): Promise<string> {
   const folder = join(CACHE, name)
   const stamp = join(folder, 'complete')

@@ -5,7 +5,7 @@ export interface PlainRecord {
   readonly partition: number
   /** Only set in records that were read. */
   readonly offset?: number
-  /** In milliseconds. By default, the client sets the present time. */
+  /** In milliseconds. By default, the client sets the current time. */
   readonly timestamp?: number
   readonly key: string | null
   readonly value: string | null
@@ -49,7 +49,7 @@ export interface JoinArgs {
 
 export interface PollAnswer {
   readonly records: readonly ReadRecord[]
-  /** The present partitions of the member, or null if the client does not report them. */
+  /** The current partitions of the member, or null if the client does not report them. */
   readonly assigned: readonly number[] | null
 }
 

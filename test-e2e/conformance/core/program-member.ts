@@ -41,12 +41,12 @@ export class ProgramMember {
       this.printed = rest
       if (records.length > 0 || Date.now() >= deadline) return { records, assigned: this.assigned }
       if (this.child.exitCode !== null)
-        throw new Error(`the consumer ended with exit code ${this.child.exitCode}: ${this.errors.slice(-400)}`)
+        throw new Error(`the consumer exited with code ${this.child.exitCode}: ${this.errors.slice(-400)}`)
       await sleep(20)
     }
   }
 
-  /** Stops the program like Ctrl-C, and waits until it has ended. */
+  /** Stops the program like Ctrl-C, and waits until it has exited. */
   async leave(): Promise<void> {
     if (this.child.exitCode !== null || this.child.signalCode !== null) return
     const gone = once(this.child, 'exit')

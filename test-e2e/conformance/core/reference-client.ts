@@ -172,7 +172,7 @@ export class ReferenceClient {
     return Object.fromEntries(known.map((each) => [String(each.partitionIndex), each.committedOffset]))
   }
 
-  /** Returns the present type of a group, `classic` or `consumer`, or null if the group does not exist. */
+  /** Returns the current type of a group, `classic` or `consumer`, or null if the group does not exist. */
   async groupType(group: string): Promise<string | null> {
     const { groups } = await this.atCoordinator(group, async (wire) => {
       const answer = await wire.ask(ListGroupsApi, 5, { statesFilter: [], typesFilter: [] })
@@ -231,7 +231,7 @@ export class ReferenceClient {
     })
   }
 
-  /** Repeats failed requests for a few seconds, because a leader or coordinator may change. */
+  /** Retries failed requests for a few seconds, because a leader or coordinator may change. */
   private async retrying<T>(what: string, attempt: () => Promise<[number, T] | null>): Promise<T> {
     let error = -1
     for (let tries = 0; tries < ATTEMPTS; tries++) {

@@ -24,7 +24,7 @@ interface TestedCluster {
 
 export interface RunOptions {
   readonly features: readonly Feature[]
-  /** For the tests without a login. Null if there are none. */
+  /** For the tests without authentication. Null if there are none. */
   readonly plain: TestedCluster | null
   /** Null if no test needs it, or if the tests run on another cluster. */
   readonly secured: SecuredCluster | null
@@ -35,7 +35,7 @@ export interface RunOptions {
 }
 
 const CELL_MS = 120_000
-const NO_SECURED = 'logins are tested only with nodes that the tests start'
+const NO_SECURED = 'authentication is tested only with nodes that the tests start'
 
 /** An installed client, or the reason why it could not be installed. */
 export interface Installed {

@@ -1,4 +1,4 @@
-// A node with a listener on which clients must log in over TLS, with every mechanism.
+// A node with a listener on which clients must authenticate over TLS, with every mechanism.
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { join } from 'node:path'
@@ -19,7 +19,7 @@ export interface Login {
   readonly token: string
   /** Where Java clients get it. */
   readonly tokenUrl: string
-  /** A file with the certificate of the authority. */
+  /** A file with the CA certificate. */
   readonly authority: string
   /** The same for Java clients and Kafka's tools. */
   readonly properties: string

@@ -72,18 +72,18 @@ async function deletesRecords(context: TestContext): Promise<void> {
   expectRecords('what DeleteRecords left', (await context.reference.contents(topic, 1)).records, kept, { 1: 12 })
   const beyond = context.ask('deleteRecords', { topic, partition: 1, before: 1000 })
   await expectRefused('DeleteRecords beyond the end', beyond, /range|OFFSET_OUT|requested offset/i)
-  expectTrue((await context.reference.offset(topic, 1, -2)) === 12, 'a refused DeleteRecords moved the start')
+  expectTrue((await context.reference.offset(topic, 1, -2)) === 12, 'a rejected DeleteRecords moved the start')
 }
 
 export const adminFeatures: readonly Feature[] = [
   {
     name: 'admin-topics',
-    shows: 'a topic is created, listed, described and deleted; a second creation is refused',
+    shows: 'a topic is created, listed, described and deleted; a second creation is rejected',
     run: administersTopics,
   },
   {
     name: 'admin-configs',
-    shows: 'settings of a topic are changed and shown; invalid values are refused',
+    shows: 'settings of a topic are changed and shown; invalid values are rejected',
     run: altersConfigs,
   },
   { name: 'admin-partitions', shows: 'partitions can be added to a topic, but not removed', run: createsPartitions },

@@ -10,7 +10,7 @@ export interface Feature {
   readonly toolsOnly?: true
   /** Whether the test also needs a client with the new group protocol. */
   readonly mixesProtocols?: true
-  /** The client must log in with this mechanism, over TLS. */
+  /** The client must authenticate with this mechanism, over TLS. */
   readonly login?: Mechanism
   /** Runs the test. Throws if the behaviour differs from Kafka's. */
   readonly run: (context: TestContext) => Promise<void>

@@ -108,7 +108,7 @@ export class GroupTest {
         if (this.client(member) === this.context.adapter && this.context.limitations.alwaysCommits === true) continue
         const committed = this.client(member).ask('commit', { member })
         await committed.catch((error: unknown) => {
-          // Repeat the commit, because it fails during a rebalance.
+          // Retry the commit, because it fails during a rebalance.
           if (!(error instanceof ClientError)) throw error
           failure = error.message
         })

@@ -8,7 +8,7 @@ const EARLIEST = -2
 /** A test for each mechanism of SASL, over TLS. */
 export const loginFeatures: readonly Feature[] = MECHANISMS.map((mechanism: Mechanism) => ({
   name: `sasl-ssl-${mechanism.toLowerCase()}`,
-  shows: `logs in with ${mechanism} over TLS, writes, reads and joins a group`,
+  shows: `authenticates with ${mechanism} over TLS, writes, reads and joins a group`,
   login: mechanism,
   run: worksAsUsual,
 }))

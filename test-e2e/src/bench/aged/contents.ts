@@ -1,4 +1,4 @@
-// What an aged directory holds. Every record follows from its position, so that answers can be checked without a copy.
+// What an aged directory holds. Every record follows from its position, so that responses can be checked without a copy.
 
 export interface Sizes {
   /** Segments of the one partition of `history`. */

@@ -30,7 +30,7 @@ export async function buildDirectory(cluster: ProcessCluster, contents: Contents
   return replaceLogs(node.data, contents)
 }
 
-/** A partition gets its folder with its first record. */
+/** A partition gets its directory with its first record. */
 async function createLogs({ bootstrap }: ProcessCluster, { partitions }: Contents): Promise<void> {
   await using client = createClient({ bootstrap })
   await client.admin.createTopics(TOPICS)
@@ -62,7 +62,7 @@ function replaceLogs(data: string, contents: Contents): Map<string, number> {
   return topicBytes
 }
 
-/** Appends an entry to the metadata log, after which the leader epochs and the producer ids of the logs have been given out. */
+/** Appends an entry to the metadata log, after which the leader epochs and the producer ids of the logs are allocated. */
 async function ageMetadata(data: string, contents: Contents): Promise<void> {
   const [state = ''] = globSync(join(data, '__cluster_metadata', '*', 'quorum-state'))
   const stores = new LevelStoreFactory({ timers: new SystemTimers(new SystemClock()), log: new MemoryLogger() })

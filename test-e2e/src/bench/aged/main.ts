@@ -14,7 +14,7 @@ Writes a log directory with 50,000 segments, 20,000 leader epochs, 2 million pro
 offsets above 2^32. A node starts on it after a clean stop and after a kill, and its answers are compared with what was written.
   --percent        the share of that size; each one is a column of the tables
   --commit         runs the node of another version, from the history of the repository
-  --skip           leaves out a step of the table; "compaction" takes half of the time
+  --skip           skips a step of the table; "compaction" takes half of the time
   --step-seconds   a step that takes longer counts as a hang
 The directory is in TMPDIR. On some disks the removal of its 200,000 files takes minutes.
 The exit code is 1 if a step has failed. With MILLRACE_KEEP set the files of the node remain.`

@@ -13,7 +13,7 @@ let usage = { stallMs: 0, stallWallMs: 0, readBytes: {} }
 let reportedCpuMs = 0
 let lastTick = null
 
-/** The processor time of the main thread between two ticks does not depend on what else the machine does. The time on the clock includes calls that wait for the disk. */
+/** The CPU time of the main thread between two ticks does not depend on what else the machine does. The time on the clock includes calls that wait for the disk. */
 function tick() {
   const now = { cpuMs: milliseconds(process.threadCpuUsage()), wallMs: performance.now() }
   if (lastTick === null) setInterval(tick, TICK_MS).unref()
@@ -50,7 +50,7 @@ function wasRead(fd, bytes) {
   if (entry !== undefined) usage.readBytes[entry] = (usage.readBytes[entry] ?? 0) + bytes
 }
 
-/** Tells `seen` the first argument and the result of each successful call of a function of `fs`, in both of its forms. */
+/** Calls `seen` with the first argument and the result of each successful call of a function of `fs`, in both of its forms. */
 function watch(name, seen) {
   const [later, now] = [fs[name], fs[`${name}Sync`]]
   fs[name] = (...args) => {

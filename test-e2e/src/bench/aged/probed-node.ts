@@ -6,13 +6,13 @@ import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 
 /** What a node has used during a step. */
 export interface Usage {
-  /** The processor time of all threads. */
+  /** The CPU time of all threads. */
   readonly cpuMs: number
-  /** The most processor time that the main thread used between two runs of a timer of 5 ms. */
+  /** The most CPU time that the main thread used between two runs of a timer of 5 ms. */
   readonly stallMs: number
-  /** The longest time between two runs, which only tells something on a quiet machine. */
+  /** The longest time between two runs, which is meaningful only on a quiet machine. */
   readonly stallWallMs: number
-  /** By the name of a file or folder in the log directory. */
+  /** By the name of a file or directory in the log directory. */
   readonly readBytes: Readonly<Record<string, number>>
   /** At the end of the step. */
   readonly residentBytes: number
@@ -38,7 +38,7 @@ export class ProbedNode {
     }
   }
 
-  /** What was used since the last call; null if the node was killed before it could tell. */
+  /** What was used since the last call; null if the node was killed before it could report. */
   async usage(): Promise<Usage | null> {
     if (this.process.running) process.kill(this.process.pid, 'SIGUSR2')
     while (this.process.running && !this.report.endsWith('\n')) await sleep(5)
@@ -47,7 +47,7 @@ export class ProbedNode {
     return line === '' ? null : (JSON.parse(line) as Usage)
   }
 
-  /** The error that the node has ended with since the last call; null if there is none. */
+  /** The error that the node exited with since the last call; null if there is none. */
   crash(): string | null {
     const errors = this.process.errors().slice(this.seenErrors)
     this.seenErrors += errors.length

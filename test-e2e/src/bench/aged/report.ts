@@ -72,7 +72,7 @@ const SUMMARY: readonly Row[] = [
   ['failed steps', ({ steps }) => `${steps.filter(({ failure }) => failure !== null).length} of ${steps.length}`],
 ]
 
-/** The worst of the lives that have the step. */
+/** The worst among the node's starts that include the step. */
 function stepCell(name: string, { steps }: AgedRun): string {
   const same = steps.filter(({ step }) => step === name)
   if (same.length === 0) return 'not run'

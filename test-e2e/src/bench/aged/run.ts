@@ -1,4 +1,4 @@
-// Takes a node with an aged directory through three lives, and measures each step.
+// Starts a node three times on an aged directory, and measures each step.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
@@ -14,7 +14,7 @@ const LINES = [
   'offsets.topic.replication.factor=1',
   'transaction.state.log.replication.factor=1',
   'transaction.state.log.min.isr=1',
-  // A node that stalls must not take that for a pause and refuse requests, which are not repeated.
+  // A node that stalls must not treat that as a process pause and reject requests, because they are not retried.
   'broker.session.timeout.ms=600000',
   // No step should wait for an interval.
   'group.initial.rebalance.delay.ms=0',
@@ -26,7 +26,7 @@ const LINES = [
 
 const START: Step = { name: 'start', run: start }
 
-/** Ends when every partition answers, and has all acknowledged records. */
+/** Resolves when every partition responds and has all acknowledged records. */
 async function start(scene: Scene): Promise<void> {
   const { node, contents, written } = scene
   node.start()
@@ -42,7 +42,7 @@ async function start(scene: Scene): Promise<void> {
   }
 }
 
-/** Goes on in the background until the node is killed. */
+/** Continues in the background until the node is killed. */
 async function writeUntilKill(scene: Scene): Promise<void> {
   const { written, contents } = scene
   const enough = written.clicks + contents.sizes.appendedBytes / CLICK_BYTES
@@ -74,9 +74,9 @@ export interface Measured {
   readonly life: Life
   readonly step: string
   readonly wallMs: number
-  /** Null if the node could not tell. */
+  /** Null if the node could not report it. */
   readonly usage: Usage | null
-  /** A wrong answer, a crash or a hang; null if all went well. */
+  /** A wrong response, a crash or a hang; null if all went well. */
   readonly failure: string | null
 }
 
@@ -153,7 +153,7 @@ class Run {
     await using scene = new Scene(node.process, this.written)
     let hang: string | null = null
     const watchdog = setTimeout(() => {
-      hang = `no end within ${options.stepTimeoutMs / 1000} s`
+      hang = `not complete within ${options.stepTimeoutMs / 1000} s`
       void node.process.kill('SIGKILL')
     }, options.stepTimeoutMs)
     const beganMs = performance.now()
@@ -170,14 +170,14 @@ class Run {
     const ran = step.run(scene).then(
       () => null,
       async (error: unknown) => {
-        // A node that crashes closes its connections some time before it ends.
+        // A node that crashes closes its connections some time before it exits.
         await sleep(1000)
         return error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error)
       },
     )
     if (step === STOP) return ran
-    // A client would go on with its retries.
-    const ended = scene.until(() => false).catch(() => `the node ended with ${node.exitCode ?? 'a signal'}`)
+    // A client would keep retrying.
+    const ended = scene.until(() => false).catch(() => `the node exited with ${node.exitCode ?? 'a signal'}`)
     return Promise.race([ran, ended.then((text) => text ?? null)])
   }
 }

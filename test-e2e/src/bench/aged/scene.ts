@@ -10,12 +10,12 @@ import { type Contents, MIB } from './contents.ts'
 
 export const LATEST = -1
 export const EARLIEST = -2
-/** Longer than any step may take. A step that is given up ends with its node. */
+/** Longer than any step may take. A step that times out is aborted by killing its node. */
 export const PATIENT = { timeoutMs: 3_600_000 } as const
 
 export interface Step {
   readonly name: string
-  /** Throws if an answer is wrong. */
+  /** Throws if a response is wrong. */
   run(scene: Scene): Promise<void>
 }
 
@@ -70,7 +70,7 @@ export class Scene implements AsyncDisposable {
   /** Waits for as long as the step lasts. */
   async until(isReached: () => Promise<boolean> | boolean): Promise<void> {
     while (!(await isReached())) {
-      if (this.hasEnded || !this.node.running) throw new Error('the node has ended')
+      if (this.hasEnded || !this.node.running) throw new Error('the node has exited')
       await sleep(50)
     }
   }
@@ -128,7 +128,7 @@ export class Scene implements AsyncDisposable {
   }
 }
 
-/** Throws unless the answer is there and has no error. */
+/** Throws unless the response exists and has no error. */
 export function succeeded<T extends { readonly errorCode: number }>(what: string, answer: T | undefined): T {
   if (answer?.errorCode === 0) return answer
   throw new Error(`${what}: ${answer === undefined ? 'no answer' : errorName(answer.errorCode)}`)

@@ -75,7 +75,7 @@ export const WRITING_STEPS: readonly Step[] = [
   { name: 'transactions', run: transact },
 ]
 
-/** Waits until no name in the folder is one of those that the node is removing. */
+/** Waits until no name in the directory is one of those that the node is removing. */
 function untilRemoved(scene: Scene, folder: string, isRemoved: (name: string) => boolean): Promise<void> {
   return scene.until(async () => {
     for await (const { name } of await opendir(folder, { bufferSize: 4096 })) if (isRemoved(name)) return false

@@ -43,7 +43,7 @@ interface Run {
   readonly members: number
   /** The time from the first connection until all members had a partition. */
   readonly joinedMs: number
-  /** The number of heartbeats answered during this time. */
+  /** The number of heartbeats completed during this time. */
   readonly heartbeatsToJoin: number
   readonly heartbeats: number
   readonly perSecond: number

@@ -5,7 +5,7 @@ import { program } from '../../harness/program.ts'
 import { type Measured, measureLargestRequests } from './measure.ts'
 
 const USAGE = `npm run e2e -- largest-requests [--api Fetch,Metadata]
-Starts a node with little memory on this machine. For each list in the requests of each API it prints what the node answered to the longest list, how much
+Starts a node with little memory on this machine. For each list in the requests of each API it prints the node's response to the longest list, how much
 processor time that took, and the longest time that another client waited, which only tells something on a quiet machine.`
 
 const { values } = program(USAGE, { api: null })

@@ -44,9 +44,9 @@ export interface Measured {
   readonly list: string
   readonly content: Content
   readonly requestBytes: number
-  /** The errors in the answer, or that the connection was closed. */
+  /** The errors in the response, or that the connection was closed. */
   readonly answer: string
-  /** The processor time of the node until the answer. */
+  /** The CPU time of the node until the response. */
   readonly cpuMs: number
   /** The longest time that a request of another client took meanwhile. */
   readonly waitedMs: number
@@ -55,7 +55,7 @@ export interface Measured {
 
 export interface LargestRequests {
   readonly measured: readonly Measured[]
-  /** Requests without an answer, answers that clients do not understand, failed requests of the other client, and errors in the log. */
+  /** Requests without a response, responses that clients do not understand, failed requests of the other client, and errors in the log. */
   readonly failures: readonly string[]
   readonly peakBytes: number
 }
@@ -144,7 +144,7 @@ async function commit(cluster: ProcessCluster, { topic, group }: Pick<Known, 'to
   return topics[0]?.partitions[0]?.errorCode ?? -1
 }
 
-// oxlint-disable-next-line max-params -- the node, the request, and who tells of failures.
+// oxlint-disable-next-line max-params -- the node, the request, and the failure callback.
 async function measure(
   node: NodeProcess,
   { api, version, list, content, value }: LargestRequest,

@@ -6,7 +6,7 @@ import { ErrorCode } from '@millrace/base'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 
 const PAUSE_MS = 5
-/** A node that could do nothing for seconds, on a busy machine, asks whether it is still the leader. Clients repeat these requests. */
+/** A node that stalled for seconds, on a busy machine, checks whether it is still the leader. Clients retry on these errors. */
 const REPEATED: readonly unknown[] = [
   ErrorCode.NONE,
   ErrorCode.LEADER_NOT_AVAILABLE,

@@ -27,13 +27,13 @@ export interface LargestRequest {
 }
 
 interface Sizes {
-  /** The most elements of a list. */
+  /** The maximum number of elements in a list. */
   readonly elements: number
-  /** The most bytes of a request. */
+  /** The maximum size of a request in bytes. */
   readonly bytes: number
 }
 
-/** The longest text of the protocol. */
+/** The maximum string length in the protocol. */
 const LONGEST = 32_767
 
 /** The requests of one API: each list filled on its own, with each content. */

@@ -1,4 +1,4 @@
-// Lets a client fail to log in many times a second, and measures what other clients notice: their latency, and the memory and the log of the node.
+// Makes a client fail authentication many times a second, and measures the latency of other clients, and the memory and log volume of the node.
 // Takes a minute. Needs Linux.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -17,7 +17,7 @@ import { addLoginListener } from '../../harness/cluster/secure-listeners.ts'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 
 const USAGE = `npm run e2e -- logins [--seconds 60] [--rate 1000] [--plaintext]
-Fails to log in to a cluster of its own, which it starts on this machine, over TLS or without.`
+Sends invalid credentials to a cluster of its own, which it starts on this machine, over TLS or without.`
 const TOPIC = 'logins'
 const PAUSE_MS = 5
 const TICK_MS = 5
@@ -30,13 +30,13 @@ export interface FailedLoginsOptions {
   readonly tls: boolean
 }
 
-/** What became of the attempts. */
+/** The outcomes of the attempts. */
 interface Outcomes {
   /** How long the attempts took. */
   readonly seconds: number
-  /** Logins that the node refused. */
+  /** Authentication attempts that the node rejected. */
   readonly refused: number
-  /** Connections that it closed without an answer. */
+  /** Connections that it closed without a response. */
   readonly closed: number
 }
 
@@ -44,18 +44,18 @@ export interface FailedLogins extends Outcomes {
   /** The median time of an acknowledged write, in milliseconds. */
   readonly before: number
   readonly during: number
-  /** The same during the attempts, but on a node that gets none: the failing client itself takes processor time from all programs of this machine. */
+  /** The same during the attempts, but on a node that gets none: the failing client itself takes CPU time from all programs of this machine. */
   readonly elsewhere: number
   /** The share of a processor that the node used during the attempts. */
   readonly cpu: number
   /** Resident memory in MB: before the attempts, and six times until their end. */
   readonly memory: readonly number[]
-  /** The lines about refused logins in the node's log. */
+  /** The lines about failed authentication in the node's log. */
   readonly lines: number
   readonly failures: readonly string[]
 }
 
-/** Measures other clients before and during the failed logins. */
+/** Measures other clients before and during the failed authentication attempts. */
 export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOptions): Promise<FailedLogins> {
   const authority = new TestAuthority()
   const cluster = await ProcessCluster.prepare(1)
@@ -138,7 +138,7 @@ interface Attempts {
   readonly port: number
   readonly seconds: number
   readonly rate: number
-  /** The certificate of the authority, or '' without TLS. */
+  /** The CA certificate, or '' without TLS. */
   readonly authority: string
 }
 
@@ -226,7 +226,7 @@ async function main(): Promise<void> {
     await measureFailedLogins(options)
   const perSecond = Math.round((refused + closed) / seconds)
   process.stdout
-    .write(`${perSecond} attempts a second for ${seconds.toFixed(0)} s, ${options.tls ? 'with' : 'without'} TLS: ${refused} refused logins, ${closed} closed connections
+    .write(`${perSecond} attempts a second for ${seconds.toFixed(0)} s, ${options.tls ? 'with' : 'without'} TLS: ${refused} authentication failures, ${closed} closed connections
 median of an acknowledged write: ${before.toFixed(2)} ms before, ${during.toFixed(2)} ms during (${(during / before).toFixed(2)} times)
 on a node without attempts: ${elsewhere.toFixed(2)} ms during (the other took ${(during / elsewhere).toFixed(2)} times as long)
 node: ${(100 * cpu).toFixed(0)} % of a processor; memory ${memory.join(', ')} MB; lines in its log: ${lines}; failed writes: ${failures.length}\n`)

@@ -3,12 +3,12 @@ import { once } from 'node:events'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 
 const TIMEOUT_MS = 180_000
-/** Of its output, so much is in errors. */
+/** How much of its output is included in errors. */
 const SHOWN = 2000
 
 const running = new Set<Application>()
 
-/** Ends all applications, because they would outlive this process. */
+/** Kills all applications, because they would outlive this process. */
 export async function killApplications(): Promise<void> {
   await Promise.all(Array.from(running, (application) => application.kill()))
 }
@@ -34,14 +34,14 @@ export class Application {
     await this.reached('started', () => (this.output.includes('running') ? true : null))
   }
 
-  /** Waits until `look` returns something. Rejects if the application ends before, or takes too long. */
+  /** Waits until `look` returns something. Rejects if the application exits first, or takes too long. */
   async reached<T>(what: string, look: () => Promise<T | null> | T | null): Promise<T> {
     const found = await waitFor(what, TIMEOUT_MS, async () => {
       const value = this.hasEnded ? null : await look()
       return value !== null || this.hasEnded ? { value } : null
     }).catch(() => ({ value: null }))
     if (found.value !== null) return found.value
-    const problem = this.hasEnded ? 'has ended before it had' : `has not in ${TIMEOUT_MS / 1000} s`
+    const problem = this.hasEnded ? 'exited before it had' : `has not in ${TIMEOUT_MS / 1000} s`
     throw new Error(`the application ${problem} ${what}. Its output ends with:\n${this.output.slice(-SHOWN)}`)
   }
 

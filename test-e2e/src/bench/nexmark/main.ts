@@ -14,7 +14,7 @@ import { cleanAtSignal, program } from '../../harness/program.ts'
 
 const USAGE = `npm run bench:streams -- [--events 200000] [--queries q0,q5] [--rounds 3] [--nodes 1] [--results file.json] [--picture file.svg] [--json]
 
-Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<folder of Apache Kafka's jars> Kafka Streams does the same in turn.
+Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<directory of Apache Kafka's jars> Kafka Streams does the same in turn.
 With --results, the table and the picture have the rounds of all runs that used this file.`
 const { values, say } = program(USAGE, {
   events: '200000',
@@ -69,7 +69,7 @@ function save(measured: readonly Measured[]): void {
 function numbers(): readonly [events: number, rounds: number, nodes: number] {
   const number = (flag: 'events' | 'rounds' | 'nodes'): number => {
     if (/^[1-9]\d*$/.test(values[flag])) return Number(values[flag])
-    throw new Error(`--${flag} must be a whole number, not ${values[flag]}`)
+    throw new Error(`--${flag} must be an integer, not ${values[flag]}`)
   }
   return [number('events'), number('rounds'), number('nodes')]
 }
@@ -80,7 +80,7 @@ async function run(): Promise<Comparison[]> {
   const unknown = queries.find((query) => QUERIES[query] === undefined)
   if (unknown !== undefined) throw new Error(`--queries ${unknown}: use some of ${Object.keys(QUERIES).join()}`)
   const measured: Measured[] = [...earlierRounds()]
-  // Closing events move event time on, and brokers refuse times in the future.
+  // Closing events advance event time, and brokers reject timestamps in the future.
   const start = Math.floor(Date.now() / DAY_MS - 1) * DAY_MS
   const events = nexmarkEvents({ count, start, stepMs: STEP_MS })
   const copies = Math.min(3, nodes)
@@ -96,7 +96,7 @@ async function run(): Promise<Comparison[]> {
   try {
     const libs = process.env['KAFKA_LIBS'] ?? ''
     const systems: System[] = [MILLRACE_STREAMS, ...(libs === '' ? [] : [kafkaStreams(libs, cluster.folder)])]
-    // One partition, so that both systems read the events in one order, and Kafka Streams takes none for late.
+    // One partition, so that both systems read the events in one order, and Kafka Streams treats none as late.
     await client.admin.createTopic({ name: 'events', partitions: 1 })
     await write(client, events)
     let closingTime = events.at(-1)?.time ?? 0

@@ -12,9 +12,9 @@ import type { System } from './systems.ts'
 
 /** Both virtual machines compile their code while they run, so the first part of the events is not measured. */
 const WARM_UP = 0.3
-/** Windows by the time of arrival close after so long. */
+/** Processing-time windows close after this time. */
 const RESULTS_TIMEOUT_MS = 60_000
-/** Results are compared when there were no more for so long. */
+/** Results are compared once none has arrived for this time. */
 const SETTLED_MS = 300
 /** Markers of transactions that a group may have left at the end of a topic. */
 const MARKERS = 3
@@ -36,7 +36,7 @@ export interface Measured {
   readonly query: string
   readonly system: System['name']
   readonly eventsPerSecond: number
-  /** Events for each second of processor time of the application. */
+  /** Events for each second of CPU time of the application. */
   readonly eventsPerCore: number
   readonly peakMegabytes: number
   /** Whether the results equal those of plain code. */

@@ -12,7 +12,7 @@ export const TITLES: Readonly<Record<string, string>> = {
   q7: 'highest bid, in tumbling windows',
   q8: 'join streams, then windows',
   q11: 'count by session',
-  q12: 'count by time of arrival',
+  q12: 'count by processing time',
 }
 
 type Figures = Omit<Measured, 'query' | 'system'>

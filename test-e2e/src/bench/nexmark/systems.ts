@@ -27,7 +27,7 @@ export const MILLRACE_STREAMS: System = {
   ],
 }
 
-/** Compiles `Nexmark.java` into `folder`. `libs` is a folder with Kafka's jars. */
+/** Compiles `Nexmark.java` into `folder`. `libs` is a directory with Kafka's jars. */
 export function kafkaStreams(libs: string, folder: string): System {
   const source = join(import.meta.dirname, 'Nexmark.java')
   const compiled = spawnSync('javac', ['-nowarn', '-d', folder, '-cp', `${libs}/*`, source])

@@ -16,7 +16,7 @@ import { program } from '../../harness/program.ts'
 const USAGE = `npm run bench:tls -- [--rounds 3] [--records 500000]
 
 Prints what TLS costs one node of Apache Kafka and of Millrace: the median of the processor times, and the highest speed, because other programs can only
-make a round slower. Before the rounds each node writes and reads twice as many records as in one. Needs Linux, Java, and KAFKA_LIBS=<folder of Apache Kafka's jars>.`
+make a round slower. Before the rounds each node writes and reads twice as many records as in one. Needs Linux, Java, and KAFKA_LIBS=<directory of Apache Kafka's jars>.`
 const RECORD_BYTES = 1_000
 const PARTITIONS = 6
 const SETUP = { nodes: 1, flush: 'page cache' } as const

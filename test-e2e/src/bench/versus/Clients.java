@@ -12,7 +12,7 @@ import org.apache.kafka.common.serialization.*;
 /** The producers and consumers of one load on one cluster. They stay connected between their windows. */
 class Clients {
   static final int RECORDS_OF_TRANSACTION = 10;
-  /** Of records that are sent without waiting, one in so many is timed. */
+  /** Of records that are sent without waiting, one in this many is timed. */
   static final int TIMED = 16;
   static final Duration POLL = Duration.ofMillis(100);
 

@@ -17,9 +17,9 @@ import { summary } from './report.ts'
 import { isResting, nameOf, type Outcome, type Result } from './results.ts'
 import { sum } from './usage.ts'
 
-/** The first load meets nodes that have compiled nothing, so it may warm up as long as this many others. */
+/** The first load runs on nodes that have compiled nothing, so it gets the warm-up time of this many others. */
 const FIRST_WARM_UP_WEIGHT = 6
-/** A system that fails so many loads in a row is left out, because its timeouts would take the time of the others. */
+/** A system that fails this many loads in a row is skipped, because its timeouts would take the time of the others. */
 const MAX_FAILED_LOADS = 3
 
 export interface Limits {
@@ -124,7 +124,7 @@ export class Comparison {
     return usedMs
   }
 
-  /** Each cluster plays windows until its compilers rest. Returns the time that this took after the first window of each. */
+  /** Each cluster runs windows until its JIT compilers are idle. Returns the time that this took after the first window of each. */
   private async warmUp(players: readonly Player[], mostMs: number): Promise<number> {
     const cold = new Set(players.filter((one) => one === players.find(({ cluster }) => cluster === one.cluster)))
     const play = async (player: Player, seconds: number): Promise<void> => {

@@ -8,7 +8,7 @@ import { createFolder } from '../../harness/cluster/bundle.ts'
 import { SHORT_JVM } from '../../harness/cluster/node-program.ts'
 
 const SOURCES = ['Clients.java', 'Driver.java', 'ProbedKafka.java'].map((name) => join(import.meta.dirname, name))
-/** A JVM that does not even report a timeout for so long is killed. */
+/** A JVM that does not even report a timeout for this time is killed. */
 const GRACE_MS = 20_000
 const KEPT_ERROR_CHARACTERS = 500
 
@@ -28,7 +28,7 @@ export interface Played {
 
 export type Fields = Readonly<Record<string, string | number>>
 
-/** Compiles the Java files of this folder if they have changed, and returns a class path with them and Kafka's jars. */
+/** Compiles the Java files of this directory if they have changed, and returns a class path with them and Kafka's jars. */
 export async function classPath(): Promise<string> {
   const libs = process.env['KAFKA_LIBS'] ?? ''
   if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')
@@ -49,7 +49,7 @@ interface Jvm {
   readonly answers: AsyncIterator<string>
 }
 
-/** The process of `Driver.java`. If it ends, the next command starts another one. */
+/** The process of `Driver.java`. If it exits, the next command starts another one. */
 export class JavaClients {
   private readonly classes: string
   private jvm: Jvm | null = null
@@ -67,7 +67,7 @@ export class JavaClients {
     const answer = await Promise.race([answers.next(), sleep(timeoutMs + GRACE_MS, null, { ref: false })])
     if (answer === null || answer.done === true) {
       this.stop()
-      throw new Error(`the Java clients did not answer ${command}: ${this.errors}`)
+      throw new Error(`the Java clients did not respond to ${command}: ${this.errors}`)
     }
     if (!answer.value.startsWith('ok ')) throw new Error(answer.value.replace(/^error /, ''))
     return JSON.parse(answer.value.slice('ok '.length)) as T
@@ -79,7 +79,7 @@ export class JavaClients {
   }
 
   private start(): Jvm {
-    // Standard output is for the answers alone.
+    // Standard output is for responses only.
     const quiet = ['-Dlog4j2.level=OFF', '-Xlog:disable', '-XX:+DisplayVMOutputToStderr']
     const memory = ['-Xms1g', '-Xmx1g', '-XX:+UseParallelGC', '-XX:+ExitOnOutOfMemoryError']
     const child = spawn('java', [...quiet, ...memory, '-cp', this.classes, 'Driver'])

@@ -1,11 +1,11 @@
-// The loads. `Clients.java` plays them with Apache Kafka's Java clients and `acks=all`.
+// The loads. `Clients.java` runs them with Apache Kafka's Java clients and `acks=all`.
 
 export interface Load {
   readonly name: string
   readonly title: string
   /** What each writer does again and again. `Clients.step` has the code. */
   readonly step: 'send' | 'send-and-wait' | 'transaction' | 'commit' | 'read-backlog'
-  /** What speed and processor time are given for. */
+  /** What speed and CPU time are given for. */
   readonly unit: 'record' | 'transaction' | 'commit'
   readonly partitions: number
   readonly writers: number
@@ -18,7 +18,7 @@ export interface Load {
   readonly producer: Readonly<Record<string, string>>
 }
 
-/** The only kind of topic that the limit program has. */
+/** The only kind of topic that the baseline program has. */
 export const USUAL_PARTITIONS = 6
 
 const USUAL = {
@@ -77,7 +77,7 @@ export const LOADS: readonly Load[] = [
   { ...USUAL, name: 'backlog', title: 'reading a backlog', step: 'read-backlog' },
 ]
 
-/** Whether the limit program can serve a load. It knows only producers. */
+/** Whether the baseline program can serve a load. It knows only producers. */
 export function isPlainProduce({ step, readers, partitions }: Load): boolean {
   return (step === 'send' || step === 'send-and-wait') && readers === 0 && partitions === USUAL_PARTITIONS
 }

@@ -1,4 +1,4 @@
-// Apache Kafka and Millrace in turn under the same loads, beside a program that does only what no broker can leave out.
+// Runs Apache Kafka and Millrace in turn under the same loads, beside a baseline program that does only the work that no broker can avoid.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -20,19 +20,19 @@ Measures Apache Kafka and Millrace with Kafka's Java clients, and prints tables 
 system calls are counted if \`perf\` may use tracepoints.
 
   --loads a,b         of ${LOADS.map(({ name }) => name).join(', ')}; default all
-  --systems a,b       of Kafka, Millrace, limit; default all
+  --systems a,b       of Kafka, Millrace, baseline (or limit); default all
   --before REVISION   also measures this version of Millrace, in the first column
   --flush a,b         the columns: default (only Millrace syncs), 'page cache' (neither does), durable (both do); default all
   --nodes 3           sizes of the clusters, such as 1,3
   --seconds 4         the length of a window
   --rounds 3          timed windows of each system in each load
-  --side-rounds N     fewer of them for the limit program and the second and third column
-  --warm-up 900       the most seconds that all loads together wait for the compilers
-  --minutes N         ends the run in about this time: warm-ups get shorter, and then rounds are left out
+  --side-rounds N     fewer of them for the baseline program and the second and third column
+  --warm-up 900       maximum seconds that all loads together wait for the JIT compilers
+  --minutes N         ends the run in about this time: warm-ups get shorter, and then rounds are skipped
   --failovers 3       how often a leader is killed in each system
   --records 300000    the size of the backlog, in records of 1 KB
-  --profile FOLDER    writes CPU profiles of Millrace's nodes, which then run from their source files
-  --save FILE         gets the results as JSON after each load; default .cache/versus.json
+  --profile DIR       writes CPU profiles of Millrace's nodes, which then run from their source files
+  --save FILE         saves the results as JSON after each load; default .cache/versus.json
   --from FILE         measures nothing, and reports the results in this file
   --picture FILE.svg  draws the first column
   --json              prints the results as JSON, and all else to standard error`
@@ -60,7 +60,7 @@ const { values, say, whole } = program(USAGE, {
 /** Those of `all` that an option names, in the order of `all`. */
 function chosen<T>(option: 'loads' | 'systems' | 'flush', all: readonly T[], nameOf: (one: T) => string): readonly T[] {
   const known = all.map(nameOf)
-  const names = values[option]?.split(',') ?? known
+  const names = values[option]?.split(',').map((name) => (option === 'systems' && name === 'limit' ? 'baseline' : name)) ?? known
   const unknown = names.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`--${option} ${unknown}: use some of ${known.join(', ')}`)
   return all.filter((one) => names.includes(nameOf(one)))
@@ -78,7 +78,7 @@ function commitOf(revision: string): string {
 }
 
 function planOf(nodes: number): Plan {
-  const present = chosen('systems', ['Kafka', 'Millrace', 'limit'], String)
+  const present = chosen('systems', ['Kafka', 'Millrace', 'limit'], (name) => (name === 'limit' ? 'baseline' : name))
   return {
     nodes,
     systems: SYSTEMS.filter((name) => (name === 'before' ? values.before !== undefined : present.includes(name))),

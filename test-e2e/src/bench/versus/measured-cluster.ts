@@ -10,7 +10,7 @@ import type { Counts, Window } from './results.ts'
 import { type Flush, linesOf, probedProgram, type Setup, type Sources, type SystemName } from './systems.ts'
 import { askProbe, deviceBytes, meter, sum, syncDisks, withSystemCalls } from './usage.ts'
 
-/** A topic that has taken so many bytes is replaced before the next window. This bounds the use of the disk. */
+/** A topic that has taken this many bytes is replaced before the next window. This bounds the use of the disk. */
 const MAX_TOPIC_BYTES = 300e6
 // Timeouts.
 const COMMAND_MS = 60_000
@@ -92,7 +92,7 @@ export class MeasuredCluster {
     await syncDisks()
   }
 
-  /** Plays the load. Nothing is counted meanwhile that the kernel does not count anyway. */
+  /** Runs the load. Nothing is counted meanwhile that the kernel does not count anyway. */
   async window(seconds: number): Promise<Window> {
     const used = meter(this.processes.nodes)
     const played = await this.play(seconds)
@@ -100,7 +100,7 @@ export class MeasuredCluster {
     return { ...played, cpuMs, compilerMs }
   }
 
-  /** Plays the load with counters that slow the nodes down, so the times of this window are not used. */
+  /** Runs the load with counters that slow the nodes down, so the times of this window are not used. */
   async count(seconds: number): Promise<Counts> {
     const { nodes, folder } = this.processes
     await this.askAll('count')
@@ -113,7 +113,7 @@ export class MeasuredCluster {
     return { done, requests, producedBytes, systemCalls, contextSwitches, allocatedBytes, diskBytes }
   }
 
-  /** Plays the load, and writes a CPU profile of each node to a file that begins with `prefix`. */
+  /** Runs the load, and writes a CPU profile of each node to a file that begins with `prefix`. */
   async profile(seconds: number, prefix: string): Promise<void> {
     await this.askAll('profile')
     await this.play(seconds)
@@ -199,7 +199,7 @@ export class MeasuredCluster {
   private run<T = void>(command: string, fields: Fields, timeoutMs = COMMAND_MS): Promise<T> {
     const all = { topic: '', bootstrap: this.processes.bootstrap.join(), ...fields }
     return this.tools.java.run<T>(command, all, timeoutMs).catch((error: unknown) => {
-      // A node that has ended explains more than the timeout that its clients see.
+      // A node that has exited explains more than the timeout that its clients see.
       this.throwIfCrashed()
       throw error
     })
@@ -208,7 +208,7 @@ export class MeasuredCluster {
   private throwIfCrashed(): void {
     const ended = this.processes.nodes.find(({ running }) => !running)
     if (ended === undefined) return
-    throw new Error(`node ${ended.id} has ended (${ended.exitCode ?? 'by a signal'}): ${ended.errors().slice(-500)}`)
+    throw new Error(`node ${ended.id} has exited (${ended.exitCode ?? 'by a signal'}): ${ended.errors().slice(-500)}`)
   }
 
   private askAll<T>(command: string): Promise<T[]> {

@@ -83,7 +83,7 @@ function leftOf(panel: number): number {
 function legend(drawn: readonly Result[]): readonly string[] {
   const entries = drawn.map((result) => [
     COLORS[result.system],
-    result.system === 'limit' ? 'the least work for any broker' : nameOf(result),
+    result.system === 'limit' ? 'baseline program' : nameOf(result),
   ])
   let next = NAME_WIDTH
   return [...entries, ['bar lost', 'Millrace, worse than Kafka']].map(([color, name = '']) => {

@@ -1,4 +1,4 @@
-// Who plays which load, and how long that takes.
+// Which system runs which load, and how long that takes.
 import { isPlainProduce, type Load } from './loads.ts'
 import { type Column, COLUMNS, type Flush, type SystemName } from './systems.ts'
 import { sum } from './usage.ts'
@@ -11,12 +11,12 @@ export interface Plan {
   /** The length of a window. */
   readonly seconds: number
   readonly rounds: number
-  /** In how many of the rounds the limit program and the entrants of the further columns play. */
+  /** In how many of the rounds the baseline program and the entrants of the other columns run. */
   readonly sideRounds: number
   /** How often a leader is killed in each system. */
   readonly failovers: number
   readonly backlogRecords: number
-  /** The folder for CPU profiles; undefined for none. */
+  /** The directory for CPU profiles; undefined for none. */
   readonly profiles: string | undefined
 }
 
@@ -39,7 +39,7 @@ const BACKLOG_RECORDS_PER_SECOND = 25_000
 
 export const shortSeconds = ({ seconds }: Plan): number => Math.min(seconds, SHORT_SECONDS)
 
-/** The version before and the limit program appear only in the first of the chosen columns. */
+/** The version before and the baseline program appear only in the first of the chosen columns. */
 export function entrantsOf({ systems, columns }: Pick<Plan, 'systems' | 'columns'>): readonly Entrant[] {
   return systems.flatMap((system) => {
     const own = system === 'Kafka' || system === 'Millrace' ? columns : columns.slice(0, 1)

@@ -25,7 +25,7 @@ export function summary({ done, seconds, cpuMs, compilerMs, p99Ms }: Window): st
   return `${speed}, p99 ${figure(p99Ms)} ms, compiling ${percent(compilerMs / Math.max(1, cpuMs + compilerMs))}`
 }
 
-/** Two or three significant digits, and all of a whole number. */
+/** Two or three significant digits, and all of an integer. */
 export function figure(value: number): string {
   const digits = value === 0 || value >= 100 ? 0 : value >= 10 ? 1 : value >= 0.1 ? 2 : 3
   return value.toLocaleString('en-US', { minimumFractionDigits: digits, maximumFractionDigits: digits })

@@ -3,12 +3,12 @@ import type { Played } from './java-clients.ts'
 import type { Load } from './loads.ts'
 import type { Flush, Setup, SystemName } from './systems.ts'
 
-/** Compilers rest if they take at most this share of a system's processor time. */
+/** JIT compilers are idle if they take at most this share of a system's CPU time. */
 const RESTING_SHARE = 0.05
 /** A system keeps the rate of a load if it reaches this share of it. */
 const KEPT_SHARE = 0.97
 
-/** One timed window. Processor times are those of `Usage`. */
+/** One timed window. CPU times are those of `Usage`. */
 export interface Window extends Played {
   readonly cpuMs: number
   readonly compilerMs: number
@@ -96,7 +96,7 @@ export function resultOf(results: readonly Result[], system: SystemName, flush: 
 /** A system without an addition runs as it does by default. */
 export function nameOf({ system, flush }: Pick<Result, 'system' | 'flush'>): string {
   if (system === 'Kafka') return flush === 'durable' ? 'Kafka, synced' : system
-  const name = system === 'before' ? 'Millrace before' : system
+  const name = { before: 'Millrace before', Millrace: 'Millrace', limit: 'baseline' }[system]
   return flush === 'durable' ? name : `${name}, not synced`
 }
 

@@ -1,10 +1,11 @@
-// What is measured: Apache Kafka, Millrace, an earlier version of Millrace, and the least that any broker has to do.
+// What is measured: Apache Kafka, Millrace, an earlier version of Millrace, and the baseline program.
 import { join } from 'node:path'
 import { bundledMain } from '../../harness/cluster/bundle.ts'
 import { apacheKafka, MAIN, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
 import { releasedMain } from '../../harness/cluster/released-program.ts'
 import { compilerTrace, probeSocket } from './usage.ts'
 
+/** `limit` is the baseline program. Saved results have these names. */
 export const SYSTEMS = ['Kafka', 'before', 'Millrace', 'limit'] as const
 export type SystemName = (typeof SYSTEMS)[number]
 
@@ -60,7 +61,7 @@ export async function probedProgram(system: SystemName, sources: Sources): Promi
   }
   const args =
     system === 'limit'
-      ? [join(import.meta.dirname, 'limit-program.ts')]
+      ? [join(import.meta.dirname, 'baseline-program.ts')]
       : [await mainOf(system, sources), 'server', '--config']
   return { ...MILLRACE, command: (file) => [process.execPath, ...probeOptions(file), ...args, file] }
 }

@@ -14,7 +14,7 @@ const ANSWER_MS = 30_000
 
 /** What all nodes together have used. The kernel counts it anyway, so reading it costs them nothing. */
 export interface Usage {
-  /** Processor time in user space and in the kernel, without the compiler threads of a JVM. */
+  /** CPU time in user space and in the kernel, without the compiler threads of a JVM. */
   readonly cpuMs: number
   /** The time of the optimizing compilers. */
   readonly compilerMs: number
@@ -25,7 +25,7 @@ export interface Usage {
 export const probeSocket = (configFile: string): string => `${configFile}.probe`
 export const compilerTrace = (configFile: string): string => `${configFile}.compiled`
 
-/** Returns a function that tells what the nodes have used since this call. */
+/** Returns a function that reports what the nodes have used since this call. */
 export function meter(nodes: readonly NodeProcess[]): () => Usage {
   const before = nodes.map(totalsOf)
   return () => {
@@ -76,7 +76,7 @@ export async function syncDisks(): Promise<void> {
 }
 
 /**
- * What all processes have written to the block device that holds a folder; null if it is on none. `write_bytes` of a process is no substitute: it
+ * What all processes have written to the block device that holds a directory; null if it is on none. `write_bytes` of a process is no substitute: it
  * counts a whole large page of the cache for each small write into it.
  */
 export function deviceBytes(folder: string): number | null {
@@ -85,12 +85,12 @@ export function deviceBytes(folder: string): number | null {
   return existsSync(file) ? Number(textOf(file).trim().split(/\s+/)[6]) * SECTOR_BYTES : null
 }
 
-/** Counts the system calls of all threads of the nodes during `work`. The count is null without `perf` or the right to use its tracepoints. */
+/** Counts the system calls of all threads of the nodes during `work`. The count is null without `perf` or permission to use its tracepoints. */
 export async function withSystemCalls<T>(
   nodes: readonly NodeProcess[],
   work: () => Promise<T>,
 ): Promise<[T, number | null]> {
-  // `perf` attaches to the nodes, runs the shell, which says so, and prints its count when the shell's input ends.
+  // `perf` attaches to the nodes, runs the shell, which signals that it has started, and prints its count when the shell's input ends.
   const options = ['-x', ',', '-e', 'raw_syscalls:sys_enter', '-p', nodes.map(({ pid }) => pid).join()]
   const perf = spawn('perf', ['stat', ...options, '--', 'sh', '-c', 'echo; read line'])
   perf.stdin.on('error', () => undefined)

@@ -1,4 +1,4 @@
-// Compares who may do what in Millrace and in Apache Kafka with its StandardAuthorizer: every API under every rule.
+// Compares authorization in Millrace and in Apache Kafka with its StandardAuthorizer: every API under every set of ACLs.
 // Takes some minutes. Needs Linux, Java and KAFKA_LIBS.
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -10,7 +10,7 @@ import { program } from '../../harness/program.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 
 const USAGE = `npm run e2e -- access [--record]
-Asks Apache Kafka and Millrace who may do what, and prints where their answers differ. Needs Linux, Java, and KAFKA_LIBS=<folder of Apache Kafka's jars>. --record writes the answers of Apache Kafka for the quick test of packages/node/testing.`
+Sends each request under each set of ACLs to Apache Kafka and Millrace, and prints where their responses differ. Needs Linux, Java, and KAFKA_LIBS=<directory of Apache Kafka's jars>. --record writes the responses of Apache Kafka for the quick test of packages/node/testing.`
 const RECORDED = fileURLToPath(new URL('../../../../packages/node/testing/test/access/kafka.txt', import.meta.url))
 
 /** Java is slow to start on a busy machine. */
@@ -46,7 +46,7 @@ async function ask(name: string, program: NodeProgram): Promise<Answers> {
   }
 }
 
-/** Prints where the answers differ. Returns the number of compared answers and of differences. */
+/** Prints where the responses differ. Returns the number of compared responses and of differences. */
 function compare(kafka: Answers, millrace: Answers): { readonly compared: number; readonly different: number } {
   let compared = 0
   let different = 0
@@ -71,7 +71,7 @@ async function main(records: boolean): Promise<number> {
   const { compared, different } = compare(kafka, millrace)
   const outcome = different === 0 ? 'all equal' : `${different} different`
   process.stdout.write(
-    `${compared} answers compared (${REQUESTS.length} requests under ${RULE_SETS.length} sets of rules): ${outcome}\n`,
+    `${compared} responses compared (${REQUESTS.length} requests under ${RULE_SETS.length} sets of ACLs): ${outcome}\n`,
   )
   return different === 0 ? 0 : 1
 }

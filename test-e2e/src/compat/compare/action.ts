@@ -8,7 +8,7 @@ export type Chosen = Readonly<Record<string, Choice>>
 export interface Action {
   /** What is drawn for each request. A value that is listed twice is drawn twice as often. */
   readonly choices: Choices
-  /** Whether the answer may have to wait for the requests of others. */
+  /** Whether the response may have to wait for the requests of others. */
   readonly waits: boolean
   /** Sends the request and returns what to compare. */
   play(scene: Scene, chosen: Chosen): Promise<unknown>

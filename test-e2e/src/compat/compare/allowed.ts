@@ -9,7 +9,7 @@ import {
 } from './earlier.ts'
 import type { Step } from './sequence.ts'
 
-/** A difference that is meant. `docs/reference/kafka-compatibility.md` has its reason. */
+/** An intended difference. `docs/reference/kafka-compatibility.md` has its reason. */
 export interface Allowed {
   readonly sentence: string
   /** The systems are in different states afterwards, so that the rest of the sequence can't be compared. */
@@ -257,7 +257,7 @@ const ALLOWED: readonly Allowed[] = [
   },
 ]
 
-/** Whether the answers show a rebalance of a classic group in Kafka, and none in Millrace. */
+/** Whether the responses show a rebalance of a classic group in Kafka, and none in Millrace. */
 function rebalancesOnlyInKafka(kafka: string, millrace: string, action: string): boolean {
   switch (action) {
     case 'describeGroup':
@@ -286,7 +286,7 @@ function withoutAssignment(text: string, action: string): string {
   return action === 'consumerReport' ? rest.replace(/memberEpoch=[1-9]\d*/, '') : rest
 }
 
-/** By how much the epoch of a member is higher in Millrace; NaN if an answer has none. */
+/** By how much the epoch of a member is higher in Millrace; NaN if a response has none. */
 function epochsAhead(kafka: string, millrace: string): number {
   const epochOf = (text: string): number => Number(/^\{memberId=\w+ memberEpoch=(\d+)/.exec(text)?.[1])
   return epochOf(millrace) - epochOf(kafka)

@@ -3,7 +3,7 @@ import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { type Api, FindCoordinatorApi, MetadataApi, type MetadataResponse } from '@millrace/protocol'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 
-/** Who answers a request. */
+/** The node that handles a request. */
 export type Target =
   | { readonly group: string }
   | { readonly transactionalId: string }
@@ -16,7 +16,7 @@ export interface AskOptions {
   readonly lane?: string
 }
 
-/** When and how long a system needs for these is its own affair. All clients try again. */
+/** The timing of these differs between the systems. All clients retry. */
 const RETRIED: ReadonlySet<number> = new Set([
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -41,7 +41,7 @@ export class Connections {
     this.ports = ports
   }
 
-  /** Finds the node, sends the request, and repeats both until the answer is one about the request. */
+  /** Finds the node, sends the request, and retries both until the response has no transient error. */
   async ask<Q, R>(api: Api<Q, R>, version: number, request: Q, { to, lane = '' }: AskOptions): Promise<R> {
     const deadline = Date.now() + RETRY_FOR_MS
     for (;;) {

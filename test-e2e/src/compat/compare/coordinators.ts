@@ -4,7 +4,7 @@ import { Wire } from '../../harness/cluster/clients/wire.ts'
 
 const READY_MS = 60_000
 
-/** Waits until the system has coordinators. The first question creates their topics. */
+/** Waits until the system has coordinators. The first request creates their topics. */
 export async function coordinatorsReady(port: number): Promise<void> {
   const wire = await Wire.open(port)
   const deadline = Date.now() + READY_MS

@@ -4,22 +4,22 @@ import { play } from './play.ts'
 import type { Step } from './sequence.ts'
 import type { System } from './systems.ts'
 
-/** The first answer that differs. */
+/** The first response that differs. */
 export interface Difference {
   readonly steps: readonly Step[]
-  /** The answers up to the one that differs. */
+  /** The responses up to the one that differs. */
   readonly kafka: readonly string[]
   readonly millrace: readonly string[]
 }
 
 export interface Comparison {
   readonly difference: Difference | null
-  /** The number of requests with comparable answers. */
+  /** The number of requests with comparable responses. */
   readonly compared: number
   readonly allowed: readonly Allowed[]
 }
 
-/** How long a request must have no answer to count as one that waits. A difference must remain when both systems get more time. */
+/** How long a request must have no response to be treated as waiting. A difference must remain when both systems get more time. */
 const PATIENCE_MS = [20, 100, 300] as const
 
 export class Comparer {
@@ -41,7 +41,7 @@ export class Comparer {
     return found as Comparison
   }
 
-  /** The answers of Kafka; null if they are not always the same. */
+  /** The responses of Kafka; null if they are not always the same. */
   async certainAnswers(steps: readonly Step[]): Promise<readonly string[] | null> {
     const played: (readonly string[])[] = []
     for (const patienceMs of PATIENCE_MS.slice(1))
@@ -50,7 +50,7 @@ export class Comparer {
     return others.every((answers) => answers.join('\n') === first.join('\n')) ? first : null
   }
 
-  /** Leaves out requests as long as the same difference remains. */
+  /** Shrinks the sequence by removing requests as long as the same difference remains. */
   async shorten(difference: Difference): Promise<Difference> {
     const signature = signatureOf(difference)
     let shortest = difference
@@ -75,7 +75,7 @@ export class Comparer {
   }
 }
 
-/** Compares the answers to a sequence, up to the first difference that is not allowed or has changed the state. */
+/** Compares the responses to a sequence, up to the first difference that is not allowed or has changed the state. */
 export function judge(steps: readonly Step[], kafka: readonly string[], millrace: readonly string[]): Comparison {
   const allowed: Allowed[] = []
   for (const [at, step] of steps.entries()) {

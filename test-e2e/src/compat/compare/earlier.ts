@@ -1,12 +1,12 @@
 import type { Choice } from './action.ts'
 import type { Step } from './sequence.ts'
 
-/** An earlier request, with the answer of Kafka. */
+/** An earlier request, with the response of Kafka. */
 export interface Answered extends Step {
   readonly answer: string
 }
 
-/** Kafka remembers the sequence number of a repeated batch, and refuses a higher one at the start of a transaction. */
+/** Kafka remembers the sequence number of a duplicate batch, and rejects a higher one at the start of a transaction. */
 export function followsRepeatedBatch(earlier: readonly Answered[], partition: Choice | undefined): boolean {
   const written = earlier.filter(
     ({ action, chosen, answer }) =>
@@ -27,12 +27,12 @@ export function hasDroppedAssignor(earlier: readonly Answered[]): boolean {
   )
 }
 
-/** Whether somebody leaves who has only got a member id. */
+/** Whether a client leaves that has only got a member id. */
 export function leavesBeforeJoining({ action, chosen, answer }: Answered, earlier: readonly Answered[]): boolean {
   if (action !== 'leave' || answer.includes('errorCode')) return false
   const joins = earlier.filter((one) => one.action === 'join' && one.chosen['slot'] === chosen['slot'])
   const gotOnlyId = (one: Answered): boolean => one.answer.startsWith('{errorCode=79')
-  // Other refused attempts to join change nothing.
+  // Other rejected attempts to join change nothing.
   const last = joins.findLast((one) => gotOnlyId(one) || !one.answer.startsWith('{errorCode'))
   return last !== undefined && gotOnlyId(last)
 }
@@ -57,7 +57,7 @@ export function movedWithSeveralProtocols(earlier: readonly Answered[]): boolean
   return joined >= 0 && earlier.slice(joined).some(({ action }) => action === 'moveCoordinators')
 }
 
-/** Whether a request of this kind was the first one with this identity of a producer in its answer. */
+/** Whether a request of this kind was the first one with this identity of a producer in its response. */
 export function isFirstAnswerOf(action: RegExp, identity: string, earlier: readonly Answered[]): boolean {
   const first = earlier.find(({ answer }) => answer.includes(identity))
   return first !== undefined && action.test(first.action)

@@ -1,6 +1,6 @@
 import { ZERO_UUID } from '@millrace/base'
 
-/** Fields that say nothing about the state: texts for people, advice to the client, and where brokers are. */
+/** Fields that say nothing about the state: error messages, hints for the client, and broker addresses. */
 const IGNORED: ReadonlySet<string> = new Set([
   'throttleTimeMs',
   'errorMessage',
@@ -10,7 +10,7 @@ const IGNORED: ReadonlySet<string> = new Set([
   'currentLeader',
 ])
 
-/** The end of the id of a member that waits for its first answer. */
+/** The end of the id of a member that waits for its first response. */
 const UUID = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g
 const TIME = /Ms$|Timestamp$/
 /** Any time in milliseconds since 2001. Shorter values are timeouts. */

@@ -1,4 +1,4 @@
-// Sends the same random requests to Apache Kafka and to Millrace, and compares the answers.
+// Sends the same random requests to Apache Kafka and to Millrace, and compares the responses.
 // Takes some minutes. Needs Linux, Java and KAFKA_LIBS.
 import { writeFileSync } from 'node:fs'
 import { Comparer, signatureOf } from './difference.ts'
@@ -10,8 +10,8 @@ import { program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- compare [--sequences 1000] [--seed 1] [--kind ${KINDS.join('|')}] [--json]
 
-Sends random sequences of requests for groups, offsets and transactions to Apache Kafka and to Millrace, and compares the answers. For each difference it
-prints the seed and the shortest sequence of requests that shows it. Needs Linux, Java, and KAFKA_LIBS=<folder of Apache Kafka's jars>.
+Sends random sequences of requests for groups, offsets and transactions to Apache Kafka and to Millrace, and compares the responses. For each difference it
+prints the seed and the shortest sequence of requests that shows it. Needs Linux, Java, and KAFKA_LIBS=<directory of Apache Kafka's jars>.
 
   --sequences N     how many sequences (default 100), in turn of each kind
   --seed N          the seed of the first one (default 1); the next ones follow
@@ -20,7 +20,7 @@ prints the seed and the shortest sequence of requests that shows it. Needs Linux
   --parallel N      sequences at the same time (default 8; 1 with several brokers)
   --brokers N       brokers in each cluster (default 1); with several, the coordinators move between requests
   --kafka-port N    uses the Apache Kafka that runs at this port of 127.0.0.1, with the settings in test-e2e/src/compat/compare/settings.ts
-  --record FILE     asks only Apache Kafka, and writes its answers for the quick test in test-e2e/test/compare.test.ts
+  --record FILE     asks only Apache Kafka, and writes its responses for the quick test in test-e2e/test/compare.test.ts
   --json            prints the report as JSON`
 
 const { values } = program(USAGE, {
@@ -40,7 +40,7 @@ type Count = 'sequences' | 'seed' | 'length' | 'parallel' | 'brokers' | 'kafka-p
 function numberOf(name: Count): number {
   const value = Number(values[name])
   if (Number.isInteger(value) && value > 0) return value
-  throw new Error(`--${name} must be a whole number above 0, not "${values[name]}"`)
+  throw new Error(`--${name} must be a positive integer, not "${values[name]}"`)
 }
 
 function kindsOf(): readonly Kind[] {
@@ -69,7 +69,7 @@ function startKafka(): Promise<System> {
 /** Plays the sequences of all seeds, some at the same time. */
 async function forEachSeed(play: (kind: Kind, seed: number) => Promise<void>): Promise<void> {
   const [sequences, first, kinds] = [numberOf('sequences'), numberOf('seed'), kindsOf()]
-  // A coordinator that moves has those of other sequences, too.
+  // When a coordinator moves, the groups and transactions of other sequences move with it.
   const parallel = drawing.failsOver ? 1 : values.parallel === undefined ? 8 : numberOf('parallel')
   let next = 0
   let done = 0
@@ -117,7 +117,7 @@ async function record(file: string): Promise<boolean> {
     await forEachSeed(async (kind, seed) => {
       const steps = drawSequence(kind, seed, drawing)
       const answers = await comparer.certainAnswers(steps)
-      if (answers === null) progress(`seed ${seed} is left out: Kafka's answers vary`)
+      if (answers === null) progress(`seed ${seed} is skipped: Kafka's responses vary`)
       else recordings.set(seed, recordingText([{ steps, answers }]))
     })
     const sorted = [...recordings].toSorted(([a], [b]) => a - b).map(([, text]) => text)

@@ -6,14 +6,14 @@ import { ACTIONS, type Step } from './sequence.ts'
 export interface PlayOptions {
   readonly ports: readonly number[]
   readonly prefix: string
-  /** How long a request must have no answer to count as one that waits for others. */
+  /** How long a request must have no response to be treated as waiting for others. */
   readonly patienceMs: number
 }
 
-/** A busy machine may need longer than the patience for any request. So one counts as waiting only if as many later ones have been answered. */
+/** On a busy machine any request may exceed that timeout. So one is treated as waiting only after this many later ones have completed. */
 const PATIENCE_PER_QUESTION_MS = 5
 
-/** Sends the requests of a sequence one after the other. Returns a text for each: its answer, and those that earlier requests got because of it. */
+/** Sends the requests of a sequence one after the other. Returns a text for each: its response, and those that earlier requests got because of it. */
 export async function play(steps: readonly Step[], options: PlayOptions): Promise<readonly string[]> {
   const scene = new Scene(options)
   const stage = new Stage(scene, options.patienceMs)
@@ -27,7 +27,7 @@ export async function play(steps: readonly Step[], options: PlayOptions): Promis
   }
 }
 
-/** The requests without an answer, and the answers that were not told yet. */
+/** The requests without a response, and the responses that were not reported yet. */
 class Stage {
   private readonly scene: Scene
   private readonly patienceMs: number
@@ -61,7 +61,7 @@ class Stage {
     return [own, ...others.map(([of, value]) => `answer to ${of + 1}: ${this.scene.labels.textOf(value)}`)].join('; ')
   }
 
-  /** Waits until no request gets an answer any more. */
+  /** Waits until no request gets a response any more. */
   private async settle(): Promise<void> {
     let open = -1
     while (this.waiting.size > 0 && this.waiting.size !== open) {

@@ -1,7 +1,7 @@
 import { groupName, transactionalIdName } from './scene.ts'
 
 /**
- * The prefixes of names, one for each sequence. All have the same length, because lengths are a part of some answers. Names with a negative hash are left out:
+ * The prefixes of names, one for each sequence. All have the same length, because lengths are a part of some responses. Names with a negative hash are left out:
  * for them Millrace and Kafka choose different partitions of their internal topics.
  */
 export class Prefixes {

@@ -1,12 +1,12 @@
 import { parseStep, type Step, stepText } from './sequence.ts'
 
-/** The answers of Apache Kafka to a sequence of requests. */
+/** The responses of Apache Kafka to a sequence of requests. */
 export interface Recording {
   readonly steps: readonly Step[]
   readonly answers: readonly string[]
 }
 
-/** A line for each request, with its answer behind an arrow, and an empty line between two sequences. */
+/** A line for each request, with its response behind an arrow, and an empty line between two sequences. */
 export function recordingText(recordings: readonly Recording[]): string {
   return recordings
     .map(({ steps, answers }) => steps.map((step, at) => `${stepText(step)} -> ${answers[at]}\n`).join(''))

@@ -11,7 +11,7 @@ export interface Found {
 export interface KindResult {
   sequences: number
   equal: number
-  /** Requests with comparable answers. */
+  /** Requests with comparable responses. */
   compared: number
 }
 
@@ -27,7 +27,7 @@ export function reportText({ seconds, kinds, differences, allowed }: Report): st
   const lines = differences.flatMap(differenceLines)
   for (const [sentence, times] of Object.entries(allowed)) lines.push(`allowed, ${times} times: ${sentence}`)
   for (const [kind, { sequences, equal, compared }] of Object.entries(kinds))
-    lines.push(`${kind}: ${equal} of ${sequences} sequences without a difference, ${compared} answers compared`)
+    lines.push(`${kind}: ${equal} of ${sequences} sequences without a difference, ${compared} responses compared`)
   return [...lines, `${seconds.toFixed(0)} s`].join('\n')
 }
 

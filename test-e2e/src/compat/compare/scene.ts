@@ -9,10 +9,10 @@ export interface ClassicMember {
   readonly slot: number
   readonly instance: string | null
   id: string
-  /** The id before the present one. */
+  /** The id before the current one. */
   before: string
   generation: number
-  /** It waits for an answer, and sends no other request that waits. */
+  /** It waits for a response, and sends no other request that waits. */
   isWaiting: boolean
 }
 
@@ -103,12 +103,12 @@ export class Scene {
     return this.connections.ask(api, version, request, options ?? { to: { group: this.group } })
   }
 
-  /** The system may need a moment for what follows from the last answer. */
+  /** The system may need a moment for what follows from the last response. */
   pause(): Promise<void> {
     return sleep(this.patienceMs)
   }
 
-  /** A question that changes nothing. The coordinator answers it after it has read the requests before. */
+  /** A request without side effects. The coordinator responds after it has read the earlier requests. */
   async askForState(): Promise<void> {
     await this.ask(DescribeGroupsApi, 5, { groups: [this.group], includeAuthorizedOperations: false })
   }
@@ -155,7 +155,7 @@ export class Scene {
       this.labels.name(created.topicId, name)
       this.topics.set(name, { present: created.topicId, before: this.topics.get(name)?.present ?? neverUsed(name) })
     }
-    // Other parts of the brokers can hear of it a moment later.
+    // Other parts of the brokers can learn of it a moment later.
     await this.pause()
   }
 
@@ -173,8 +173,7 @@ export class Scene {
         const topic = (await this.connections.metadata(port, [this.nameOf(name)])).topics[0]
         const isLed = topic?.errorCode === 0 && topic.partitions.every(({ leaderId }) => leaderId >= 0)
         if (topicId === null ? topic?.errorCode !== 0 : isLed && topic.topicId === topicId) break
-        if (Date.now() > deadline)
-          throw new Error(`the broker at port ${port} does not hear of a change of topic ${name}`)
+        if (Date.now() > deadline) throw new Error(`the broker at port ${port} has not seen a change of topic ${name}`)
         await sleep(5)
       }
   }

@@ -38,7 +38,7 @@ export async function startSystem(program: 'kafka' | 'millrace', brokers: number
   )
 }
 
-/** A cluster that somebody else has started, with the settings above. */
+/** A cluster that is already running, with the settings above. */
 export async function readySystem(ports: readonly number[], stop = async (): Promise<void> => {}): Promise<System> {
   try {
     await coordinatorsReady(ports[0] as number)

@@ -1,4 +1,4 @@
-// Measures how fast Debezium and our connector read a database, and what processor time and memory their workers need.
+// Measures how fast Debezium and our connector read a database, and what CPU time and memory their workers need.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { countText } from '@millrace/base'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
@@ -59,7 +59,7 @@ function insertions(database: DatabaseName, first: number, count: number): reado
   })
 }
 
-/** Waits until the topic has so many records. */
+/** Waits until the topic has this many records. */
 async function recordsIn(cluster: TestCluster, topic: string, count: number): Promise<void> {
   const deadline = Date.now() + TIMEOUT_MS
   for (;;) {

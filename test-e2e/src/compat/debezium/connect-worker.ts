@@ -34,7 +34,7 @@ export class ConnectWorker extends KillableProcess implements AsyncDisposable {
     this.spawnWithFiles(command, join(folder, 'log'))
   }
 
-  /** Resolves when the worker answers. */
+  /** Resolves when the worker responds. */
   static async start(kind: WorkerKind, bootstrap: readonly string[]): Promise<ConnectWorker> {
     const folder = mkdtempSync(join(tmpdir(), 'millrace-connect-'))
     const [port = 0] = await freePorts(1)
@@ -49,7 +49,7 @@ export class ConnectWorker extends KillableProcess implements AsyncDisposable {
         .join(''),
     )
     const worker = new ConnectWorker(url, folder, [...command, file])
-    await worker.until('the worker answers', () =>
+    await worker.until('the worker responds', () =>
       worker.ask('GET', '/connectors').then(
         () => true,
         () => false,
@@ -80,7 +80,7 @@ export class ConnectWorker extends KillableProcess implements AsyncDisposable {
     return readFileSync(join(this.folder, 'log'), 'utf8')
   }
 
-  /** Ends the worker as its operator would, so that it commits its offsets. */
+  /** Stops the worker gracefully, so that it commits its offsets. */
   async stop(): Promise<void> {
     await this.kill('SIGTERM')
   }

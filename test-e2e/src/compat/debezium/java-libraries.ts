@@ -8,9 +8,9 @@ const POM = join(import.meta.dirname, 'pom.xml')
 const CACHE = join(import.meta.dirname, '../../../../.cache/debezium')
 
 export interface JavaLibraries {
-  /** A folder with the jars of Kafka Connect. */
+  /** A directory with the jars of Kafka Connect. */
   readonly worker: string
-  /** A folder with a folder of Debezium's connectors, for `plugin.path`. */
+  /** A directory with a directory of Debezium's connectors, for `plugin.path`. */
   readonly plugins: string
 }
 

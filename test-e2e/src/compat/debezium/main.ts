@@ -13,13 +13,13 @@ import { loadRecording, saveRecordings } from './recordings.ts'
 import { reportOf } from './report.ts'
 import { program } from '../../harness/program.ts'
 
-const USAGE = `npm run e2e -- debezium --database ${DATABASES.join('|')} [--records FOLDER] [--against FOLDER] [--report FILE]
+const USAGE = `npm run e2e -- debezium --database ${DATABASES.join('|')} [--records DIR] [--against DIR] [--report FILE]
 
-Runs a script on a database while Debezium and our connector read it, and compares their records field by field. Ends with 1 if there are differences
+Runs a script on a database while Debezium and our connector read it, and compares their records field by field. Exits with code 1 if there are differences
 that test-e2e/src/compat/debezium/intended.txt does not list. Needs Java 17 and Maven.
 
---records  writes the records of both to this folder
---against  compares with the records of Debezium in this folder instead of running it; positions in the log of the database are not compared
+--records  writes the records of both to this directory
+--against  compares with the records of Debezium in this directory instead of running it; positions in the log of the database are not compared
 --only     runs only debezium or millrace, and compares nothing
 --report   writes the differences to this file, too`
 

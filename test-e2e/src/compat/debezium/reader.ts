@@ -72,7 +72,7 @@ export class Reader implements AsyncDisposable {
     await this.worker.until('all snapshots have begun', () => this.haveBegun().catch(() => false))
   }
 
-  /** Stops the worker and starts another one on the same topics, which goes on with the connectors. `meanwhile` runs while there is none. */
+  /** Stops the worker and starts another one on the same topics, which resumes the connectors. `meanwhile` runs while there is none. */
   async replaceWorker(kind: WorkerKind, meanwhile: () => Promise<void>): Promise<void> {
     await this.worker.stop()
     await meanwhile()

@@ -9,7 +9,7 @@ const lossless = JSON as unknown as {
   rawJSON(text: string): unknown
 }
 
-/** Writes recordings to a folder, a file for each connector, with a record on each line. */
+/** Writes recordings to a directory, a file for each connector, with a record on each line. */
 export function saveRecordings(
   folder: string,
   database: string,
@@ -19,7 +19,7 @@ export function saveRecordings(
   mkdirSync(folder, { recursive: true })
   for (const recording of recordings) {
     const file = fileOf(folder, database, kind, recording.capture)
-    // Nobody sees half a file.
+    // Readers never see a partial file.
     writeFileSync(`${file}.new`, textOf(recording))
     renameSync(`${file}.new`, file)
   }

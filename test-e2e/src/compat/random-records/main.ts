@@ -63,7 +63,7 @@ async function consumed(cluster: TestCluster, topic: string, format: FormatName)
   return found
 }
 
-/** How many values a reader had right. Says what it had instead of the first others. */
+/** How many values a reader had right. Prints the first wrong ones. */
 function judged(reader: string, found: readonly unknown[], wanted: readonly unknown[]): number {
   const wrong = [...wanted.keys()].filter((at) => !isDeepStrictEqual(found[at], wanted[at]))
   const text = (value: unknown): string =>

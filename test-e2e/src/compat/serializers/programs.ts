@@ -1,4 +1,4 @@
-// The programs with the serializers. Each reads requests from its standard input, one a line, and answers each with a line.
+// The programs with the serializers. Each reads requests from its standard input, one a line, and responds to each with a line.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -120,7 +120,7 @@ export class Serializers {
   async ask(request: Request): Promise<Answer> {
     this.process.stdin?.write(`${JSON.stringify(request)}\n`)
     const line = await this.lines.next()
-    return line.done === true ? { error: 'the program has ended' } : (JSON.parse(line.value) as Answer)
+    return line.done === true ? { error: 'the program has exited' } : (JSON.parse(line.value) as Answer)
   }
 
   stop(): void {

@@ -26,7 +26,7 @@ const { values, say } = program(USAGE, {
 
 const PARTITIONS = 12
 const CUSTOMERS = 100
-/** So many new invoices show that the service works again after a fault. */
+/** This many new invoices show that the service works again after a fault. */
 const PROGRESS = 300
 /** Longer than the session timeout of each client, for which a killed service keeps its partitions. */
 const TIMEOUT_MS = 180_000
@@ -37,7 +37,7 @@ interface Result {
   readonly orders: number
   readonly lost: number
   readonly repeated: number
-  /** How often the service ended by itself. */
+  /** How often the service crashed. */
   readonly crashes: number
   /** Whether it wrote invoices again after each fault. */
   readonly finished: boolean
@@ -61,7 +61,7 @@ async function invoices({ admin }: Client): Promise<number | null> {
   return ends.reduce<number | null>((sum, end) => (sum === null || end === null ? null : sum + end), 0)
 }
 
-/** Kills the service, a broker and both, and restarts the service in an orderly way. Waits for new invoices after each of these. */
+/** Kills the service, a broker and both, and restarts the service gracefully. Waits for new invoices after each of these. */
 async function disturb(cluster: ProcessCluster, client: Client, service: SupervisedProcess): Promise<void> {
   const broker = async (id: number): Promise<void> => {
     await cluster.node(id).kill('SIGKILL')

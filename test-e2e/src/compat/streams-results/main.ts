@@ -21,10 +21,10 @@ const VERSION = '4.3.1'
 const ROOT = join(import.meta.dirname, '../../../..')
 const RECORDER = join(ROOT, 'packages/sdk/streams/test/kafka-streams/Recordings.java')
 const CACHE = join(ROOT, '.cache/kafka-streams')
-/** So many differences of a topology are printed. */
+/** This many differences of a topology are printed. */
 const SHOWN = 5
 
-/** The folder with the jars of Kafka Streams and its test driver. */
+/** The directory with the jars of Kafka Streams and its test driver. */
 function libraries(): string {
   const folder = join(CACHE, VERSION)
   if (existsSync(folder)) return folder
@@ -104,7 +104,7 @@ async function inThread(job: Job): Promise<boolean> {
 
 async function main(): Promise<boolean> {
   const { seed, records, topology } = values
-  if (!/^[1-9]\d*$/.test(records) || !/^\d+$/.test(seed)) throw new Error(`--records and --seed must be whole numbers`)
+  if (!/^[1-9]\d*$/.test(records) || !/^\d+$/.test(seed)) throw new Error(`--records and --seed must be integers`)
   if (topology !== undefined && RULES[topology] === undefined)
     throw new Error(`--topology ${topology}: use one of ${Object.keys(RULES).join(', ')}`)
   process.stdout.write(`${records} records for each topology, seed ${seed}\n`)

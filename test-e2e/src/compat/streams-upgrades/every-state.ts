@@ -29,7 +29,7 @@ export const BEFORE: readonly Input[] = [
   ['events', 'ada', 2, 6],
 ]
 
-/** For the present version. Each step needs its earlier state for them, and the last ones end all windows and timers. No result depends on the order of the topics. */
+/** For the current version. Each step needs its earlier state for them, and the last ones end all windows and timers. No result depends on the order of the topics. */
 export const AFTER: readonly Input[] = [
   ['events', 'ada', 6, 7],
   ['refunds', 'bob', 3, 8],

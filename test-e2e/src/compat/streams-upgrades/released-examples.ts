@@ -1,4 +1,4 @@
-// The programs that a release shows, in a folder where their imports lead to the present packages.
+// The programs that a release shows, in a directory where their imports lead to the current packages.
 import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -12,7 +12,7 @@ export const pipeline = async () => async (texts) => ({
   tolist: () => texts.map((text) => TEAMS.map((team) => Number(team.test(text)))),
 })`
 
-/** What the pieces of code in the manual take for granted. */
+/** What the pieces of code in the manual assume to be defined. */
 export interface Surroundings {
   readonly app: Pick<App, 'run'>
   readonly brokers: RunOptions['brokers']
@@ -20,7 +20,7 @@ export interface Surroundings {
   readonly console: Pick<Console, 'log'>
 }
 
-/** Copies the examples of a release into a folder. */
+/** Copies the examples of a release into a directory. */
 export function copyExamples(examples: string, folder: string): void {
   cpSync(examples, folder, { recursive: true })
   const model = join(folder, 'node_modules/@huggingface/transformers')

@@ -12,7 +12,7 @@ import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- streams [--records 200000] [--kills 3] [--words 1000] [--json]
-Needs Java and KAFKA_LIBS=<folder of Apache Kafka's jars, with Kafka Streams>. Kills a broker and the application in turn, each --kills times.`
+Needs Java and KAFKA_LIBS=<directory of Apache Kafka's jars, with Kafka Streams>. Kills a broker and the application in turn, each --kills times.`
 const { values: options, say } = program(USAGE, {
   records: '200000',
   kills: '3',

@@ -1,4 +1,4 @@
-// Runs on Windows, in a project that has installed the package: `node steps.js PORT [STEP...]`. It prints a line for each step, and ends at the first failure.
+// Runs on Windows, in a project that has installed the package: `node steps.js PORT [STEP...]`. It prints a line for each step, and exits at the first failure.
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -37,7 +37,7 @@ class Command {
 
   async printed(words: string): Promise<this> {
     while (!this.output.includes(words)) {
-      assert.equal(this.child.exitCode, null, `it ended before it printed ${words}`)
+      assert.equal(this.child.exitCode, null, `it exited before it printed ${words}`)
       await sleep(100)
     }
     return this
@@ -86,7 +86,7 @@ async function check(client: Client, topic: string, rounds = 1): Promise<void> {
 }
 
 async function checkConsole(url: string, topic: string): Promise<void> {
-  // `fetch` sets an option of its socket that Wine refuses.
+  // `fetch` sets an option of its socket that Wine rejects.
   const load = async (path: string): Promise<string> => {
     const [response] = (await once(get(url + path, { agent: false }), 'response')) as [IncomingMessage]
     return textOf(response)

@@ -12,10 +12,10 @@ const USAGE = `Plants one bug after the other into the nodes of a cluster, cause
   npm run chaos:planted -- --healthy        the same faults without the bugs: nothing may be found
 
   --minutes N   how long the faults of each bug happen at most (default: 3)
-  --bail        ends at the first bug that is not found
+  --bail        exits at the first bug that is not found
 `
 
-/** A slow machine violates these rules without a bug. */
+/** A slow machine violates these invariants without a bug. */
 const OF_TIME: ReadonlySet<string> = new Set(['no-progress', 'not-whole'])
 const S = 1_000
 const NODES = [1, 2, 3] as const
@@ -39,7 +39,7 @@ const BUGS: readonly Provoked[] = [
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 8 * S, forMs: 1 * S })]),
   },
   {
-    // A leader that is cut off acknowledges what nobody else gets.
+    // A leader that is partitioned away acknowledges records that no follower gets.
     bug: 'acks=all is answered when the leader has written',
     mixes: () =>
       again((fault, round) => {
@@ -52,7 +52,7 @@ const BUGS: readonly Provoked[] = [
       }),
   },
   {
-    // The last acknowledgements of a leader reach clients, but no follower hears of them. The second leader dies before a follower has got back what it has
+    // The last acknowledgements of a leader reach clients, but no follower learns of them. The second leader dies before a follower has got back what it has
     // removed, and this follower is the next leader. Late packets make both likely.
     bug: 'a follower cuts its log at the watermark',
     mixes: () =>

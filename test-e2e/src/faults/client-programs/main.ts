@@ -1,4 +1,4 @@
-// Runs the simulator's random programs, which use our client, on Apache Kafka whose brokers are killed, and checks the same rules.
+// Runs the simulator's random programs, which use our client, on Apache Kafka whose brokers are killed, and checks the same invariants.
 // Takes five minutes. Needs Java and KAFKA_LIBS.
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
@@ -12,7 +12,7 @@ Random programs write, read, copy in transactions and create topics again with o
 of Apache Kafka are killed with SIGKILL and started again. Then it checks that what was acknowledged is in the log, once if the producer is idempotent, and in
 order, that every record was handled, that copies have each transfer once, and that every promise has settled in time. A seed repeats the programs and the
 order of the kills, but not their timing. --lose-record hides an acknowledged record from the checks, so the run must fail.
-Needs Java and KAFKA_LIBS=<folder of Kafka's jars>.`
+Needs Java and KAFKA_LIBS=<directory of Kafka's jars>.`
 
 const { values } = program(USAGE, {
   minutes: '5',
@@ -61,7 +61,9 @@ async function run(options: RunOptions): Promise<boolean> {
     for (const { message } of violations) say(`WRONG ${message}`)
     isGood = violations.length === 0
     say(
-      isGood ? 'all rules hold' : `${violations.length} violations; what the programs did is in ${programs.storyFile}`,
+      isGood
+        ? 'all invariants hold'
+        : `${violations.length} violations; what the programs did is in ${programs.storyFile}`,
     )
   } finally {
     await cluster.stop(!isGood)

@@ -5,7 +5,7 @@ import type { Life, Network, Schedule } from '@millrace/sim-world'
 
 const ROOM_BYTES = 65_536
 
-/** Connects programs to real brokers, with the sockets that the client has in production. What arrives is an event of the program, so that it can be killed or stand still. */
+/** Connects programs to real brokers, with the sockets that the client has in production. What arrives is an event of the program, so that it can be killed or paused. */
 export class RealNetwork implements Pick<Network, 'streams' | 'breakStreams'> {
   private readonly schedule: Schedule
   private readonly open = new Map<RealStream, string>()

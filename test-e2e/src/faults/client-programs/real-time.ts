@@ -4,11 +4,11 @@ import type { Random } from '@millrace/base'
 import { createSchedule } from '@millrace/sim-world'
 
 /**
- * After a pause of this process its time goes on in steps of this length, with a turn of the event loop between them. So what the sockets have received comes
+ * After a pause of this process its time advances in steps of this length, with a turn of the event loop between them. So what the sockets have received comes
  * before later timers, as in a process that was not held up.
  */
 const LONGEST_STEP_MS = 5
-/** A busy machine may hold up this process for longer. Its clients did not live then. */
+/** A busy machine may pause this process for longer. Its clients did not run during that time. */
 const LONGEST_PAUSE_MS = 1_000
 
 /** Runs the schedule of the simulator in real time. Each event is a turn of the event loop. */

@@ -19,9 +19,9 @@ const TOPICS = [
   { name: 'topic-2', partitions: 2, ...SAFE },
 ]
 const DRAWS = 8
-/** After the last fault the programs go on as before for so long. By then the cluster and its clients have recovered, and the topic that was deleted exists again. */
+/** After the last fault the programs continue for this time. By then the cluster and its clients have recovered, and the topic that was deleted exists again. */
 const SETTLE_US = 30_000_000
-/** Everything must come to its end so long after the last kill: a producer may need two minutes for a record, and members a minute for what is left. */
+/** Everything must complete within this time after the last kill: a producer may need two minutes for a record, and members a minute for what is left. */
 const END_MS = 300_000
 
 export interface RunOptions {
@@ -87,7 +87,7 @@ export class ProgramRun {
     }
   }
 
-  /** What was told to all clients, by kind and outcome. */
+  /** The results that all clients received, by kind and outcome. */
   get counts(): ReadonlyMap<string, number> {
     const counts = new Map<string, number>()
     for (const { kind, outcome, values } of this.workload.history) {
@@ -119,7 +119,7 @@ export class ProgramRun {
     let isDone = false
     begin(() => (isDone = true))
     await this.time.until(() => isDone || performance.now() > limitMs)
-    if (!isDone) throw new Violation('no-end', `${what} did not come to an end within ${END_MS / 1_000} seconds`)
+    if (!isDone) throw new Violation('no-end', `${what} did not complete within ${END_MS / 1_000} seconds`)
   }
 
   private check(): readonly Violation[] {

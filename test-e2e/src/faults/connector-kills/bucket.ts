@@ -52,7 +52,7 @@ export class Bucket {
     }
   }
 
-  /** Whether an object is being sent in parts. */
+  /** Whether a multipart upload is in progress. */
   async hasUploads(): Promise<boolean> {
     const { Uploads = [] } = await this.client.send(new ListMultipartUploadsCommand({ Bucket: NAME }))
     return Uploads.length > 0
@@ -70,7 +70,7 @@ export class Bucket {
     return keys.toSorted().flatMap((key) => this.objects.get(key)?.changes ?? [])
   }
 
-  /** Removes the files that were read from a folder. */
+  /** Removes the files that were read from a directory. */
   async remove(folder: string): Promise<void> {
     const keys = [...this.objects.keys()].filter((key) => key.startsWith(`${folder}/`))
     await Promise.all(keys.map((key) => this.client.send(new DeleteObjectCommand({ Bucket: NAME, Key: key }))))

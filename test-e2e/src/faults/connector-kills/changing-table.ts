@@ -5,11 +5,11 @@ import type { Change, CommittedChange } from './judge.ts'
 
 /** Rows with the numbers from 1 on change again and again. */
 const BUSY_ROWS = 100
-/** So many rows more never change. They make the snapshot longer. */
+/** Additional rows that never change. They make the snapshot longer. */
 const STILL_ROWS = 600
 /** A transaction has at most one change for so much of the pause after it, so that the rate of changes does not depend on the pause. */
 const CHANGE_MS = 5
-/** After so long the pauses grow. Otherwise connectors on a busy machine would fall further and further behind. */
+/** After this time the pauses grow. Otherwise connectors on a busy machine would fall further and further behind. */
 const FULL_RATE_MS = 10_000
 
 export interface Changing {
@@ -59,7 +59,7 @@ export class ChangingTable {
     })
   }
 
-  /** Changes rows until the signal is aborted, and goes on when the database is back after a kill. */
+  /** Changes rows until the signal is aborted, and resumes when the database is back after a kill. */
   async change(changing: Changing, signal: AbortSignal): Promise<void> {
     const begunMs = performance.now()
     while (!signal.aborted) {

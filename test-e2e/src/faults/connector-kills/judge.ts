@@ -20,7 +20,7 @@ export interface Verdict {
   readonly outOfOrder: readonly string[]
   /** Changes that the database has not committed. */
   readonly invented: readonly string[]
-  /** How many changes came again. Rows that a second snapshot has read do not count. */
+  /** The number of duplicate changes. Rows that a second snapshot has read do not count. */
   readonly repeated: number
 }
 
@@ -32,8 +32,8 @@ function lastVersions(changes: readonly Change[]): Map<number, number> {
 }
 
 /**
- * `committed` are the changes in the order of their commits, `seen` in the order in which a reader gets them. Changes may come again after a restart, but
- * then all after them come again, too.
+ * `committed` are the changes in the order of their commits, `seen` in the order in which a reader gets them. Changes may be replayed after a restart, but
+ * then all after them are replayed, too.
  */
 export function judge(committed: readonly CommittedChange[], seen: readonly SeenChange[]): Verdict {
   const last = lastVersions(committed)
@@ -54,7 +54,7 @@ export function judge(committed: readonly CommittedChange[], seen: readonly Seen
   }
 }
 
-/** How many changes only a snapshot has: those before the first one that came by itself. */
+/** How many changes only a snapshot has: those before the first one that was streamed. */
 function startOfStream(committed: readonly CommittedChange[], seen: readonly SeenChange[]): number {
   if (!seen.some(({ isSnapshot }) => isSnapshot)) return 0
   const nameOf = ({ id, version }: Change): string => `${id}:${version}`
@@ -66,7 +66,7 @@ function startOfStream(committed: readonly CommittedChange[], seen: readonly See
 interface CommittedRow {
   readonly id: number
   readonly last: number
-  /** Its last change before those that came by themselves; null if there was none. */
+  /** Its last change before the streamed ones; null if there was none. */
   readonly atStart: CommittedChange | null
   readonly isDeletedLater: boolean
 }

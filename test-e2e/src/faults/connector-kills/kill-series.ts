@@ -17,7 +17,7 @@ const START_MS = 120_000
 const MOMENT_MS = 1_500
 const UPLOAD_MS = 1_000
 const LOOK_MS = 100
-/** The rows go on changing for so long after the part is back. */
+/** The rows keep changing for this time after the part is back. */
 const AFTERWARDS_MS = 500
 
 /**

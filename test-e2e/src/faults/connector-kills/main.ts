@@ -1,4 +1,4 @@
-// Kills a worker, databases, brokers and an S3 server under connectors, and looks whether every committed change arrives, in order per row.
+// Kills a worker, databases, brokers and an S3 server under connectors, and checks that every committed change arrives, in order per row.
 // Takes a minute or more for each of 80 rounds. Needs the test servers.
 import { countText } from '@millrace/base'
 import { chanceOf } from '../../harness/cluster/chance.ts'
@@ -11,7 +11,7 @@ import { cleanAtSignal, program } from '../../harness/program.ts'
 const USAGE = `npm run e2e -- connector-kills [--rounds 20] [--part ${PARTS.join('|')}] [--databases postgres,mariadb] [--seed N]
 
 Changes of databases (${DATABASES.join(', ')}) go through three brokers into files in S3 and into other tables: by the log of the database, and by query.
-In each round one part is killed with SIGKILL, at a random moment of a snapshot, of a stream of changes and of an upload in parts, which all go on at the
+In each round one part is killed with SIGKILL, at a random moment of a snapshot, of a stream of changes and of a multipart upload, which all run at the
 same time. Then the topics, the files and the tables are compared with what the databases have committed. Half of the rounds write exactly once. --part can be
 given several times. Ctrl-C ends it with a table of the rounds until then.`
 
@@ -82,13 +82,13 @@ async function run({ rounds, seed, tallies, databases }: Plan): Promise<boolean>
   return isGood
 }
 
-/** Whether so many kills have met each phase. */
+/** Whether this many kills have met each phase. */
 function isDone(tally: Tally, rounds: number): boolean {
   return PHASES.every((phase) => countOf(tally, phase) >= rounds)
 }
 
 interface Killing {
-  /** So many kills have to meet each phase. After twice as many it is given up. */
+  /** This many kills have to meet each phase. After twice as many it is given up. */
   readonly enough: number
   readonly isExact: boolean
   readonly seed: number

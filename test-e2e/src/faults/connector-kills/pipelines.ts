@@ -7,7 +7,7 @@ import type { Scene } from './scene.ts'
 import { TopicReading } from './seen-changes.ts'
 
 export interface PipelineOptions extends Changing {
-  /** Whether the sources write in transactions, so that no change may come again. */
+  /** Whether the sources write in transactions, so that duplicates are not allowed. */
   readonly isExact: boolean
 }
 
@@ -31,7 +31,7 @@ export function sumOf(outcomes: readonly Outcome[]): Outcome {
   }
 }
 
-/** The files of one topic get so much more with each record that they are sent in parts, which S3 takes from 5 MB on. */
+/** Each record of one topic is padded by this much, so that its files need multipart uploads, whose parts have at least 5 MB. */
 const PADDING = 'x'.repeat(50_000)
 const PARTITIONS = 3
 /** The schema for the tables that the JDBC sink writes. */
@@ -40,7 +40,7 @@ const START_MS = 120_000
 /** How long the rest may take after the last change. */
 const FINISH_MS = 240_000
 const LOOK_MS = 100
-/** So many faults of a kind are described. */
+/** This many faults of a kind are described. */
 const SHOWN = 5
 
 let count = 0
@@ -60,7 +60,7 @@ interface Pipeline {
 export class Pipelines {
   private readonly scene: Scene
   private readonly options: PipelineOptions
-  /** Tells these tables and connectors from others. */
+  /** Distinguishes these tables and connectors from others. */
   private readonly number = ++count
   private readonly connectors: string[] = []
   private readonly tables: readonly ChangingTable[]
@@ -287,7 +287,7 @@ interface Evidence {
   readonly verdicts: Readonly<Record<'topic' | 'files', Verdict>>
   /** Between the table and its copy. */
   readonly differences: readonly string[]
-  /** What was waited for in vain. */
+  /** The conditions that timed out. */
   readonly late: readonly string[]
   readonly topic: string
   readonly isExact: boolean
@@ -306,9 +306,9 @@ function outcomeOf({ committed, verdicts, differences, late, topic, isExact }: E
   const faults = Object.entries(described).flatMap(([kind, list]) =>
     list.length === 0 ? [] : [`${topic}: ${list.length} ${kind}: ${list.slice(0, SHOWN).join('; ')}`],
   )
-  if (isExact && repeated > 0) faults.push(`${topic}: ${repeated} changes came again in spite of transactions`)
+  if (isExact && repeated > 0) faults.push(`${topic}: ${repeated} duplicate changes despite transactions`)
   if (verdicts.files.repeated !== repeated)
-    faults.push(`${topic}: ${verdicts.files.repeated} changes came again in the files, and ${repeated} in the topic`)
+    faults.push(`${topic}: ${verdicts.files.repeated} duplicate changes in the files, and ${repeated} in the topic`)
   return {
     changes: committed.length,
     lost: found('lost').length + differences.length,

@@ -50,7 +50,7 @@ export class Scene {
     return this.worker.configure({ bootstrap: this.cluster.bootstrap, isExact, sessionMs: SESSION_MS })
   }
 
-  /** Asks the worker, again and again while it or the cluster is not ready. */
+  /** Sends a request to the worker, and retries while it or the cluster is not ready. */
   ask(method: string, path: string, body?: object): Promise<unknown> {
     return this.worker.ask(method, path, body)
   }

@@ -13,7 +13,7 @@ interface Value extends Partial<RowOfTable> {
   readonly after?: RowOfTable | null
 }
 
-/** The change that a record or a line of a file tells. */
+/** The change that a record or a line of a file describes. */
 export function changeIn(json: string): SeenChange {
   const { op, before, after, id, version } = JSON.parse(json) as Value
   if (id !== undefined && version !== undefined) return { id, version, isSnapshot: false }
@@ -34,7 +34,7 @@ export class TopicReading {
     this.topic = topic
     this.consumer = client.consumer({ assign: [{ topic }], key: text, value: text })
     this.reading = this.read()
-    // `close` tells of an error.
+    // `close` reports an error.
     this.reading.catch(() => undefined)
   }
 

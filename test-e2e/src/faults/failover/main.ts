@@ -154,7 +154,7 @@ function report(run: Run): void {
       `read back    ${run.readBack} (by ${run.reader})`,
       `lost         ${run.lost}`,
       ...(run.givenUp === 0 ? [] : [`given up     ${run.givenUp}`]),
-      `repeated     ${run.repeated} (retries without idempotence may repeat)`,
+      `repeated     ${run.repeated} (retries without idempotence may cause duplicates)`,
       `out of order ${run.outOfOrder} (${ORDER[run.client]})`,
       `unavailable  median ${run.medianMs} ms, worst ${run.worstMs} ms`,
       `load         ${run.load} on ${availableParallelism()} processors`,

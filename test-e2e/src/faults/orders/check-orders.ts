@@ -1,4 +1,4 @@
-// Says what went wrong when a group handled orders. Each of these is a fault:
+// Reports what went wrong when a group handled orders. Each of these is a fault:
 //
 // lost              An acknowledged order was never handled.
 // committed early   An offset was committed although an order below it had not been handled yet.

@@ -7,7 +7,7 @@ export interface Fault {
   readonly afterMs: number
   /** How long the processes are away. */
   readonly forMs: number
-  /** Workers are killed, or stand still (SIGSTOP); brokers are always killed. Both by index. */
+  /** Workers are killed, or paused (SIGSTOP); brokers are always killed. Both by index. */
   readonly kind: 'kill' | 'pause'
   readonly workers: readonly number[]
   readonly brokers: readonly number[]
@@ -19,7 +19,7 @@ export interface PlanOptions {
   readonly durationMs: number
   readonly workers: number
   readonly brokers: number
-  /** A paused worker stands still for longer. */
+  /** The minimum duration of a worker's pause. */
   readonly sessionMs: number
 }
 

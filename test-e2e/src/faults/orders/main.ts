@@ -1,4 +1,4 @@
-// A group handles orders while its workers and the brokers are killed. Says whether each order was handled, in order, and before its commit.
+// A group handles orders while its workers and the brokers are killed. Checks whether each order was handled, in order, and before its commit.
 // Takes ten minutes.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Fault, planFaults } from './fault-plan.ts'
@@ -21,7 +21,7 @@ const { values, say } = program(USAGE, {
 const BROKERS = 3
 const WORKERS = 3
 const ORDERS_A_MINUTE = 10_000
-/** Short, so that the partitions of a killed worker are soon read by others. It is the least that Kafka allows for classic groups. */
+/** Short, so that the partitions of a killed worker are soon read by others. It is the minimum that Kafka allows for classic groups. */
 const SESSION_MS = 6_000
 const SETTINGS = [
   `group.consumer.min.session.timeout.ms=${SESSION_MS}`,
@@ -29,7 +29,7 @@ const SETTINGS = [
   'group.consumer.min.heartbeat.interval.ms=1000',
   'group.consumer.heartbeat.interval.ms=1000',
 ]
-/** So many faults of a kind are printed. */
+/** This many faults of a kind are printed. */
 const SHOWN = 10
 
 function positive(name: string, text: string): number {
@@ -83,7 +83,7 @@ async function main(): Promise<boolean> {
   const client = ORDER_CLIENTS.find((name) => name === values.client)
   if (client === undefined) throw new Error(`--client ${values.client}: use ${ORDER_CLIENTS.join(', ')}`)
   const seed = Number(values.seed)
-  if (!Number.isInteger(seed)) throw new Error(`--seed ${values.seed}: use a whole number`)
+  if (!Number.isInteger(seed)) throw new Error(`--seed ${values.seed}: use an integer`)
   const durationMs = minutes * 60_000
   const faults = planFaults({ seed, durationMs, workers: WORKERS, brokers: BROKERS, sessionMs: SESSION_MS })
   say(`${BROKERS} brokers, ${WORKERS} workers with ${client}, ${orders} orders in ${minutes} minutes, seed ${seed}`)

@@ -13,7 +13,7 @@ const options = JSON.parse(process.argv[2] ?? '{}') as WorkerOptions
 const handlings = new HandlingsWriter(options.file)
 let assignments = 0
 
-// The worker stops itself when it is asked to. A signal from outside can arrive between a client's last check and the first line of the handler, and that
+// The worker pauses itself when it is asked to. A signal from outside can arrive between a client's last check and the first line of the handler, and that
 // record would then look as if the client had handed it out after the pause.
 process.on('message', () => process.send?.({ pauses: true }, () => process.kill(process.pid, 'SIGSTOP')))
 

@@ -5,7 +5,7 @@ import { Replacements } from './replacements.ts'
 import type { Actor, Sessions } from './sessions.ts'
 import { changeTree, createTree, FILES, FOLDERS, treeTables } from './tree.ts'
 
-/** Rows have ids below this one, so that statements meet. */
+/** Rows have ids below this one, so that statements conflict. */
 const IDS = 900
 /** These change in ways that no target could follow. */
 const WITHOUT_TARGET = ['t0', 't1']
@@ -40,7 +40,7 @@ export interface ApplicationOptions {
   readonly scale: number
 }
 
-/** In how many of a hundred steps something happens. With the same shares for all seeds, rare meetings would never come, and one fault would hide the others. */
+/** In how many of a hundred steps something happens. With the same shares for all seeds, rare combinations would never occur, and one fault would hide the others. */
 function drawHabits(draw: Draw) {
   return {
     alter: pick(draw, [0, 5, 15, 30]),

@@ -87,7 +87,7 @@ function expected(row: TextRow, { name, kind }: Column): string | null {
   return value === null ? null : (kind.normal?.(value) ?? value)
 }
 
-/** The rows without a key, and their logical messages. After a crash some may come again. */
+/** The rows without a key, and their logical messages. After a crash some may be duplicated. */
 async function ofNotes(source: Sql, replayed: ReadonlyMap<string, Row>, replay: Replay): Promise<readonly string[]> {
   const entries = (rows: Iterable<Row>): Set<string> => new Set(Array.from(rows, ({ entry }) => String(entry)))
   const committed = entries(await source.query(`SELECT entry FROM ${NOTES}`))

@@ -44,11 +44,11 @@ export interface ConnectorsOptions {
   readonly draw: Draw
 }
 
-/** The source and the sink of an application, and an operator who tells them to do this and that. */
+/** The source and the sink of an application, and random administrative requests to them. */
 export class Connectors implements Surroundings {
   isStreaming = false
   private readonly options: ConnectorsOptions
-  /** In how many of a thousand ticks the operator gives an order. */
+  /** In how many of a thousand ticks an administrative request is sent. */
   private readonly orderShare: number
   /** Drawn once. Without a list of tables, the source also reads the copies that migrations fill. */
   private readonly lasting: Settings
@@ -75,13 +75,13 @@ export class Connectors implements Surroundings {
     this.isLoaded = true
   }
 
-  /** The application goes on meanwhile. `operate` tells of an error. */
+  /** The application continues meanwhile. `operate` reports any error. */
   create(): void {
     this.creation = Promise.all(KINDS.map((kind) => this.configure(kind)))
     this.creation.catch(() => undefined)
   }
 
-  /** Gives orders until the signal, and leaves both connectors running. */
+  /** Sends administrative requests until the signal, and leaves both connectors running. */
   async operate(signal: AbortSignal): Promise<void> {
     const { draw } = this.options
     while (!signal.aborted) {

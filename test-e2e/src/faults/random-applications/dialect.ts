@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { SeededRandom } from '@millrace/runtime'
 import type { Sql } from '../../harness/databases/connection.ts'
 
-/** Returns whole numbers from 0 up to, but not including, a limit. */
+/** Returns integers from 0 up to, but not including, a limit. */
 export type Draw = (limit: number) => number
 
 /** Each purpose has its own numbers, so that the timing of one does not change what another draws. */
@@ -82,7 +82,7 @@ export interface Dialect {
   readonly document: ValueKind
   /** Settings of the source of which an application draws one. */
   readonly sourceHabits: readonly Readonly<Record<string, string>>[]
-  /** SQL for the folder with the data of the server. */
+  /** SQL for the directory with the data of the server. */
   readonly dataFolder: string
   /** Changes that a foreign key causes are in the log. */
   readonly logsCascades: boolean

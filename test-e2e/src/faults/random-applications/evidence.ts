@@ -9,11 +9,11 @@ import type { Life } from './life.ts'
 export interface Evidence {
   readonly folder: string
   readonly faults: readonly string[]
-  /** The folder with the logs and settings of the workers. */
+  /** The directory with the logs and settings of the workers. */
   readonly logs: string
 }
 
-/** Writes all that could explain a difference into a folder. What cannot be had, perhaps because of the fault, is named in `missing.txt`. */
+/** Writes all that could explain a difference into a directory. What cannot be had, perhaps because of the fault, is named in `missing.txt`. */
 export async function keepEvidence(life: Life, { folder, faults, logs }: Evidence): Promise<void> {
   rmSync(folder, { recursive: true, force: true })
   for (const part of ['topics', 'source', 'target']) mkdirSync(join(folder, part), { recursive: true })

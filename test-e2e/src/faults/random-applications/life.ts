@@ -10,9 +10,9 @@ import { Sessions } from './sessions.ts'
 import type { Workers } from './workers.ts'
 
 const LOOK_MS = 500
-/** A comparison is expensive, so it is repeated less and less often while nothing changes, but at least after so many looks. */
+/** A comparison is expensive, so it is repeated less and less often while nothing changes, but at least after this many polls. */
 const MAX_LOOKS_BETWEEN = 16
-/** Records that never end are no progress: after so many times the patience, a difference counts anyway. */
+/** An endless stream of records is not progress: after this multiple of the timeout, a difference is reported anyway. */
 const MAX_PATIENCE = 6
 const SNAPSHOT_LOOKS = 400
 
@@ -25,7 +25,7 @@ export interface LifeOptions {
   readonly scale: number
 }
 
-/** How long an application works: at least so many steps, and until the disturbances have ended. */
+/** How long an application works: at least this many steps, and until the disturbances have ended. */
 export interface Shift {
   readonly steps: number
   readonly isCalm: () => boolean
@@ -71,7 +71,7 @@ export class Life {
     return life
   }
 
-  /** Writes at random, while the connectors are told to do this and that. */
+  /** Writes at random, while the connectors get random administrative requests. */
   async work({ steps, isCalm }: Shift): Promise<void> {
     const ending = new AbortController()
     const write = async (): Promise<void> => {
@@ -94,7 +94,7 @@ export class Life {
     })
   }
 
-  /** Locks the target, as a long migration does, so that the sink has records in hand. Resolves with what ends that. */
+  /** Locks the target, as a long migration does, so that the sink has records in hand. Resolves with a function that unlocks it. */
   async stallSink(): Promise<() => Promise<void>> {
     const { world } = this.options
     const sql = await world.connect('target')
@@ -105,8 +105,8 @@ export class Life {
   }
 
   /**
-   * Waits until topics and target have what the source has. Returns the differences if they stay the same for `patienceMs`. That time is counted in looks, each with
-   * an answer of a worker, so it passes more slowly on a busy machine.
+   * Waits until topics and target have what the source has. Returns the differences if they stay the same for `patienceMs`. That time is counted in polls, each with
+   * a response of a worker, so it passes more slowly on a busy machine.
    */
   async judge(patienceMs: number): Promise<readonly string[]> {
     const { replay, sessions } = this

@@ -10,13 +10,13 @@ import { type Outcome, type Plan, Round, type Stage, withStage } from './round.t
 const USAGE = `npm run e2e -- random-applications [--database ${DATABASES.join('|')}] [--seed 1] [--minutes 10]
 
 Applications that are drawn from seeds write and migrate tables of a real database. A source reads them, and a JDBC sink writes a second database. Meanwhile two
-workers are killed and paused, the database crashes, and the connectors are paused, stopped and configured anew. After each act the records of each topic, applied
+workers are killed and paused, the database crashes, and the connectors are paused, stopped and reconfigured. After each act the records of each topic, applied
 in order, and the tables of the sink must give the rows of the source. Locks and timing decide what happens first, so a seed repeats its habits, not each step.
 
   --minutes N        no act begins after this time
-  --checkout FOLDER  runs the workers and connectors of another checkout
-  --patience N       seconds for which a difference must stay the same before it counts (180); they pass more slowly on a busy machine
-  --out FOLDER       gets statements, logs, topics and tables of each application with a difference (.cache/random-applications)`
+  --checkout DIR     runs the workers and connectors of another checkout
+  --patience N       seconds for which a difference must stay the same before it is reported (180); they pass more slowly on a busy machine
+  --out DIR          receives statements, logs, topics and tables of each application with a difference (.cache/random-applications)`
 
 const LIVES = 3
 const ACTS = 3

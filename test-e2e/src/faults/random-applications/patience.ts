@@ -5,7 +5,7 @@ const PAUSE_MS = 500
 /** For attempts that each end with a timeout. */
 const LONGEST_MS = 900_000
 
-/** Tries until it succeeds. The bound counts attempts instead of time, so that it grows when the machine is busy. */
+/** Retries until it succeeds. The bound counts attempts instead of time, so that it grows when the machine is busy. */
 export async function persist<T>(
   attempt: () => Promise<T>,
   isRetriable: (error: Error) => boolean = () => true,

@@ -73,7 +73,7 @@ const DIALECT: Dialect = {
     `ALTER TABLE ${table} ALTER COLUMN ${name} DROP DEFAULT, ALTER COLUMN ${name} TYPE ${sql} USING ${literal}::${sql}`,
   changeNull: ({ name: table }, { name, isNullable }) =>
     `ALTER TABLE ${table} ALTER COLUMN ${name} ${isNullable ? 'DROP' : 'SET'} NOT NULL`,
-  // With REPLICA IDENTITY FULL, the log does not tell which rows of the transaction were changed before their key.
+  // With REPLICA IDENTITY FULL, the log does not show which rows of the transaction were changed before their key.
   emptyWithNewKey: (table, key) => [
     `ALTER TABLE ${table} REPLICA IDENTITY DEFAULT`,
     `DELETE FROM ${table}`,

@@ -41,7 +41,7 @@ export class Replacements {
   cutOver({ copy, ...table }: Table): Migration | null {
     if (copy === undefined) return null
     const rest = fill(table, copy.name, `id NOT IN (SELECT id FROM ${copy.name})`)
-    // All rows are read again, so the topic must have each in its present shape.
+    // All rows are read again, so the topic must have each in its current shape.
     const columns = copy.columns.map((one) => ({ ...one, since: 0 }))
     const statements = [rest, ...this.dialect.cutOver(table.name, copy.name)]
     return { kind: 'swap in a copy', target: [], statements, next: { ...table, columns } }

@@ -23,7 +23,7 @@ function parsed(json: string): unknown {
   return JSON.parse(json, revive as Parameters<typeof JSON.parse>[1])
 }
 
-/** What a reader of topics has who applies their records in order: the rows of the tables, by key. */
+/** The rows of the tables, by key, that result from applying the records of their topics in order. */
 export class Replay {
   records = 0
   /** The last record was a row of the first snapshot, and not its last one. */
@@ -44,7 +44,7 @@ export class Replay {
     this.consumer = client.consumer({ assign: topics.map((topic) => ({ topic })), key: text, value: text })
     for (const topic of topics) this.lines.set(topic, [])
     this.reading = this.read()
-    // `close` tells of an error.
+    // `close` reports an error.
     this.reading.catch(() => undefined)
   }
 

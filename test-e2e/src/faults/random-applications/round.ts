@@ -22,13 +22,13 @@ export interface Plan {
   readonly checkout?: string | undefined
   /** Each act has one or two of these. */
   readonly disturbances: readonly Disturbance[]
-  /** An act has at least so many steps, and ends with a comparison. */
+  /** An act has at least this many steps, and ends with a comparison. */
   readonly steps: number
   /** Multiplies the sizes of tables and transactions, and the pauses; at most 1. */
   readonly scale: number
   /** How long a difference must stay the same before it counts. */
   readonly patienceMs: number
-  /** Gets a folder for each application with a difference. */
+  /** Gets a directory for each application with a difference. */
   readonly out: string
 }
 
@@ -61,7 +61,7 @@ export interface Outcome {
   readonly seed: number
   readonly records: number
   readonly faults: readonly string[]
-  /** The folder that explains the faults. */
+  /** The directory that explains the faults. */
   readonly evidence: string | null
 }
 
@@ -115,7 +115,7 @@ export class Round {
     const outcomes = await Promise.all(lives.map((life) => this.judge(life, [life.work(shift), disturbing])))
     const failed = lives.filter((_, at) => outcomes[at]?.evidence !== null)
     this.lives = lives.filter((life) => !failed.includes(life))
-    // Without its workers the round cannot go on.
+    // Without its workers the round cannot continue.
     if (this.stage.workers.crashes().length > 0) await this.stage.workers.start(this)
     await Promise.all(failed.map((life) => life.close()))
     return outcomes

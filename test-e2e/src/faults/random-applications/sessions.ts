@@ -21,7 +21,7 @@ const isAboutLocks = ({ message }: Error): boolean => /lock timeout|lock wait ti
 export class Sessions {
   readonly tables = new Map<string, Table>()
   readonly actors: readonly [Actor, Actor] = [actorNamed('a'), actorNamed('b')]
-  /** Statements that the database has refused because of the connector. */
+  /** Statements that the database has rejected because of the connector. */
   readonly refused: string[] = []
   /** Changes the tables of the target. */
   private readonly operator = actorNamed('target')
@@ -52,7 +52,7 @@ export class Sessions {
     } catch (error) {
       const { message } = error as Error
       if (/replica identity/.test(message)) this.refused.push(`refused: ${sql.slice(0, 200)}: ${message}`)
-      // PostgreSQL goes on only after a rollback.
+      // PostgreSQL continues only after a rollback.
       if (actor.isOpen && this.world.dialect.hasTransactionalDdl) await this.close(actor, 'ROLLBACK')
       return false
     }

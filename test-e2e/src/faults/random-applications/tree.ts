@@ -12,7 +12,7 @@ export function treeTables({ kinds }: Dialect): readonly Table[] {
   return [FOLDERS, FILES].map((name) => ({ name, columns, key: ['id'], epoch: 1, hasTarget: true }))
 }
 
-/** The source cascades only where its log tells of that. The target cascades if the source does, and sometimes otherwise. */
+/** The source cascades only where its log records the cascaded changes. The target cascades if the source does, and sometimes otherwise. */
 export function createTree({ logsCascades }: Dialect, draw: Draw): Record<Side, readonly string[]> {
   const create = (cascades: boolean): readonly string[] =>
     [FOLDERS, FILES].map(
@@ -23,7 +23,7 @@ export function createTree({ logsCascades }: Dialect, draw: Draw): Record<Side, 
   return { source: create(cascades), target: create(cascades || draw(3) > 0) }
 }
 
-/** Statements of which a foreign key may refuse some. */
+/** Statements of which a foreign key may reject some. */
 export function changeTree(dialect: Dialect, draw: Draw): readonly string[] {
   const id = draw(IDS)
   const below = (limit: number): string => `(SELECT max(id) AS found FROM ${FOLDERS} WHERE id < ${limit}) AS near`

@@ -5,7 +5,7 @@ import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
 import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 import { persist } from './patience.ts'
 
-/** Longer than a busy machine lets a worker stand still. Otherwise its tasks begin again and again. */
+/** Longer than a worker stalls on a busy machine. Otherwise its tasks would keep restarting. */
 const SESSION_MS = 15_000
 const REQUEST_MS = 60_000
 
@@ -54,7 +54,7 @@ export class Workers {
     this.disturbed = null
   }
 
-  /** Lets it stand still until its sessions have expired, and `longerMs` more, in which the other one does its work. */
+  /** Pauses it until its sessions have expired, and `longerMs` more, in which the other one does its work. */
   async pause(process: NodeProcess, longerMs: number): Promise<void> {
     this.disturbed = process
     await process.kill('SIGSTOP')
@@ -64,17 +64,17 @@ export class Workers {
     this.disturbed = null
   }
 
-  /** Asks one that is not disturbed, again and again while it or the cluster is not ready. */
+  /** Sends a request to an undisturbed worker, and retries while it or the cluster is not ready. */
   ask(method: string, path: string, body?: object): Promise<unknown> {
     const { processes } = this
     const chosen = (): NodeProcess => (processes.find((one) => one !== this.disturbed) ?? processes[0]) as NodeProcess
     return persist(() => request(chosen(), { method, path, body }))
   }
 
-  /** Those that have ended by themselves. */
+  /** Those that have exited unexpectedly. */
   crashes(): readonly string[] {
     const ended = this.processes.filter(({ running }) => !running)
-    return ended.map((process) => `worker ${process.id} has ended by itself: ${process.errors().slice(-500)}`)
+    return ended.map((process) => `worker ${process.id} has exited unexpectedly: ${process.errors().slice(-500)}`)
   }
 
   async close(): Promise<void> {

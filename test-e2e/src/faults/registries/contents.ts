@@ -1,4 +1,4 @@
-// Everything that a registry tells about its schemas and settings.
+// Everything that a registry reports about its schemas and settings.
 import { isDeepStrictEqual } from 'node:util'
 import { request } from './registries.ts'
 import type { SubjectLife } from './subject-life.ts'
@@ -11,7 +11,7 @@ interface ListedSchema {
   readonly deleted?: boolean
 }
 
-/** Answers by what was asked for. Schemas are listed one by one. */
+/** Responses by what was asked for. Schemas are listed one by one. */
 export type Contents = ReadonlyMap<string, unknown>
 
 const PAGE = 500

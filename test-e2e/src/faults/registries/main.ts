@@ -1,4 +1,4 @@
-// Writers use three schema registries while these and the brokers are killed or stand still. Says whether an id was given twice or a schema was lost.
+// Writers use three schema registries while these and the brokers are killed or paused. Checks that no id is assigned twice and no schema is lost.
 // Takes five minutes. With --kafka it needs KAFKA_LIBS.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { chanceOf } from '../../harness/cluster/chance.ts'
@@ -10,7 +10,7 @@ import { drawnFault, faultText, type Outcome, REGISTRIES, RegistryRun, SETTINGS 
 const USAGE = `npm run e2e -- registries [--minutes 5] [--seed N] [--kafka] [--json]
 
 Six writers register, delete and look up schemas of all languages by HTTP, at any of the three registries. Each knows what must be in its subjects. At the end
-all registries must say the same, also one that starts only then. --kafka lets them use a cluster of Apache Kafka.`
+all registries must have the same contents, also one that starts only then. --kafka lets them use a cluster of Apache Kafka.`
 const { values, say, whole } = program(USAGE, {
   minutes: '5',
   seed: String(Date.now() % 100_000),
@@ -20,7 +20,7 @@ const { values, say, whole } = program(USAGE, {
 
 const BROKERS = 3
 const PAUSE_MS = 2_000
-/** So many faults are printed. */
+/** This many faults are printed. */
 const SHOWN = 20
 
 function lines({ faults, longestMs, ...counts }: Outcome): string[] {

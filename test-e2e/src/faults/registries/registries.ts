@@ -6,13 +6,13 @@ import { CLI } from '../../harness/cluster/node-program.ts'
 import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
 
 const READY_MS = 90_000
-/** Longer than a registry stands still, and than it waits for its cluster. */
+/** Longer than a registry is paused, and than it waits for its cluster. */
 const ANSWER_MS = 60_000
 
 export interface Answer {
   readonly status: number
   readonly body: unknown
-  /** Whether the request was sent before without an answer that says what has become of it. */
+  /** Whether this is a retry after an attempt with an unknown outcome. */
   readonly isRepeated: boolean
 }
 
@@ -49,9 +49,9 @@ export async function request(url: string, method: string, body?: object): Promi
   return { status: answer.status, body: await answer.json() }
 }
 
-/** Asks any of the registries, as programs do that know the addresses of all. */
+/** Sends requests to any of the registries, like a client that is configured with all their URLs. */
 export class AnyRegistry {
-  /** The longest time until a request had an answer. */
+  /** The longest time until a request had a response. */
   longestMs = 0
   requests = 0
   /** Requests that had to be sent again. */
@@ -64,7 +64,7 @@ export class AnyRegistry {
     this.chance = chance
   }
 
-  /** Begins with a random one, and goes on to the next until one can answer. */
+  /** Begins with a random one, and fails over to the next until one responds. */
   async ask(method: string, path: string, body?: object): Promise<Answer> {
     const begunMs = performance.now()
     let [at, isRepeated] = [Math.floor(this.chance() * this.urls.length), false]

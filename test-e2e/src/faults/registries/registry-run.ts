@@ -25,20 +25,20 @@ const SHARED_FOR_MS = 500
 
 const ENOUGH_SCHEMAS = 5
 const PROGRESS_MS = 120_000
-/** The cluster ends transactions that take longer. */
+/** The cluster aborts transactions that take longer. */
 const TRANSACTION_MS = 10_000
 
 /** Processes that fail together, by index. */
 export interface Fault {
   readonly registry: number
-  /** It stands still instead of being killed. */
+  /** It is paused instead of being killed. */
   readonly isPause: boolean
   /** Is killed, too; null if none is. */
   readonly broker: number | null
   readonly forMs: number
 }
 
-/** Every fifth registry stands still, for longer than its transaction may last. Every fourth fault also kills a broker. */
+/** Every fifth registry is paused, for longer than its transaction may last. Every fourth fault also kills a broker. */
 export function drawnFault(chance: () => number): Fault {
   const index = (): number => Math.floor(chance() * REGISTRIES)
   const isPause = chance() < 0.2
@@ -61,7 +61,7 @@ export interface Outcome {
   readonly requests: number
   readonly repeated: number
   readonly longestMs: number
-  /** How often a registry has ended by itself. */
+  /** How often a registry has crashed. */
   readonly crashes: number
   readonly faults: readonly string[]
 }
@@ -121,7 +121,7 @@ export class RegistryRun {
     await waitFor('more schemas', PROGRESS_MS, () => this.acknowledged >= enough || null)
   }
 
-  /** Ends the writers, and compares what they know with what each registry says, also one that was never there before. */
+  /** Stops the writers, and compares what they know with what each registry returns, also one that was never there before. */
   async finish(): Promise<Outcome> {
     this.isEnding = true
     await this.writers

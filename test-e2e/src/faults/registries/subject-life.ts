@@ -33,7 +33,7 @@ export class SubjectLife {
   readonly versions = new Map<number, KnownVersion>()
   /** Null without one of its own. */
   level: string | null = null
-  /** Answers that can't be right. */
+  /** Responses that can't be right. */
   readonly faults: string[] = []
   private readonly options: LifeOptions
   /** What its schemas refer to, in a subject of its own. */
@@ -75,7 +75,7 @@ export class SubjectLife {
     else await this.refuseDeletionOfPart()
   }
 
-  /** Deletes everything, and for good. */
+  /** Deletes everythingpermanently. */
   async end(): Promise<void> {
     if (this.numbers(false).length > 0) await this.deleteSubject()
     if (this.versions.size > 0) await this.deleteSubject(true)
@@ -134,7 +134,7 @@ export class SubjectLife {
     const path = `/mode/${this.subject}`
     this.checkDone('setting READONLY', await registry.ask('PUT', path, { mode: 'READONLY' }))
     const answer = await registry.ask('POST', `/subjects/${this.subject}/versions`, drawnSchema(type, next(), null))
-    if (codeOf(answer) !== 42205) this.fault('registering in a subject that is only read', answer)
+    if (codeOf(answer) !== 42205) this.fault('registering in a read-only subject', answer)
     this.checkDone('deleting the mode', await registry.ask('DELETE', path))
   }
 
@@ -144,7 +144,7 @@ export class SubjectLife {
     if (codeOf(answer) !== 42206) this.fault('deleting a schema that is referred to', answer)
   }
 
-  /** A repeated request may find that the first one has done it. */
+  /** A retry may find that the first attempt succeeded. */
   private checkDone(what: string, answer: Answer): void {
     const isDone = answer.status === 200 || (answer.isRepeated && answer.status === 404)
     if (!isDone) this.fault(what, answer)

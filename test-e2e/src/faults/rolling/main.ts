@@ -1,5 +1,5 @@
 // Restarts three brokers one after another while a group of ten consumers reads 900 partitions, then
-// adds ten more consumers. Reports pauses and lost or repeated records.
+// adds ten more consumers. Reports pauses and lost or duplicate records.
 // Takes some minutes.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
@@ -18,7 +18,7 @@ import { exitWith, program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- rolling [--client kafkajs|platformatic] [--members 10] [--add 10] [--partitions 900] [--rate 200] [--json] [--kafka]
 kafkajs uses the classic group protocol, platformatic the new one (KIP-848). Without --client, both are tested. --kafka tests Apache Kafka instead of Millrace
-(needs Java and KAFKA_LIBS=<folder of its jars>). Its log has no rebalances, so only the pauses of members are reported.`
+(needs Java and KAFKA_LIBS=<directory of its jars>). Its log has no rebalances, so only the pauses of members are reported.`
 const { values, say } = program(USAGE, {
   client: ['kafkajs', 'platformatic'],
   members: '10',

@@ -53,7 +53,7 @@ export class KcatTraffic {
     await Promise.all(running.map((process) => (process.kill('SIGKILL'), once(process, 'exit'))))
   }
 
-  /** Without -E, kcat ends when it has no connection to any broker for a moment. */
+  /** Without -E, kcat exits when it has no connection to any broker for a moment. */
   private kcat(args: readonly string[]): ChildProcess {
     const process = spawn('kcat', ['-E', '-b', this.options.bootstrap.join(','), ...args], {
       stdio: ['pipe', 'pipe', 'ignore'],

@@ -16,8 +16,8 @@ const LOOK_EVERY_MS = 250
 export const SICKNESSES = {
   'the disk of the active controller hangs': { fault: 'disk', isActive: true },
   'the disk of a leader hangs': { fault: 'disk', isActive: false },
-  'a broker is cut off from its peers': { fault: 'links', isActive: false },
-  'the active controller is cut off from its peers': { fault: 'links', isActive: true },
+  'a broker is partitioned from its peers': { fault: 'links', isActive: false },
+  'the active controller is partitioned from its peers': { fault: 'links', isActive: true },
 } as const
 
 export type Sickness = keyof typeof SICKNESSES
@@ -131,7 +131,7 @@ export class SickCluster implements AsyncDisposable {
       const { reasons, warnings } = (await response.json()) as Record<'reasons' | 'warnings', { reason: string }[]>
       return [...reasons, ...warnings].map(({ reason }) => reason)
     } catch {
-      // A call that the event loop makes itself can wait for the disk, too. Then the node stands still, like a paused one.
+      // A call that the event loop makes itself can wait for the disk, too. Then the node stalls, like a paused one.
       return ['no answer']
     }
   }

@@ -10,7 +10,7 @@ The kernel throttles the disk of a leader while a client writes with acks=all an
 
   --times N      how many times slower the disk becomes
   --seconds N    for how long
-  --hang         no write ends during this time`
+  --hang         no write completes during this time`
 
 const options = program(USAGE, { times: '100', seconds: '10', hang: false })
 const seconds = options.whole('seconds', 1)
@@ -21,7 +21,7 @@ function report({ acknowledged, longestGapMs, answersMs, leaders }: Seen): strin
   const ms = (value: number): string => `${value.toFixed(value < 10 ? 1 : 0)} ms`
   return [
     `  acknowledged meanwhile: ${acknowledged} records, none for ${ms(longestGapMs)} at most`,
-    `  answers of node ${LEADER}: ${answersMs.length}, median ${ms(median(answersMs))}, slowest ${ms(Math.max(...answersMs))}`,
+    `  responses of node ${LEADER}: ${answersMs.length}, median ${ms(median(answersMs))}, slowest ${ms(Math.max(...answersMs))}`,
     `  leaders: ${leaders.join(', then ')}`,
   ].join('\n')
 }

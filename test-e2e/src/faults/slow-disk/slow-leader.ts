@@ -27,7 +27,7 @@ export interface Seen {
   /** Records with `acks=all`, one after the other. */
   readonly acknowledged: number
   readonly longestGapMs: number
-  /** The times in which the node has answered requests for metadata, which need no disk. */
+  /** The node's response times for metadata requests, which need no disk. */
   readonly answersMs: readonly number[]
   /** The leaders that another node has named, in their order. */
   readonly leaders: readonly number[]
@@ -134,7 +134,7 @@ export class SlowLeader {
   }
 }
 
-/** A request without an answer counts with all the time that is left. */
+/** A request without a response counts with all the time that is left. */
 async function answerTimes(wire: Wire, until: number): Promise<number[]> {
   const times: number[] = []
   for (; performance.now() < until; await sleep(10)) {

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Kind, KINDS, type Life, PREFIX } from './lives.ts'
 import type { SoakCluster } from './soak-cluster.ts'
 
-/** Processor time that was not used can be used later, up to this much. */
+/** CPU time that was not used can be used later, up to this much. */
 const MAX_SAVED_MS = 2_000
 const PAUSE_MS = 250
 const RETRY_MS = 1_000
@@ -16,7 +16,7 @@ export interface Tally {
   lastError: string | null
 }
 
-/** Lets things of all kinds come and go side by side, each at its rate, and more slowly if they would need too much processor time. */
+/** Lets things of all kinds come and go side by side, each at its rate, and more slowly if they would need too much CPU time. */
 export class Churn {
   readonly tallies: Readonly<Record<string, Tally>> = Object.fromEntries(
     Object.keys(KINDS).map((kind) => [kind, { lives: 0, retries: 0, lastError: null }]),
@@ -33,7 +33,7 @@ export class Churn {
     this.last = { atMs: performance.now(), cpuMs: cluster.cpuMs() }
   }
 
-  /** Resolves when `isEnough` has said so for every kind, and the last life has ended. */
+  /** Resolves when `isEnough` has returned true for every kind, and the last life has ended. */
   async run(isEnough: (tally: Tally) => boolean): Promise<void> {
     const { cluster } = this
     await using operator = cluster.client({ clientId: 'operator' })

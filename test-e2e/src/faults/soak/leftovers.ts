@@ -12,7 +12,7 @@ const LISTENING = '0A'
 /** Waits until everything has expired. Returns what is left after `timeoutMs`, by its kind; an empty object if nothing is. */
 export async function leftovers(cluster: SoakCluster, timeoutMs: number): Promise<Record<string, readonly string[]>> {
   for (const endMs = performance.now() + timeoutMs; ; await sleep(LOOK_MS)) {
-    // The nodes come first, because questions need connections.
+    // The nodes come first, because requests need connections.
     const ofNodes = onNodes(cluster)
     const answers = await inAnswers(cluster).catch((error: unknown) => ({ 'failed questions': [String(error)] }))
     const left = Object.entries({ ...ofNodes, ...answers }).filter(([, names]) => names.length > 0)

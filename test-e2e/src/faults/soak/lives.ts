@@ -73,7 +73,7 @@ async function group({ operator, cluster, name, turn }: Life, protocol: 'classic
   if (turn % 2 === 0) await operator.admin.groups.delete(name).catch(unless('GROUP_ID_NOT_FOUND'))
 }
 
-/** A member of either protocol joins, and is never heard of again. */
+/** A member of either protocol joins, and sends no further heartbeat. */
 async function vanishedMember({ cluster, name: groupId, turn }: Life): Promise<void> {
   const { port } = await onWire(cluster.nodeAt(turn).process.port, async (wire) =>
     checked(await wire.ask(FindCoordinatorApi, 2, { key: groupId, keyType: 0, coordinatorKeys: [] })),
@@ -122,7 +122,7 @@ async function schema({ cluster, name, turn }: Life): Promise<void> {
   await cluster.http(node, 'registry', { path: `${path}?permanent=true`, method: 'DELETE' })
 }
 
-/** A user with a password, an ACL and a quota logs in and writes. */
+/** A user with a password, an ACL and a quota authenticates and writes. */
 async function user({ operator: { admin }, cluster, name }: Life): Promise<void> {
   const credential = { user: name, mechanism: 'SCRAM-SHA-256' } as const
   const entity = { user: name }
@@ -172,7 +172,7 @@ function connection({ cluster, name, turn }: Life): Promise<void> {
   })
 }
 
-/** Somebody logs in, looks around and logs out, and Prometheus comes by. */
+/** A console session logs in, opens pages and logs out, and the metrics are scraped. */
 async function consoleVisit({ cluster, name, turn }: Life): Promise<void> {
   const node = cluster.nodeAt(turn)
   const body = new URLSearchParams(OPERATOR)
@@ -197,7 +197,7 @@ async function onWire<T>(port: number, use: (wire: Wire) => Promise<T>): Promise
 }
 
 function checked<T extends { readonly errorCode: number }>(answer: T): T {
-  if (answer.errorCode !== ErrorCode.NONE) throw new Error(`a node answered with error ${answer.errorCode}`)
+  if (answer.errorCode !== ErrorCode.NONE) throw new Error(`a node responded with error ${answer.errorCode}`)
   return answer
 }
 

@@ -1,4 +1,4 @@
-// Lets topics, groups, producers and connections come and go on three real nodes, and tells whether their memory, descriptors or files grow.
+// Lets topics, groups, producers and connections come and go on three real nodes, and checks whether their memory, descriptors or files grow.
 // Takes 32 minutes and half a core. Needs Linux.
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -11,13 +11,13 @@ import { leftovers } from './leftovers.ts'
 import { SoakCluster, type Usage } from './soak-cluster.ts'
 import { type Trend, trendOf } from './trend.ts'
 
-const USAGE = `npm run e2e -- soak [--minutes 30] [--snapshots FOLDER] [--json]
+const USAGE = `npm run e2e -- soak [--minutes 30] [--snapshots DIR] [--json]
 
 Things come and go under new names on three nodes with short retention and small caches. Prints for each node how heap, external memory, file descriptors
 and disk use change after the warm-up, which is the first third of the run. Fails if one of them grows, or if something is left in the end.
 
   --minutes N          how long things come and go; a verdict needs at least 5
-  --snapshots FOLDER   writes heap snapshots of node 1 there, after the warm-up and in the end`
+  --snapshots DIR      writes heap snapshots of node 1 there, after the warm-up and in the end`
 
 const MAX_CORES = 0.5
 const SAMPLE_MS = 15_000

@@ -1,4 +1,4 @@
-// Loaded before a node of the soak (`node --expose-gc --import`). Makes its caches small, and tells the parent how much memory is in use.
+// Loaded before a node of the soak (`node --expose-gc --import`). Makes its caches small, and reports to the parent how much memory is in use.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8'
 import { overrideLimits } from '../../../../packages/core/base/src/memory/limits.ts'

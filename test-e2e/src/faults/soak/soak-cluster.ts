@@ -49,7 +49,7 @@ const PROBED: NodeProgram = {
 
 export interface SoakNode {
   readonly process: NodeProcess
-  /** The port of the listener with logins. */
+  /** The port of the SASL listener. */
   readonly loginPort: number
   readonly ports: Readonly<Record<Service, number>>
 }
@@ -62,7 +62,7 @@ export interface Usage extends Memory {
   readonly disk: number
 }
 
-/** Real nodes with logins, ACLs, a console and a schema registry, which forget quickly what is no longer used. */
+/** Real nodes with authentication, ACLs, a console and a schema registry, which forget quickly what is no longer used. */
 export class SoakCluster {
   readonly nodes: readonly SoakNode[]
   private readonly processes: ProcessCluster
@@ -92,13 +92,13 @@ export class SoakCluster {
     return this.nodes[turn % this.nodes.length] as SoakNode
   }
 
-  /** With `sasl` it uses the listener with logins. */
+  /** With `sasl` it uses the SASL listener. */
   client(options: Partial<ClientOptions> = {}): Client {
     const ports = this.nodes.map((node) => (options.sasl === undefined ? node.process.port : node.loginPort))
     return createClient({ bootstrap: ports.map((port) => `127.0.0.1:${port}`), retryTimeoutMs: TIMEOUT_MS, ...options })
   }
 
-  /** A request of the operator, on a connection of its own. Rejects if the answer is an error. */
+  /** An administrative request, on a connection of its own. Rejects if the response is an error. */
   async http(
     { ports }: SoakNode,
     service: Service,
@@ -121,7 +121,7 @@ export class SoakCluster {
     return { ...memory, descriptors: descriptors(process.pid), disk: bytesIn(process.data) }
   }
 
-  /** The processor time of the nodes and of this process. Throws if a node has ended. */
+  /** The CPU time of the nodes and of this process. Throws if a node has exited. */
   cpuMs(): number {
     const ended = this.processes.nodes.find(({ running }) => !running)
     if (ended !== undefined) throw new Error(`node ${ended.id} has ended:\n${ended.errors()}${ended.output().at(-1)}`)
@@ -152,7 +152,7 @@ async function addServices(node: NodeProcess): Promise<SoakNode> {
   return { process: node, loginPort, ports: { http: node.httpPort, console: consolePort, registry: registryPort } }
 }
 
-/** The node deletes files and folders meanwhile. */
+/** The node deletes files and directories meanwhile. */
 function bytesIn(path: string): number {
   try {
     const stat = statSync(path)

@@ -15,7 +15,7 @@ export interface Trend {
 const MIN_POINTS = 12
 
 /**
- * Tells growth from noise and sawtooth. Both lie above a floor that stays where it is, while a leak raises the floor in the second half of the run as it
+ * Distinguishes growth from noise and sawtooth. Both lie above a floor that stays where it is, while a leak raises the floor in the second half of the run as it
  * does in the first. A rise of less than `noise` does not count.
  */
 export function trendOf(points: readonly Point[], noise: number): Trend {

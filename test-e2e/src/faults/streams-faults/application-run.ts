@@ -12,7 +12,7 @@ import { Results } from './results.ts'
 
 const PROGRAM = fileURLToPath(new URL('worker-program.ts', import.meta.url))
 const WORKERS = 2
-/** How long the application may stand still. */
+/** How long the application may stall. */
 const STANDSTILL_MS = 180_000
 
 /** Brokers need these settings, so that a topic survives a kill. */
@@ -38,7 +38,7 @@ export interface ApplicationRun {
 export interface Outcome {
   readonly results: Results
   readonly seconds: number
-  /** How often a worker has ended by itself. */
+  /** How often a worker has crashed. */
   readonly crashes: number
 }
 
@@ -89,7 +89,7 @@ async function progress({ client, name, orders }: ApplicationRun, part: number):
     if (done !== last) movedMs = Date.now()
     last = done
     if (Date.now() - movedMs > STANDSTILL_MS)
-      throw new Error(`${name} stands still: ${done} of ${2 * orders} records are committed`)
+      throw new Error(`${name} is stalled: ${done} of ${2 * orders} records are committed`)
     await sleep(50)
   }
 }

@@ -9,14 +9,14 @@ import { exitWith, program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- streams-faults [--records 1000000] [--kills 20] [--seed N] [--json]
 
-Two workers read the records twice: undisturbed, and while processes are killed, as the seed says. The kills are spread evenly over the records.`
+Two workers read the records twice: undisturbed, and while processes are killed, as determined by the seed. The kills are spread evenly over the records.`
 const { values, say, whole } = program(USAGE, {
   records: '1000000',
   kills: '20',
   seed: String(Date.now() % 100_000),
   json: false,
 })
-/** So many differences are printed. */
+/** This many differences are printed. */
 const SHOWN = 10
 
 async function main(): Promise<boolean> {
@@ -39,7 +39,7 @@ async function main(): Promise<boolean> {
       `with ${kills} kills: ${disturbed.seconds.toFixed(0)} s, ${disturbed.results.counts.size} results, ${different.length} of them differ`,
     )
     for (const one of different.slice(0, SHOWN)) say(`  ${one}`)
-    if (disturbed.crashes > 0) say(`workers ended ${disturbed.crashes} times by themselves`)
+    if (disturbed.crashes > 0) say(`workers crashed ${disturbed.crashes} times`)
     const report = { good, seed, records, kills, orders, counted, pairs, different: different.length }
     if (values.json) process.stdout.write(`${JSON.stringify(report)}\n`)
   } finally {

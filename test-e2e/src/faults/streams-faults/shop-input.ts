@@ -15,7 +15,7 @@ export interface Payment {
 const PARTITIONS = 4
 const CUSTOMERS = 1_000
 const BATCH = 5_000
-/** No record is later than this after one with a later time. */
+/** The maximum lateness of a record. */
 const LATEST_MS = 500
 const PAID_AFTER_MS = 2_000
 

@@ -26,7 +26,7 @@ interface Place {
 /** `run` may return what cannot be tried on this cluster. */
 type Check = readonly [name: string, run: (place: Place) => Promise<string | void>]
 
-/** What Apache Kafka cannot tell, and where the console says so. */
+/** What Apache Kafka does not report, and where the console notes that. */
 const UNKNOWN: readonly (readonly [path: string, reason: RegExp])[] = [
   ['/changes', /Apache Kafka does not keep who changed what/],
   ['/clients', /does not tell what its clients do\. Kafka’s protocol does not tell it/],
@@ -44,14 +44,14 @@ const CHECKS: readonly Check[] = [
   ['partitions are added', addPartitions],
   ['groups of all types are listed', listGroups],
   ['a group is rewound', rewind],
-  ['a rule is added and removed', changeRules],
+  ['an ACL is added and removed', changeRules],
   ['a quota is set and removed', changeQuota],
   ['every page opens', openPages],
-  ['what Apache Kafka cannot tell is named with the reason', nameGaps],
+  ['what Apache Kafka does not report is named with the reason', nameGaps],
   ['a group and a topic are deleted', deleteAll],
 ]
 
-/** Uses a console beside any Kafka cluster as people do, with a topic of its own. Returns whether everything worked. */
+/** Drives the pages and forms of a console for any Kafka cluster, with a topic of its own. Returns whether everything worked. */
 export async function useBesideKafka(bootstrap: readonly string[], say: (text: string) => void): Promise<boolean> {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-console-'))
   const console = await ConsoleProcess.start(bootstrap, folder)
@@ -137,7 +137,7 @@ async function listGroups({ person, client, bootstrap, topic, group }: Place): P
   })
   for (const type of ['consumer', 'share', 'streams']) {
     const { status, text } = await person.open(`/groups/${topic}-${type}`)
-    if (status !== 200) throw new Error(`the ${type} group is answered with ${status}: ${text}`)
+    if (status !== 200) throw new Error(`the ${type} group returned status ${status}: ${text}`)
   }
 }
 
@@ -183,7 +183,7 @@ async function deleteAll({ person, client, topic, group }: Place): Promise<void>
   )
 }
 
-/** Brokers of Apache Kafka show a change a moment after they have answered it. */
+/** Brokers of Apache Kafka show a change a moment after they have acknowledged it. */
 function pageWith(person: Person, address: string, wanted: RegExp): Promise<string> {
   return waitFor(address, READ_AGAIN_MS, async () => {
     const { html, text } = await person.open(address)

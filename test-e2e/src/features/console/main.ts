@@ -1,4 +1,4 @@
-// Uses the console as people do: in a cluster with 10,000 topics, in a topic with a million records, and beside Apache Kafka.
+// Drives the console's pages and forms: in a cluster with 10,000 topics, in a topic with a million records, and beside Apache Kafka.
 // Takes ten minutes for --size, some for --million and one for --kafka. Needs Linux; --kafka needs a cluster of Apache Kafka that runs.
 import { exitWith, program } from '../../harness/program.ts'
 import { useBesideKafka } from './kafka.ts'

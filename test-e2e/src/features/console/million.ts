@@ -7,7 +7,7 @@ import { Person } from './person.ts'
 
 const TOPIC = 'orders'
 const AT_ONCE = 10_000
-/** As often as the page of a search asks how far it is. */
+/** The interval at which the search page polls its progress. */
 const LOOK_MS = 500
 const LONGEST_MS = 600_000
 
@@ -57,7 +57,7 @@ async function write({ bootstrap }: ProcessCluster, records: number): Promise<vo
     )
 }
 
-/** Looks for the record at an offset by a field of its value, while somebody else opens other pages. */
+/** Looks for the record at an offset by a field of its value, while another client opens other pages. */
 async function search(person: Person, offset: number): Promise<Found> {
   const found = searchAlone(person, offset)
   const over = new AbortController()

@@ -133,7 +133,7 @@ async function joinWith<Q extends { readonly groupId: string }>(
     const answer = wire.rawAnswer(CORRELATION_ID)
     wire.write(Buffer.concat(encodeRequest(api, versions[1], CORRELATION_ID, 'console-check', value)))
     const error = Buffer.from(await answer).readInt16BE(ERROR_AT)
-    if (error !== 0) throw new Error(`${name} for group ${value.groupId} was answered with error ${error}`)
+    if (error !== 0) throw new Error(`${name} for group ${value.groupId} returned error ${error}`)
   } finally {
     wire.close()
   }

@@ -1,4 +1,4 @@
-/** The addresses of all pages. A topic, a group and a broker stand for the others. */
+/** The paths of all pages. A topic, a group and a broker stand for the others. */
 export function pagesOf(topic: string, group: string): readonly string[] {
   return [
     '/',

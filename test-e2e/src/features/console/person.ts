@@ -1,19 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** Between two looks whether the cluster has been read. */
+/** The interval for polling whether the cluster has been read. */
 const LOOK_MS = 500
 
-/** A page as somebody with a browser gets it. */
+/** A page as a browser receives it. */
 export interface SeenPage {
   readonly status: number
-  /** What a person reads: the text between the tags, with single spaces. */
+  /** The text between the tags, with single spaces. */
   readonly text: string
   readonly html: string
   /** Until the last byte. */
   readonly tookMs: number
 }
 
-/** Somebody who uses a console. */
+/** An HTTP client that opens the pages of a console and submits their forms. */
 export class Person {
   private readonly url: string
 
@@ -48,7 +48,7 @@ export class Person {
     return JSON.parse(text) as T
   }
 
-  /** Fills in the form of a page, presses its button, and returns the page that follows. Rejects if there is no such button, or if the change is refused. */
+  /** Fills in the form of a page, presses its button, and returns the page that follows. Rejects if there is no such button, or if the change is rejected. */
   async press(path: string, button: string, typed: Readonly<Record<string, string>> = {}): Promise<SeenPage> {
     const page = await this.open(path)
     const forms = page.html.match(/<form method="post"[^]*?<\/form>/g) ?? []
@@ -60,7 +60,7 @@ export class Person {
       body: new URLSearchParams([...fieldsOf(form), ...Object.entries(typed)]),
     })
     const next = seen(answer.status, await answer.text(), startMs)
-    if (next.status !== 200) throw new Error(`"${button}" was answered with ${next.status}: ${next.text}`)
+    if (next.status !== 200) throw new Error(`"${button}" returned status ${next.status}: ${next.text}`)
     return next
   }
 }

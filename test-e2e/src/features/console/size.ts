@@ -15,7 +15,7 @@ const AT_ONCE = 1_000
 const GROUPS_AT_ONCE = 20
 /** A page that takes longer fails the run. */
 const MAX_MS = 1_000
-/** As often as a browser asks for an open page again. */
+/** The interval at which a browser refreshes an open page. */
 const LOOK_MS = 10_000
 
 export interface Size {
@@ -23,7 +23,7 @@ export interface Size {
   readonly partitions: number
   readonly groups: number
   readonly replicas: number
-  /** So long each measurement takes. */
+  /** The duration of each measurement. */
   readonly seconds: number
 }
 
@@ -50,14 +50,14 @@ export async function measureSize(size: Size, say: (text: string) => void): Prom
     await fill(cluster, size, say)
     await sleep(LOOK_MS)
     const pids = cluster.nodes.map(({ pid }) => pid)
-    sayLoad('nobody looks at the console of node 1', await loadOf(pids, size.seconds), say)
+    sayLoad('the console of node 1 is idle', await loadOf(pids, size.seconds), say)
     const person = new Person(`http://127.0.0.1:${port}`)
     await person.untilRead(TIMEOUT_MS)
-    sayLoad('somebody looks at it', await loadOf(pids, size.seconds, person), say)
+    sayLoad('its overview is open', await loadOf(pids, size.seconds, person), say)
     const times = await timePages(person, size)
     say(tableOf(times))
     isGood = times.every(({ slowestMs }) => slowestMs < MAX_MS)
-    say(`${isGood ? 'Every' : 'Not every'} answer took less than ${MAX_MS} ms.`)
+    say(`${isGood ? 'Every' : 'Not every'} response took less than ${MAX_MS} ms.`)
     return isGood
   } finally {
     await cluster.stop(!isGood)
@@ -113,7 +113,7 @@ async function allLed(client: Client, topics: readonly string[]): Promise<void> 
   })
 }
 
-/** What the nodes need for some time, in which a person may have the overview open. */
+/** The resources that the nodes use during an interval, optionally with the overview open. */
 export async function loadOf(pids: readonly number[], seconds: number, person?: Person): Promise<Load> {
   const before = pids.map(cpuMs)
   const startMs = performance.now()

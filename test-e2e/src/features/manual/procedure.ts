@@ -3,7 +3,7 @@ import type { Site, SiteOptions } from './site.ts'
 
 /** A procedure of the manual, as a program that does what its page says. */
 export interface Procedure {
-  /** What the operator wants. */
+  /** The goal of the procedure. */
   readonly name: string
   readonly site?: Omit<SiteOptions, 'cut'>
   /** Whether it may run on the cluster that the procedure before it has left, which saves starting one. */

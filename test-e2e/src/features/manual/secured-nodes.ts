@@ -7,7 +7,7 @@ import { CLI, MILLRACE } from '../../harness/cluster/node-program.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 
 /**
- * Makes the settings in the folder `secure` of the cluster, and lets the nodes start with them. The nodes get one more listener, without security, for the
+ * Makes the settings in the directory `secure` of the cluster, and lets the nodes start with them. The nodes get one more listener, without security, for the
  * writer and the reader. It is set by flags, because the files belong to the procedures.
  */
 export async function secureNodes({ folder, nodes }: ProcessCluster, lines: readonly string[]): Promise<void> {
@@ -24,7 +24,7 @@ export async function secureNodes({ folder, nodes }: ProcessCluster, lines: read
   }
 }
 
-/** What the present settings in the file become with the additional listener. */
+/** What the current settings in the file become with the additional listener. */
 function overridesOf(file: string, port: number): string[] {
   const text = readFileSync(file, 'utf8')
   const settingOf = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(text)?.[1] ?? ''

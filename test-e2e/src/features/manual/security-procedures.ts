@@ -1,4 +1,4 @@
-// Certificates, users, access rules and quotas.
+// Certificates, users, ACLs and quotas.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { clientConfig, createClient } from '@millrace/client'
 import { TestAuthority } from '@millrace/test-servers'
@@ -10,7 +10,7 @@ import { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 import { addLoginListener } from '../../harness/cluster/secure-listeners.ts'
 import type { Procedure } from './procedure.ts'
 
-/** The answer to the former password, if the command that was cut off had replaced or removed it. */
+/** The error for the former password, if the interrupted command had replaced or removed it. */
 const REFUSED = 'invalid credentials'
 
 export const ACCESS: readonly Procedure[] = [
@@ -76,7 +76,7 @@ export const ACCESS: readonly Procedure[] = [
     },
   },
   {
-    name: 'turn on access control, and set rules',
+    name: 'enable authorization, and add ACLs',
     follows: true,
     run: async (site) => {
       for (const { id } of site.cluster.nodes) {
@@ -96,7 +96,7 @@ export const ACCESS: readonly Procedure[] = [
 
 export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
   {
-    name: 'encrypt the connections between nodes while all are stopped, and replace a certificate while they run',
+    name: 'enable TLS between nodes while all are stopped, and replace a certificate while they run',
     run: async (site) => {
       const { nodes } = site.cluster
       await Promise.all(nodes.map(({ id }) => site.stop(id)))
@@ -117,10 +117,10 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
         const renewed = readFileSync(authority.issue('/OU=nodes/CN=renewed').path)
         if (site.cut) {
           writeFileSync(files[0] as string, renewed.subarray(0, renewed.length / 2))
-          await waitFor('the refusal of half a certificate', 60_000, logHas('keeps its certificate'))
+          await waitFor('the rejection of half a certificate', 60_000, logHas('keeps its certificate'))
         }
         writeFileSync(files[0] as string, renewed)
-        // It is tried again every minute.
+        // It is retried every minute.
         await waitFor('the new certificate', 90_000, logHas('uses the new certificate'))
         await site.whole()
       } finally {
@@ -164,7 +164,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
       const old = readFileSync(settings, 'utf8')
       const replaced = old.replace(/password="[^"]*"/, 'password="new-secret"')
       writeFileSync(site.file('password'), 'new-secret')
-      // If the command that was cut off had done it, the old password is refused.
+      // If the interrupted command had succeeded, the old password is rejected.
       const options = { admin: 'admin --password-file password' }
       await site.run('users-and-acls', 'millrace user add admin', options, REFUSED)
       writeFileSync(settings, replaced)
@@ -174,7 +174,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
     },
   },
   {
-    name: 'log in again when no user is left',
+    name: 'regain access when no user is left',
     site: { secured: true },
     run: async (site) => {
       const settings = site.file('secure/admin.properties')

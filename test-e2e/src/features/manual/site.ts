@@ -25,7 +25,7 @@ const QUICK = [
   // Each check writes an open transaction again, also one that a procedure has removed from the log to make it hang.
   'transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000',
 ]
-/** After this time a start of a node is cut off, and a command that has not run whole before. */
+/** After this time the start of a node is interrupted, as is a command that has never run to completion. */
 const CUT_MS = 500
 
 export interface Ended {
@@ -38,7 +38,7 @@ export interface Running {
   /** What it has printed so far. */
   readonly printed: () => string
   readonly ended: Promise<Ended>
-  /** Ends it at once, as when its terminal is lost. */
+  /** Kills it at once, as when its terminal is lost. */
   readonly kill: () => void
 }
 
@@ -47,13 +47,13 @@ export interface SiteOptions {
   readonly nodes?: number
   /** Nodes that exist, but are not started yet. */
   readonly later?: number
-  /** Whether the nodes have the settings that `millrace security init` writes, in the folder `secure`. */
+  /** Whether the nodes have the settings that `millrace security init` writes, in the directory `secure`. */
   readonly secured?: boolean
-  /** Whether each command and each start of a node is first cut off in the middle, then repeated. */
+  /** Whether each command and each start of a node is first interrupted, then repeated. */
   readonly cut: boolean
 }
 
-/** By command, half of the time that it took when it ran whole. */
+/** By command, half of the time that it took to complete. */
 const middles = new Map<string, number>()
 
 function commandWith(page: Page, words: string, changes: Readonly<Record<string, string>>): string {
@@ -152,7 +152,7 @@ export class Site {
     }
   }
 
-  /** The path of a file in the folder where the commands run. */
+  /** The path of a file in the directory where the commands run. */
   file(name: string): string {
     return join(this.cluster.folder, name)
   }
@@ -183,7 +183,7 @@ export class Site {
 
   /**
    * Runs the command of a page that begins with these words, and returns what it printed. `changes` replaces the example's own names. `wasDone` is what the
-   * command says if the one that was cut off had done it already.
+   * command prints if the interrupted attempt had already succeeded.
    */
   async run(
     page: Page,
@@ -198,7 +198,7 @@ export class Site {
       return out + err
     }
     const printed = await check(await this.begun(page, words, changes))
-    // On a fast machine a command ends before it is cut off. One more run meets that case on every machine.
+    // On a fast machine a command completes before it is interrupted. One more run meets that case on every machine.
     if (this.cut) await check(this.shell(commandWith(page, words, changes)))
     return printed
   }
@@ -255,7 +255,7 @@ export class Site {
   }
 
   async close(): Promise<void> {
-    // After a failure there may be no cluster to which they could write or say that they go.
+    // After a failure there may be no cluster to which they could write or send a leave request.
     await Promise.race([this.writer.stop(), sleep(5_000)])
     await this.client.close({ timeoutMs: 5_000 })
     await this.cluster.stop()

@@ -4,9 +4,9 @@ import type { Procedure } from './procedure.ts'
 import { Site } from './site.ts'
 
 const UNDISTURBED = ['undisturbed', false] as const
-const REPEATED = ['cut off and repeated', true] as const
+const REPEATED = ['interrupted and repeated', true] as const
 
-/** Each step is cut off in the middle and repeated. At a greater depth each procedure gets a new cluster, and also runs undisturbed. */
+/** Each step is interrupted and repeated. At a greater depth each procedure gets a new cluster, and also runs undisturbed. */
 export function testProcedures(procedures: readonly Procedure[]): void {
   const isDeep = inject('depth') > 1
   let site: Site | undefined

@@ -1,7 +1,7 @@
 import { type Client, text } from '@millrace/client'
 import { idOf, type Kind, TOPIC } from './programs.ts'
 
-/** Notes when the records of each writer can first be read, in whichever cluster. Their timestamps would only tell when they were made. */
+/** Notes when the records of each writer can first be read, in whichever cluster. Their timestamps would only show when they were made. */
 export class Arrivals implements AsyncDisposable {
   private readonly seen = new Set<string>()
   private readonly times = new Map<string, number[]>()

@@ -28,7 +28,7 @@ export interface Ran {
 export class Commands {
   private readonly parts: CommandsParts
   private isKilling = false
-  /** The commands that were cut off since the kills began. */
+  /** The commands that were interrupted since the kills began. */
   private cut: string[] = []
   private lastSaid = ''
 
@@ -36,7 +36,7 @@ export class Commands {
     this.parts = parts
   }
 
-  /** Runs `millrace` with these arguments. While brokers are killed it is cut off the first time and now and then, and run again. */
+  /** Runs `millrace` with these arguments. While brokers are killed it is interrupted the first time and now and then, and run again. */
   async run(...args: readonly string[]): Promise<Ran> {
     const { target, from, kills, say } = this.parts
     const env = { ...process.env, MILLRACE_MIGRATE_FROM: from, MILLRACE_BOOTSTRAP: target.bootstrap.join() }
@@ -60,7 +60,7 @@ export class Commands {
     }
   }
 
-  /** Repeats a command until it ends well, as somebody would whom it tells to try again. */
+  /** Retries a command until it succeeds. */
   async repeat(...args: readonly string[]): Promise<void> {
     await until(`millrace ${args.join(' ')} ends well`, async () => (await this.run(...args)).code === 0)
   }
@@ -96,7 +96,7 @@ export class Commands {
   }
 }
 
-/** Throws if it takes too long. A look that fails is repeated. */
+/** Throws if it takes too long. A failed poll is retried. */
 export async function until(
   what: string,
   look: () => boolean | Promise<boolean>,

@@ -34,7 +34,7 @@ interface Sent {
   readonly value: string | null
 }
 
-/** What the topics have before the move: 60 % of the records are plain, 20 % in transactions, and 20 % in transactions and compacted. */
+/** What the topics have before the migration: 60 % of the records are plain, 20 % in transactions, and 20 % in transactions and compacted. */
 export class Contents {
   readonly orders: string[] = []
   private readonly prices = new Map<string, string>()
@@ -150,7 +150,7 @@ export class Contents {
 }
 
 async function transact(producer: Producer, records: readonly Sent[], end: 'commit' | 'abort'): Promise<void> {
-  const refusal = new Error('the transaction is refused')
+  const refusal = new Error('the transaction is aborted on purpose')
   await producer
     .transaction(async (transaction) => {
       await transaction.sendAll(records)

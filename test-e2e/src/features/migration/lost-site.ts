@@ -8,7 +8,7 @@ import { PADDING, PARTITIONS, TOPIC } from './programs.ts'
 
 const PREFIX = 'eu.'
 const SEND_MS = 2
-/** The second site stands still for so long before the first is lost, so that there is a loss to print. */
+/** The second site is paused for this time before the first is lost, so that there is a loss to print. */
 const BEHIND_MS = 500
 
 interface Printed {
@@ -24,7 +24,7 @@ interface Acked {
   readonly atMs: number
 }
 
-/** One cluster of Millrace copies another one, which is lost while programs write to it. What the command prints as lost must be what is lost. */
+/** One cluster of Millrace copies another one, which is lost while producers write to it. What the command prints as lost must be what is lost. */
 export async function loseSite(
   { seconds, nodes }: { readonly seconds: number; readonly nodes: number },
   say: (text: string) => void,
@@ -46,7 +46,7 @@ export async function loseSite(
     await Promise.all(second.nodes.map((node) => node.kill('SIGCONT')))
   })
   const { code, stdout } = await commands.run('migrate', 'promote', '--source-is-lost', '--json')
-  if (code !== 0) throw new Error(`the promotion ended with exit code ${code}`)
+  if (code !== 0) throw new Error(`the promotion exited with code ${code}`)
   await using client = createClient({ bootstrap: second.bootstrap })
   const { logs } = await readAll(client, PREFIX + TOPIC)
   await client.producer().send({ topic: PREFIX + TOPIC, value: 'life goes on' })

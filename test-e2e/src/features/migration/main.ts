@@ -1,4 +1,4 @@
-// Moves topics with their groups from Apache Kafka to Millrace by the commands of the manual, while clients of others write and read.
+// Migrates topics and their groups from Apache Kafka to Millrace with the commands of the manual, while third-party clients write and read.
 // Takes some minutes. Needs Java, kcat and KAFKA_LIBS.
 import { spawnSync } from 'node:child_process'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
@@ -17,11 +17,11 @@ npm run e2e -- migration --lost-site [--seconds 20]
 
 Three brokers of Apache Kafka have topics that are deleted by time, compacted, written in transactions, or both. Producers and consumers of Java, librdkafka and kafkajs
 work with them, and move to three nodes of Millrace. Then each record must be there once, and each group must have read it once. --back also takes the way back,
-before and after the promotion. --kills kills brokers on both sides during the copy, the promotion and the way back, and commands, which are then repeated.
+before and after the promotion. --kills kills brokers on both sides during the copy, the promotion and the rollback, and commands, which are then retried.
 --quota gives the copy and the commands a consumer_byte_rate at the source, and fails unless both are throttled. --zookeeper takes this version of Apache Kafka,
 such as 3.9.1, with ZooKeeper as the source, and also moves a SCRAM user. Maven downloads it the first time.
 --speed compares the copy with MirrorMaker 2. --lost-site kills a whole cluster of Millrace that another one copies, and compares what was lost with what is printed.
---nodes 1 gives each cluster one node, for small machines. Needs Java, kcat and KAFKA_LIBS=<folder of Kafka's jars>. MILLRACE_KEEP=1 keeps the files and logs of the nodes.`
+--nodes 1 gives each cluster one node, for small machines. Needs Java, kcat and KAFKA_LIBS=<directory of Kafka's jars>. MILLRACE_KEEP=1 keeps the files and logs of the nodes.`
 
 const KAFKA = [
   'log.cleaner.backoff.ms=1000',

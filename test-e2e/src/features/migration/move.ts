@@ -20,10 +20,10 @@ export interface MoveParts {
   readonly from: string
   readonly records: number
   readonly kills: boolean
-  /** Also takes the way back, before and after the promotion. */
+  /** Also rolls back, before and after the promotion. */
   readonly back: boolean
   readonly seed: number
-  /** The `consumer_byte_rate` of the move at the source; 0 for none. */
+  /** The `consumer_byte_rate` of the migration at the source; 0 for none. */
   readonly quota: number
   readonly zooKeeper: ZooKeeper | null
   readonly say: (text: string) => void
@@ -34,10 +34,10 @@ type Pauses = Readonly<Record<string, number>>
 
 export interface MoveResult {
   readonly problems: readonly string[]
-  /** From `start` until `status` said that all copies are in step. */
+  /** From `start` until `status` reported that all copies are in step. */
   readonly copySeconds: number
   readonly pauseSeconds: Pauses
-  /** Null without the way back. */
+  /** Null without a rollback. */
   readonly pauseBackSeconds: Pauses | null
 }
 
@@ -46,7 +46,7 @@ interface Status {
   readonly groups: readonly { readonly group: string; readonly state: string }[] | null
 }
 
-/** A whole move, as the manual describes it. */
+/** A complete migration, as the manual describes it. */
 export class Move implements AsyncDisposable {
   private readonly parts: MoveParts
   private readonly commands: Commands
@@ -116,13 +116,14 @@ export class Move implements AsyncDisposable {
 
   private async copy(): Promise<number> {
     const { commands } = this
-    if ((await commands.run('migrate', 'plan')).code !== 0) this.problems.push('plan says that the move will not work')
+    if ((await commands.run('migrate', 'plan')).code !== 0)
+      this.problems.push('plan reports that the migration will not work')
     const beganMs = performance.now()
     let seconds = 0
     await commands.underKills('the copy', async () => {
       await commands.repeat('migrate', 'start')
       await until('the copies are in step', async () => {
-        // Each look starts a process, and a quota makes the copy long.
+        // Each poll starts a process, and a quota makes the copy long.
         if (this.parts.quota > 0) await sleep(WORK_MS)
         const { copies } = await this.status()
         return copies.filter(({ state }) => state === 'in step').length === 3
@@ -185,13 +186,13 @@ export class Move implements AsyncDisposable {
   }
 
   private async returnRecords(): Promise<void> {
-    await this.commands.underKills('the way back', async () => {
+    await this.commands.underKills('the rollback', async () => {
       await this.commands.repeat('migrate', 'back')
       await Promise.all(this.writers.map((one) => one.start(this.parts.source.bootstrap)))
     })
   }
 
-  /** Judges by what the programs have written and read, not by what the commands say. */
+  /** Judges by what the clients have written and read, not by what the commands print. */
   private async check(): Promise<void> {
     const { readers, writers, problems, parts } = this
     await Promise.all(writers.map((one) => one.stop()))
@@ -213,7 +214,7 @@ export class Move implements AsyncDisposable {
   }
 
   /**
-   * A consumer whose coordinator is killed may join again, and go on at its last commit, with or without a move. So with kills only what two of its runs
+   * A consumer whose coordinator is killed may join again, and resume at its last commit, even without a migration. So with kills only what two of its runs
    * have read counts twice: the offsets move between its runs.
    */
   private readBy({ group, ids, runs }: Reader): readonly string[] {

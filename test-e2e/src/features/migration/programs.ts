@@ -1,4 +1,4 @@
-// Programs that use clients of others: those of Java, librdkafka and kafkajs.
+// Producers and consumers that use third-party clients: Java, librdkafka and kafkajs.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -17,7 +17,7 @@ export const PADDING = 'x'.repeat(200)
 const JAVA = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-cp', `${process.env['KAFKA_LIBS'] ?? ''}/*`]
 const WRITE_MS = 20
 const END_MS = 120_000
-/** The manual asks for so much patience of kafkajs. */
+/** The retry settings that the manual recommends for kafkajs. */
 const RETRY = { retries: 300, maxRetryTime: 1_000 }
 
 export function idOf(value: string): string {
@@ -40,7 +40,7 @@ class Program {
   /** Resolves when it has written or committed everything. */
   async stop(): Promise<void> {
     const timeout = once(AbortSignal.timeout(END_MS), 'abort').then(() => {
-      throw new Error(`a program with the client of ${this.kind} does not end`)
+      throw new Error(`a program with the client of ${this.kind} does not exit`)
     })
     await Promise.race([this.end(), timeout])
   }
@@ -60,7 +60,7 @@ class Program {
   }
 }
 
-/** Writes numbered records as an idempotent producer, and goes on with the next number after it was started again. */
+/** Writes numbered records as an idempotent producer, and resumes with the next number after it was started again. */
 export class Writer extends Program {
   async start(bootstrap: readonly string[]): Promise<void> {
     if (this.kind === 'kafkajs') return this.startKafkajs(bootstrap)
@@ -70,7 +70,7 @@ export class Writer extends Program {
       clearInterval(timer)
       child.stdin.end()
       const { code, errors } = await ended
-      if (code !== 0) throw new Error(`the producer of ${this.kind} ended with exit code ${code}: ${errors}`)
+      if (code !== 0) throw new Error(`the producer of ${this.kind} exited with code ${code}: ${errors}`)
     }
   }
 
@@ -81,7 +81,7 @@ export class Writer extends Program {
   }
 
   private command(bootstrap: string): [string, string[]] {
-    // Without -E kcat ends when it has lost its connections, which librdkafka would open again.
+    // Without -E kcat exits when it has lost its connections, which librdkafka would open again.
     if (this.kind === 'librdkafka')
       return ['kcat', ['-P', '-E', '-b', bootstrap, '-t', TOPIC, '-X', 'enable.idempotence=true']]
     // The tool gives up after three tries, unlike the producer in a program.
@@ -134,7 +134,7 @@ export class Reader extends Program {
     const { child, ended } = this.spawn(...this.command(bootstrap.join()))
     createInterface({ input: child.stdout }).on('line', (line) => this.heard(line))
     this.end = async () => {
-      if (child.exitCode !== null) throw new Error(`the consumer of ${this.kind} has ended: ${(await ended).errors}`)
+      if (child.exitCode !== null) throw new Error(`the consumer of ${this.kind} has exited: ${(await ended).errors}`)
       child.kill('SIGTERM')
       await ended
       if (this.kind === 'librdkafka') await this.takeBackUnprinted(bootstrap)

@@ -29,11 +29,11 @@ interface Copied extends Waits {
   readonly startSeconds: number
   readonly seconds: number
   readonly records: number
-  /** Processor time of the nodes and of MirrorMaker, without what the other producer costs when it is alone. */
+  /** CPU time of the nodes and of MirrorMaker, without what the other producer costs when it is alone. */
   readonly cpuSeconds: number
 }
 
-/** Copies a topic of Apache Kafka into Millrace, by Millrace itself with and without a speed limit, and by MirrorMaker 2, while a producer writes to another topic. */
+/** Copies a topic of Apache Kafka into Millrace, by Millrace itself with and without a throttle, and by MirrorMaker 2, while a producer writes to another topic. */
 export async function compareSpeed(
   { records, nodes }: { readonly records: number; readonly nodes: number },
   say: (text: string) => void,
@@ -101,7 +101,7 @@ interface MeasuredParts {
   readonly own: Client
   /** The share of a processor that the nodes need without a copy. */
   readonly quietShare: number
-  /** The processor time of other processes, in milliseconds. */
+  /** The CPU time of other processes, in milliseconds. */
   readonly others: () => number
 }
 

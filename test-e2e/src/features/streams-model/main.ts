@@ -18,7 +18,7 @@ const PROJECT = join(ROOT, '.cache/streams-model')
 const EXAMPLE = 'packages/sdk/streams/test/example/support.ts'
 const TEAMS = ['billing', 'delivery', 'repair']
 
-/** A project as a user has it, with the packages of this checkout. */
+/** A standalone project, with the packages of this checkout. */
 function install(): void {
   const scope = join(PROJECT, 'node_modules/@millrace')
   if (!existsSync(scope)) {
@@ -32,7 +32,7 @@ function install(): void {
   copyFileSync(join(ROOT, EXAMPLE), join(PROJECT, 'support.ts'))
 }
 
-/** The lines that the example prints. It does not end by itself, unless it fails. */
+/** The lines that the example prints. It does not exit by itself, unless it fails. */
 async function run(broker: string, count: number): Promise<string[]> {
   const cwd = mkdtempSync(join(PROJECT, 'run-'))
   const program = join(dirname(cwd), 'support.ts')

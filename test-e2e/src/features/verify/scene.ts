@@ -43,14 +43,14 @@ export interface Run {
 const SAMPLE_MS = 50
 const START_MS = 600_000
 
-/** A database with a table for signals, beside a cluster and a worker. */
+/** A database with a signaling table, beside a cluster and a worker. */
 export class Scene implements AsyncDisposable {
   readonly name: DatabaseName
   readonly server: TestServer
   readonly sql: Sql
   readonly client: Client
   readonly worker: KillableWorker
-  /** What stands before the names of tables. */
+  /** The prefix of table names. */
   readonly schema: string
 
   private constructor(name: DatabaseName, parts: Pick<Scene, 'server' | 'sql' | 'client' | 'worker'>) {

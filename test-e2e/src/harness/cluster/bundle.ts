@@ -22,7 +22,7 @@ export async function bundledMain(root: string): Promise<string> {
   return join(folder, 'main.js')
 }
 
-/** Fills a folder under another name and then renames it, because several test files may create it at the same time. */
+/** Fills a directory under another name and then renames it, because several test files may create it at the same time. */
 export async function createFolder(folder: string, fill: (fresh: string) => Promise<void> | void): Promise<void> {
   mkdirSync(dirname(folder), { recursive: true })
   const fresh = mkdtempSync(`${folder}-`)

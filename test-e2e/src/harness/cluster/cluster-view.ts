@@ -45,14 +45,14 @@ export async function withWire<T>(port: number, use: (wire: Wire) => Promise<T>)
 
 export class ClusterView {
   private readonly cluster: ProcessCluster
-  /** Nodes that are not asked, such as paused ones, which accept connections but never answer. */
+  /** Nodes that are not asked, such as paused ones, which accept connections but never respond. */
   readonly silent = new Set<number>()
 
   constructor(cluster: ProcessCluster) {
     this.cluster = cluster
   }
 
-  /** Asks the running nodes in turn until one answers. */
+  /** Asks the running nodes in turn until one responds. */
   async ask<T>(use: (wire: Wire) => Promise<T>): Promise<T> {
     let last: unknown = new Error('no node is running')
     for (const node of this.cluster.nodes) {
@@ -118,7 +118,7 @@ export class ClusterView {
     if (errorCode !== 0) throw new Error(`CreateTopics for ${name} returned error ${errorCode}: ${errorMessage}`)
   }
 
-  /** Changes a setting of a topic. While nodes start, they may close a connection instead of answering; clients ask again, too. */
+  /** Changes a setting of a topic. While nodes start, they may close a connection instead of responding; clients retry, too. */
   async setConfig(topic: string, key: string, value: string): Promise<void> {
     const change = (wire: Wire): Promise<unknown> =>
       wire.ask(IncrementalAlterConfigsApi, 1, {

@@ -20,7 +20,7 @@ export class KillableProcess {
     return this.child?.exitCode ?? null
   }
 
-  /** Sends a signal. For SIGKILL and SIGTERM, resolves when the process has ended. */
+  /** Sends a signal. For SIGKILL and SIGTERM, resolves when the process has exited. */
   async kill(signal: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT' = 'SIGKILL'): Promise<void> {
     const { child } = this
     if (child === null || !this.running) return
@@ -36,7 +36,7 @@ export class KillableProcess {
     const answers = on(child, 'message', { close: ['exit'] })
     child.send(message)
     for await (const [answer] of answers) if (answerField in answer) return answer[answerField] as T
-    throw new Error('the process has ended before it answered')
+    throw new Error('the process exited before it responded')
   }
 
   protected spawn([program, ...args]: readonly [string, ...string[]], stdio: StdioOptions): ChildProcess {

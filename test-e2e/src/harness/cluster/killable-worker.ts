@@ -10,7 +10,7 @@ import { NodeProcess } from './process-cluster.ts'
 const END_WITH_PARENT = fileURLToPath(new URL('end-with-parent.ts', import.meta.url))
 const ID = 10
 const MAX_REPLICAS = 3
-/** How long it may be away, or stand still. */
+/** How long it may be down or paused. */
 const ANSWER_MS = 90_000
 const REQUEST_MS = 30_000
 
@@ -45,7 +45,7 @@ export class KillableWorker {
     this.process = process
   }
 
-  /** Its files are in the folder. `configure` starts it. */
+  /** Its files are in the directory. `configure` starts it. */
   static async create(folder: string, { id = ID, checkout }: WorkerIdentity = {}): Promise<KillableWorker> {
     const [port = 0] = await freePorts(1)
     return new KillableWorker(new NodeProcess(id, { port, peerPort: 0, httpPort: port }, folder, programOf(checkout)))
@@ -78,7 +78,7 @@ export class KillableWorker {
     await this.process.listening()
   }
 
-  /** Kills it and starts it again. Resolves when it is ready: its group waits for the killed process until the session of that has ended. */
+  /** Kills it and starts it again. Resolves when it is ready: its group waits for the killed process until its session has expired. */
   async replace(): Promise<void> {
     const { process } = this
     await process.kill('SIGKILL')
@@ -88,7 +88,7 @@ export class KillableWorker {
     await waitFor('the worker is ready again', ANSWER_MS, () => isReady() || null)
   }
 
-  /** Asks it, again and again while it or the cluster is not ready. */
+  /** Sends it a request, and retries while it or the cluster is not ready. */
   ask(method: string, path: string, body?: object): Promise<unknown> {
     return waitFor(`${method} ${path}`, ANSWER_MS, async () => {
       const headers = { 'content-type': 'application/json' }

@@ -39,7 +39,7 @@ export class LimitedNode {
     this.consoleUrl = `http://127.0.0.1:${console}`
   }
 
-  /** The status of `/readyz` with its reasons and warnings; 0 if there is no answer. */
+  /** The status of `/readyz` with its reasons and warnings; 0 if there is no response. */
   async readiness(): Promise<{ readonly status: number; readonly says: readonly string[] }> {
     const answer = await fetch(`${this.httpUrl}/readyz`).catch(() => null)
     if (answer === null) return { status: 0, says: [] }

@@ -5,14 +5,14 @@ import { delimiter, join } from 'node:path'
 import { bundledMain } from './bundle.ts'
 
 const root = join(import.meta.dirname, '../../../..')
-/** Tests save processor time in ways that would distort what the programs of `npm run e2e` measure. */
+/** Tests save CPU time in ways that would distort what the programs of `npm run e2e` measure. */
 const isTest = process.env['VITEST'] !== undefined
 /** The entry file of the command line's sources. Planted bugs need it, and so do workers, which share classes with the connectors that they load. */
 export const MAIN = join(root, 'packages/cli/src/main.js')
 /** The entry file of the command line: in tests that of a bundle, which starts faster. */
 export const CLI = isTest ? await bundledMain(root) : MAIN
 
-/** Puts the program `millrace` into a folder, and returns a PATH with which shells find it. */
+/** Puts the program `millrace` into a directory, and returns a PATH with which shells find it. */
 export function pathWithMillrace(folder: string): string {
   const program = join(folder, 'millrace')
   writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${CLI}" "$@"\n`)
@@ -45,7 +45,7 @@ const LOG4J = `Configuration:
     Root: {level: WARN, AppenderRef: [{ref: STDOUT}]}
 `
 
-/** Apache Kafka, started from the jars in the folder KAFKA_LIBS. Throws if this is not set. `isShort` is for runs that measure nothing. */
+/** Apache Kafka, started from the jars in the directory KAFKA_LIBS. Throws if this is not set. `isShort` is for runs that measure nothing. */
 export function apacheKafka({ isShort = isTest } = {}): NodeProgram {
   const libs = process.env['KAFKA_LIBS'] ?? ''
   if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')

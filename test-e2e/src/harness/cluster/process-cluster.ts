@@ -29,7 +29,7 @@ interface NodePorts {
   readonly httpPort: number
 }
 
-/** A node. Its files remain when its process ends. */
+/** A node. Its files remain when its process exits. */
 export class NodeProcess extends KillableProcess {
   readonly id: number
   port: number
@@ -61,7 +61,7 @@ export class NodeProcess extends KillableProcess {
   /** Starts the node with its existing files. A new `program` upgrades it. */
   start(program = this.program): void {
     this.program = program
-    // The node ends when its channel is closed, so it cannot outlive this process.
+    // The node exits when its channel is closed, so it cannot outlive this process.
     this.spawnWithFiles(this.program.command(this.configFile), this.logFile, this.errorFile)
   }
 
@@ -70,7 +70,7 @@ export class NodeProcess extends KillableProcess {
     await this.until(() => answers(this.port), 'listen', timeoutMs)
   }
 
-  /** Waits until the node ends, and returns its exit code. Used when the start is expected to fail. */
+  /** Waits until the node exits, and returns its exit code. Used when the start is expected to fail. */
   async ended(timeoutMs = 30_000): Promise<number | null> {
     if (this.running) {
       const late = AbortSignal.timeout(timeoutMs)
@@ -106,7 +106,7 @@ export class NodeProcess extends KillableProcess {
     while (!(await reached())) {
       if (!this.running)
         throw new Error(
-          `node ${this.id} ended (${this.child?.signalCode ?? this.exitCode}) before it could ${what}; see its log ${this.logFile}\n${this.errors()}`,
+          `node ${this.id} exited (${this.child?.signalCode ?? this.exitCode}) before it could ${what}; see its log ${this.logFile}\n${this.errors()}`,
         )
       if (Date.now() > deadline)
         throw new Error(`node ${this.id} did not ${what} within ${timeoutMs} ms; see its log ${this.logFile}`)
@@ -126,7 +126,7 @@ function answers(port: number): Promise<boolean> {
   })
 }
 
-/** Nodes that are both controller and broker, with their files in a temporary folder. */
+/** Nodes that are both controller and broker, with their files in a temporary directory. */
 export class ProcessCluster {
   readonly nodes: readonly NodeProcess[]
   readonly folder: string
@@ -194,7 +194,7 @@ export class ProcessCluster {
     return node
   }
 
-  /** Kills every process and deletes the folder. With `keep` or MILLRACE_KEEP the folder remains. */
+  /** Kills every process and deletes the directory. With `keep` or MILLRACE_KEEP the directory remains. */
   async stop(keep = process.env['MILLRACE_KEEP'] !== undefined): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill('SIGKILL')))
     if (keep) process.stdout.write(`the files and logs of the nodes are in ${this.folder}\n`)

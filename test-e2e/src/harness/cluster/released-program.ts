@@ -34,7 +34,7 @@ export async function releasedCheckout(commit: string): Promise<string> {
   return folder
 }
 
-/** Starts a node again with the present version. */
+/** Starts a node again with the current version. */
 export async function upgradeNode(cluster: ProcessCluster, id: number): Promise<void> {
   const node = cluster.node(id)
   await node.kill('SIGTERM')

@@ -13,7 +13,7 @@ export interface LoginListener {
 
 export interface SecureOptions {
   readonly authority: TestAuthority
-  /** Whether the listener for logins uses TLS. */
+  /** Whether the SASL listener uses TLS. */
   readonly tls: boolean
   /** Whether nodes connect to each other with TLS. */
   readonly peers?: boolean
@@ -21,7 +21,7 @@ export interface SecureOptions {
   readonly users?: Readonly<Record<string, string>>
 }
 
-/** Adds a listener on which users can log in to the file of a node, beside the one without security that the test itself uses. */
+/** Adds a SASL listener to the configuration of a node, beside the plaintext listener that the test itself uses. */
 export async function addLoginListener(
   node: NodeProcess,
   { authority, tls, peers = false, users = USERS }: SecureOptions,

@@ -3,15 +3,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { KillableProcess } from './killable-process.ts'
 
-/** Ends a program when this process ends. */
+/** Makes a program exit when this process exits. */
 const END_WITH_PARENT = fileURLToPath(new URL('end-with-parent.ts', import.meta.url))
 
-/** How long a supervisor waits before it starts a program again that has ended by itself. */
+/** How long a supervisor waits before it restarts a program that has exited. */
 const RESTART_MS = 1_000
 
-/** A program that is started again when it ends by itself, as a supervisor does in production. */
+/** A program that is restarted when it exits, as a supervisor does in production. */
 export class SupervisedProcess extends KillableProcess {
-  /** How often the program ended by itself. */
+  /** How often the program exited unexpectedly. */
   crashes = 0
   private readonly args: readonly string[]
   private readonly errorFile: string

@@ -44,7 +44,7 @@ export async function queryOnce(sql: Sql, text: string): Promise<readonly Row[]>
   }
 }
 
-/** What a connector needs to log in. */
+/** The connection settings and credentials for a connector. */
 export function loginOf({ settings }: Server): Readonly<Record<string, string>> {
   const { HOST = '', PORT = '', USER = '', PASSWORD = '' } = settings
   return {

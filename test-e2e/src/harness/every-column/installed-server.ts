@@ -32,7 +32,7 @@ async function installed(name: InstalledName): Promise<string> {
   return folder
 }
 
-/** PostgreSQL refuses to run as root. Its user keeps one right of root's: to enter the folders that lead to the installation. */
+/** PostgreSQL refuses to run as root. Its user keeps one capability of root: to enter the directories that lead to the installation. */
 function withoutRoot(command: readonly string[]): readonly string[] {
   const rights = ['--securebits=+no_setuid_fixup', '--inh-caps=-all,+dac_override', '--ambient-caps=-all,+dac_override']
   const become = ['setpriv', '--reuid=nobody', '--regid=nogroup', '--clear-groups', ...rights]
@@ -89,7 +89,7 @@ async function prepareMysql({ home, folder, port }: Place): Promise<readonly str
   return [program, ...common, ...network, ...log, '--secure-file-priv=NULL', '--skip-name-resolve']
 }
 
-/** Starts it with an empty folder for its data, on a free port of this machine. */
+/** Starts it with an empty directory for its data, on a free port of this machine. */
 export async function startInstalled(name: InstalledName): Promise<Pick<TestServer, 'settings'> & AsyncDisposable> {
   const home = await installed(name)
   const folder = mkdtempSync(join(tmpdir(), `millrace-${name.split('=')[0]}-`))
@@ -138,7 +138,7 @@ async function listens(port: number): Promise<boolean> {
   return isThere
 }
 
-/** PostgreSQL listens some time before it lets anybody in. */
+/** PostgreSQL listens some time before it accepts sessions. */
 function letsIn(home: string, port: number): Promise<boolean> {
   return run(join(home, 'bin/pg_isready'), ['--host=127.0.0.1', `--port=${port}`]).then(
     () => true,

@@ -18,7 +18,7 @@ export interface Server extends AsyncDisposable {
   readonly url: string
   ask(sql: string): Promise<readonly Row[]>
   quote(name: string): string
-  /** SQL that tells whether a column has another value in the table `other` than in `every_column`. */
+  /** SQL that checks whether a column has another value in the table `other` than in `every_column`. */
   differs(column: ColumnKind, other: 'copied' | 'created'): string
 }
 

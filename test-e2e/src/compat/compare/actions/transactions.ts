@@ -50,7 +50,7 @@ async function initProducer(scene: Scene, producer: Producer, transactionTimeout
 /** A new instance of the application, or one that asks for another epoch. */
 const init = action({ id: ['none', 'none', ...IDENTITY] }, async (scene, { id }) => {
   const isLate = id !== 'none' && producerOf(scene, id) !== producerOf(scene, 'present')
-  // Both refuse it, but Kafka aborts the open transaction first.
+  // Both reject it, but Kafka aborts the open transaction first.
   if (isLate && (await stateOf(scene)) === 'Ongoing') return 'not sent during a transaction'
   return initProducer(scene, id === 'none' ? NOBODY : producerOf(scene, id))
 })
@@ -187,7 +187,7 @@ export const TRANSACTIONS: Readonly<Record<string, Action>> = {
   readEnds,
 }
 
-/** A transaction that is aborted soon is over before the next request, so that the answer does not depend on the time. */
+/** A transaction that is aborted soon is over before the next request, so that the response does not depend on the time. */
 function untilTimeout({ choices, waits, play }: Action): Action {
   const playToEnd: Action['play'] = async (scene, chosen) => {
     const answer = await play(scene, chosen)
@@ -197,7 +197,7 @@ function untilTimeout({ choices, waits, play }: Action): Action {
   return { choices, waits, play: playToEnd }
 }
 
-/** Waits until the markers are written. Until then the system answers many requests with CONCURRENT_TRANSACTIONS. */
+/** Waits until the markers are written. Until then the system responds to many requests with CONCURRENT_TRANSACTIONS. */
 async function endOfTransaction(scene: Scene, open: readonly string[] = []): Promise<void> {
   for (;;) {
     const state = await stateOf(scene)

@@ -1,4 +1,4 @@
-// Runs Apache Kafka's command line tools from the jars in the folder KAFKA_LIBS. Without it, tests that need them are skipped.
+// Runs Apache Kafka's command line tools from the jars in the directory KAFKA_LIBS. Without it, tests that need them are skipped.
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
@@ -57,7 +57,7 @@ export async function kafkaTool(name: KafkaTool, args: readonly string[], input 
   return server.run(name, args, input)
 }
 
-/** Returns the folder with the classes of `tool-server.java`, or null if Java's compiler is not installed. */
+/** Returns the directory with the classes of `tool-server.java`, or null if Java's compiler is not installed. */
 async function compileServer(): Promise<string | null> {
   const source = join(import.meta.dirname, 'tool-server.java')
   const hash = createHash('sha256').update(readFileSync(source)).digest('hex').slice(0, 16)

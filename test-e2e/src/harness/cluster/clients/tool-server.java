@@ -15,7 +15,7 @@ import org.apache.kafka.common.utils.Exit;
 
 /**
  * Runs main classes of Kafka's tools one after another, because a new Java process needs seconds of CPU time before a tool begins. Reads a line for
- * each run: the class, then in Base64 the standard input and the arguments. Answers with a line: the exit status, then in Base64 what the tool wrote
+ * each run: the class, then in Base64 the standard input and the arguments. Responses with a line: the exit status, then in Base64 what the tool wrote
  * to standard output and to standard error.
  */
 final class ToolServer {

@@ -1,4 +1,4 @@
-// Producers of other clients, which write numbered records and remember the acknowledged ones.
+// Producers of third-party clients, which write numbered records and remember the acknowledged ones.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -25,13 +25,13 @@ export interface NumberedWriter {
 /** The pause of a leisurely writer between two records. */
 const LEISURE_MS = 50
 
-/** Writes with kafkajs. Repeats each record until it is acknowledged, then writes the next. */
+/** Writes with kafkajs. Retries each record until it is acknowledged, then writes the next. */
 export class KafkaJsWriter implements NumberedWriter {
   readonly name = 'kafkajs'
   readonly ordered = true
   readonly acknowledged: string[] = []
   readonly times: number[] = []
-  /** The number of failed sends, which are all repeated. */
+  /** The number of failed sends, which are all retried. */
   failures = 0
   private readonly producer: Producer
   private readonly topic: string
@@ -41,7 +41,7 @@ export class KafkaJsWriter implements NumberedWriter {
   private goal = Infinity
 
   /**
-   * Without a response, kafkajs repeats a request to the same node until its metadata is older than `metadataMaxAgeMs`. The default is suitable
+   * Without a response, kafkajs retries a request to the same node until its metadata is older than `metadataMaxAgeMs`. The default is suitable
    * for closed connections, but tests with a paused node need a lower value.
    */
   constructor(bootstrap: readonly string[], topic: string, metadataMaxAgeMs = 60_000) {
@@ -116,7 +116,7 @@ export class KafkaJsWriter implements NumberedWriter {
 const KCAT_LINE_BYTES = 1024
 const PADDING = '.'
 
-/** Settings that make librdkafka react quickly if a leader changes or does not answer. */
+/** Settings that make librdkafka react quickly if a leader changes or does not respond. */
 const QUICK: Readonly<Record<string, string>> = {
   acks: '-1',
   'max.in.flight.requests.per.connection': '1',
@@ -164,7 +164,7 @@ export class KcatWriter implements NumberedWriter {
   /** Pass empty settings to use librdkafka's defaults. */
   constructor(bootstrap: readonly string[], topic: string, settings = QUICK) {
     const options = Object.entries(settings).flatMap(([key, value]) => ['-X', `${key}=${value}`])
-    // librdkafka counts a broker as down until it connects to it again. When all have been down, kcat ends without -E, even if some run again.
+    // librdkafka counts a broker as down until it connects to it again. When all have been down, kcat exits without -E, even if some run again.
     const args = ['-P', '-E', '-b', bootstrap.join(','), '-t', topic, '-p', '0', '-vvv', ...options]
     this.child = spawn('kcat', args, { stdio: ['pipe', 'ignore', 'pipe'] })
     this.child.stdin?.on('error', () => {})

@@ -6,7 +6,7 @@ import { kafkaTool, type ToolRun } from '../clients/kafka-tools.ts'
 /** How the tool decodes the records of internal topics. */
 const DECODERS = { __consumer_offsets: '--offsets-decoder', __transaction_state: '--transaction-log-decoder' }
 
-/** The folder of a partition, and its topic. */
+/** The directory of a partition, and its topic. */
 interface Folder {
   readonly topic: string
   readonly path: string
@@ -97,7 +97,7 @@ async function dump(files: readonly string[], options: readonly string[]): Promi
 
 function toolComplaints({ status, err }: ToolRun): string[] {
   const lines = err.split('\n').filter((line) => line !== '' && !/^SLF4J|StatusConsoleListener/.test(line))
-  return status === 0 ? lines : [`the tool ended with ${status}`, ...lines]
+  return status === 0 ? lines : [`the tool exited with ${status}`, ...lines]
 }
 
 function logComplaints(run: ToolRun, compacted: ReadonlySet<string>): string[] {

@@ -36,7 +36,7 @@ export class CommitMonitor {
     await this.running
   }
 
-  /** Returns the present committed offset of each partition. */
+  /** Returns the current committed offset of each partition. */
   async committed(): Promise<ReadonlyMap<number, number>> {
     const offsets = await this.client.admin.groups.offsets(this.group)
     return new Map(offsets.map(({ partition, offset }) => [partition, offset]))

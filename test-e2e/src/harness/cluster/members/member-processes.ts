@@ -56,7 +56,7 @@ export interface MemberProcessesOptions {
   readonly bootstrap: readonly string[]
   readonly group: string
   readonly topic: string
-  /** The folder for the readings. */
+  /** The directory for the readings. */
   readonly folder: string
 }
 

@@ -9,7 +9,7 @@ const LATE_TURNS = 5
 export interface Pace {
   /** Records per second. */
   readonly rate: number
-  /** Stop after so many records. Default: only `stop` ends the writer. */
+  /** Stop after this many records. Default: only `stop` ends the writer. */
   readonly count?: number
   /** Returns the record with a number. The numbers begin at 0. */
   readonly record: (number: number) => ProducerRecord

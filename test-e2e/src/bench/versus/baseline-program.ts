@@ -1,5 +1,5 @@
-// The least that any broker has to do for a producer: read a request, check its batches, write them once, send them to the other nodes, and answer. It has no
-// topics, offsets or recovery. The distance to it tells what the rest of a broker costs.
+// The baseline program does only the work that no broker can avoid: read a request, check its batches, write them once, send them to the other nodes, and
+// respond. It has no topics, offsets or recovery. The difference from it shows what the rest of a broker costs.
 import { closeSync, fdatasyncSync, openSync, readFileSync, writeSync, writev } from 'node:fs'
 import { connect, createServer, type Socket } from 'node:net'
 import { dirname, join } from 'node:path'
@@ -20,7 +20,7 @@ import { USUAL_PARTITIONS } from './loads.ts'
 
 const FILE_BYTES = 256 << 20
 
-/** `writev` takes no more. */
+/** The maximum number of buffers for `writev`. */
 const MAX_PIECES = 1_024
 const SYNCHRONOUS = 'rs+'
 
@@ -95,7 +95,7 @@ function frames(socket: Socket, frame: (body: Buffer) => void): void {
   })
 }
 
-/** Sends copies to another node, which answers each with one byte. */
+/** Sends copies to another node, which acknowledges each with one byte. */
 class Follower {
   private readonly port: number
   private readonly waiting: (() => void)[] = []
@@ -148,7 +148,7 @@ function nodeOf(settings: Settings): Node {
 const configFile = process.argv[2] ?? ''
 const settings = settingsIn(configFile)
 const own = nodeOf(settings)
-/** The files of all nodes are in one folder. */
+/** The files of all nodes are in one directory. */
 const nodes = (settings.get('controller.quorum.voters') ?? '')
   .split(',')
   .map((voter) => nodeOf(settingsIn(join(dirname(configFile), `n${voter.split('@')[0]}.properties`))))
