@@ -294,8 +294,6 @@ export interface Requests {
 export type RequestKind = keyof Requests
 export type RequestOf<K extends RequestKind> = { readonly kind: K } & Requests[K]['request']
 export type ResponseOf<K extends RequestKind> = Requests[K]['response']
-/** Any request to the controller's machine. */
-export type ControllerRequest = { [K in RequestKind]: RequestOf<K> }[RequestKind]
 
 /** The result of `handle`. The records are atomic and must be replayed before the next request. */
 export interface Decision<R> {

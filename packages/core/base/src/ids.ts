@@ -5,8 +5,6 @@ export type Uuid = string
 
 /** Sixteen zero bytes, which mean "no id" in the protocol. */
 export const ZERO_UUID: Uuid = 'AAAAAAAAAAAAAAAAAAAAAA'
-/** Kafka's reserved id of the metadata topic. */
-export const METADATA_TOPIC_UUID: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
 /** The character of each base64 digit, and the digit of each character; 255 for other characters. */

@@ -92,10 +92,6 @@ export class FileContent {
     this.id = id
   }
 
-  get dirtyPages(): number {
-    return this.dirty.size
-  }
-
   get durableBytes(): number {
     return this.durableSize
   }
