@@ -3,7 +3,7 @@ import type { SinkContext } from '@millrace/connect'
 import type { Change } from './changes.ts'
 import type { Config } from './config.ts'
 import { type Document, rawNumber } from './document.ts'
-import { type Answer, ClusterBusyError, reasonOf, type SearchServer } from './search-server.ts'
+import { type SearchResponse, ClusterBusyError, reasonOf, type SearchServer } from './search-server.ts'
 
 /** The outcome of a change. */
 export type Outcome =
@@ -49,14 +49,14 @@ export class BulkWriter {
     const partial = changes.filter(({ kept }) => kept.length > 0)
     if (partial.length === 0) return changes
     const docs = partial.map(({ target, id, kept }) => ({ _index: target.name, _id: id, _source: kept }))
-    const answer = await this.server.ask('POST', '/_mget', JSON.stringify({ docs }))
-    const found = (answer.body as { readonly docs?: readonly Found[] }).docs ?? []
+    const response = await this.server.ask('POST', '/_mget', JSON.stringify({ docs }))
+    const found = (response.body as { readonly docs?: readonly Found[] }).docs ?? []
     const before = new Map(partial.map((change, at) => [change, found[at]]))
     return changes.map((change) => {
       if (change.kept.length === 0) return change
-      const { _source, error } = before.get(change) ?? { error: answer.body }
+      const { _source, error } = before.get(change) ?? { error: response.body }
       if (error !== undefined) {
-        const reason = reasonOf({ ...answer, body: { error } })
+        const reason = reasonOf({ ...response, body: { error } })
         const text = `Document ${change.id} of ${change.target.name} cannot be read: ${reason}`
         throw reason.includes('illegal_argument') ? new Error(text) : new ClusterBusyError(text)
       }
@@ -65,7 +65,7 @@ export class BulkWriter {
   }
 
   /** Concurrent requests need changes of different documents. Rejects if the server rejects the requests themselves. */
-  async write(changes: readonly Change[], mostRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
+  async write(changes: readonly Change[], maxRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
     const outcomes = new Map<Change, Outcome>()
     const batches = this.batchesOf(changes)
     let busy: Error | null = null
@@ -80,19 +80,19 @@ export class BulkWriter {
           for (const [change] of batch) outcomes.set(change, { kind: 'busy', error: busy })
         }
     }
-    await Promise.all(Array.from({ length: mostRequests }, sendAll))
+    await Promise.all(Array.from({ length: maxRequests }, sendAll))
     return outcomes
   }
 
   private batchesOf(changes: readonly Change[]): Line[][] {
-    const { 'batch.size': most, 'bulk.size.bytes': mostBytes } = this.context.config
+    const { 'batch.size': maxCount, 'bulk.size.bytes': maxBytes } = this.context.config
     const batches: Line[][] = []
     let bytes = Infinity
     for (const change of changes) {
       const text = textOf(change)
       const length = Buffer.byteLength(text)
       const last = batches.at(-1)
-      if (last === undefined || last.length >= most || (mostBytes >= 0 && bytes + length > mostBytes)) {
+      if (last === undefined || last.length >= maxCount || (maxBytes >= 0 && bytes + length > maxBytes)) {
         batches.push([[change, text]])
         bytes = length
       } else {
@@ -107,15 +107,15 @@ export class BulkWriter {
     const path = '/_bulk?filter_path=errors,items.*.status,items.*.error'
     // After a process pause another task may have written newer values, and not all changes have versions.
     await this.context.certainty()
-    const answer = await this.server.ask('POST', path, batch.map(([, text]) => text).join(''))
-    if (answer.status === 200)
-      return batch.forEach(([change], at) => outcomes.set(change, outcomeOf(change, itemOf(answer, at))))
-    if (answer.status !== 400 && answer.status !== 413)
-      throw new Error(`Documents cannot be written: ${reasonOf(answer)}`)
+    const response = await this.server.ask('POST', path, batch.map(([, text]) => text).join(''))
+    if (response.status === 200)
+      return batch.forEach(([change], at) => outcomes.set(change, outcomeOf(change, itemOf(response, at))))
+    if (response.status !== 400 && response.status !== 413)
+      throw new Error(`Documents cannot be written: ${reasonOf(response)}`)
     // One document can fail the whole request, or the request is too large for the server.
     const [first] = batch
     if (batch.length === 1 && first !== undefined)
-      return void outcomes.set(first[0], { kind: 'refused', error: new Error(reasonOf(answer)) })
+      return void outcomes.set(first[0], { kind: 'refused', error: new Error(reasonOf(response)) })
     const half = Math.ceil(batch.length / 2)
     await this.send(batch.slice(0, half), outcomes)
     await this.send(batch.slice(half), outcomes)
@@ -134,7 +134,7 @@ function textOf({ target, id, action, document, version }: Change): string {
   return `${order}${JSON.stringify(action === 'update' ? { doc: document, doc_as_upsert: true } : document)}\n`
 }
 
-function itemOf({ body }: Answer, at: number): Item {
+function itemOf({ body }: SearchResponse, at: number): Item {
   const { items } = body as { readonly items: readonly Readonly<Record<string, Item>>[] }
   return (
     Object.values(items[at] ?? {})[0] ?? {

@@ -49,9 +49,9 @@ export function combined(first: Change, second: Change): Change {
     const document = mergedDocument(first.document, second.document)
     return { ...second, records, document, action: isGone ? 'index' : first.action }
   }
-  const told = second.kept.filter((name) => name in first.document).map((name) => [name, first.document[name]] as const)
+  const sent = second.kept.filter((name) => name in first.document).map((name) => [name, first.document[name]] as const)
   const kept = isGone ? [] : second.kept.filter((name) => first.kept.includes(name))
-  return { ...second, records, kept, document: { ...second.document, ...Object.fromEntries(told) } }
+  return { ...second, records, kept, document: { ...second.document, ...Object.fromEntries(sent) } }
 }
 
 /** As the server merges a partial document: objects field by field, everything else as a whole. */

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Schema, SinkContext } from '@millrace/connect'
 import type { Config } from './config.ts'
 import { merged, missingIn, type Properties, propertiesOf } from './mapping.ts'
-import { type Answer, ClusterBusyError, reasonOf, type SearchServer } from './search-server.ts'
+import { type SearchResponse, ClusterBusyError, reasonOf, type SearchServer } from './search-server.ts'
 import type { Target } from './targets.ts'
 
 /** The `_meta` of each index of a target. An alias or a data stream can have several. */
@@ -52,11 +52,11 @@ export class Indices {
   }
 
   private async define(target: Target, known: Known, missing: Properties): Promise<void> {
-    const answer = await this.putMapping(target, { properties: missing })
-    if (answer.status === 200) known.properties = merged(known.properties, missing)
+    const response = await this.putMapping(target, { properties: missing })
+    if (response.status === 200) known.properties = merged(known.properties, missing)
     else
       this.context.log.warn(
-        { index: target.name, reason: reasonOf(answer) },
+        { index: target.name, reason: reasonOf(response) },
         'cannot update the mapping, so the server infers the field types',
       )
   }
@@ -77,28 +77,28 @@ export class Indices {
     if (this.refused.has(name)) return false
     const notes = await this.look(target)
     const _meta = { ...notes[0], ...entries(notes) }
-    const answer = await this.putMapping(target, { _meta })
-    if (answer.status === 404) throw new ClusterBusyError(`The index ${name} was deleted.`)
+    const response = await this.putMapping(target, { _meta })
+    if (response.status === 404) throw new ClusterBusyError(`The index ${name} was deleted.`)
     const known = this.known.get(name) as Known
-    if (answer.status === 200) known.notes = notes.map(() => _meta)
+    if (response.status === 200) known.notes = notes.map(() => _meta)
     else {
       this.refused.add(name)
-      const fields = { index: name, reason: reasonOf(answer), fix: 'allow the user to change the mapping of the index' }
+      const fields = { index: name, reason: reasonOf(response), fix: 'allow the user to update the index mapping' }
       this.context.log.warn(fields, 'cannot store topic IDs in the index: records of a recreated topic can be lost')
     }
-    return answer.status === 200
+    return response.status === 200
   }
 
   /** Reads the index, and creates it if it is missing. */
   async look(target: Target): Promise<Notes> {
     const { name } = target
-    let answer = await this.mapping(target)
-    if (answer.status === 404) {
+    let response = await this.mapping(target)
+    if (response.status === 404) {
       await this.create(target)
-      answer = await this.mapping(target)
+      response = await this.mapping(target)
     }
-    if (answer.status !== 200) throw new Error(`The mapping of ${name} cannot be read: ${reasonOf(answer)}`)
-    const mappings = mappingsIn(answer)
+    if (response.status !== 200) throw new Error(`The mapping of ${name} cannot be read: ${reasonOf(response)}`)
+    const mappings = mappingsIn(response)
     const properties = mappings.reduce<Properties>((all, one) => merged(all, one.properties ?? {}), {})
     const notes = mappings.map(({ _meta = {} }) => _meta)
     const before = this.known.get(name)
@@ -109,7 +109,7 @@ export class Indices {
   }
 
   /** Waits for a read-only index, unless it is one of several: the older ones of an alias or a data stream can stay read-only forever, and get no documents. */
-  private async putMapping(target: Target, mapping: IndexMapping): Promise<Answer> {
+  private async putMapping(target: Target, mapping: IndexMapping): Promise<SearchResponse> {
     try {
       return await this.server.ask('PUT', `/${target.name}/_mapping`, JSON.stringify(mapping))
     } catch (error) {
@@ -119,24 +119,25 @@ export class Indices {
     }
   }
 
-  private mapping({ name }: Target): Promise<Answer> {
+  private mapping({ name }: Target): Promise<SearchResponse> {
     return this.server.ask('GET', `/${name}/_mapping`)
   }
 
   /** Another task may do the same concurrently. */
   private async create({ name, isStream }: Target): Promise<void> {
-    const create = (): Promise<Answer> => this.server.ask('PUT', isStream ? `/_data_stream/${name}` : `/${name}`)
-    let answer = await create()
-    if (isStream && /no matching index template/.test(reasonOf(answer))) {
+    const create = (): Promise<SearchResponse> =>
+      this.server.ask('PUT', isStream ? `/_data_stream/${name}` : `/${name}`)
+    let response = await create()
+    if (isStream && /no matching index template/.test(reasonOf(response))) {
       const template = JSON.stringify({ index_patterns: [name], data_stream: {}, priority: 200 })
       await this.server.ask('PUT', `/_index_template/${name}`, template)
-      answer = await create()
+      response = await create()
     }
-    if (answer.status !== 200 && !/already.exists/.test(reasonOf(answer)))
-      throw new Error(`The ${isStream ? 'data stream' : 'index'} ${name} cannot be created: ${reasonOf(answer)}`)
+    if (response.status !== 200 && !/already.exists/.test(reasonOf(response)))
+      throw new Error(`The ${isStream ? 'data stream' : 'index'} ${name} cannot be created: ${reasonOf(response)}`)
   }
 }
 
-function mappingsIn({ body }: Answer): readonly IndexMapping[] {
+function mappingsIn({ body }: SearchResponse): readonly IndexMapping[] {
   return Object.values(body as Readonly<Record<string, { readonly mappings: IndexMapping }>>).map((one) => one.mappings)
 }

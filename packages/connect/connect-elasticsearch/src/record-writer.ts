@@ -71,8 +71,8 @@ export class RecordWriter {
     const wanted = await this.changesOf(records)
     if (!(await this.versions.confirm())) return
     const changes = await this.bulk.complete(wanted)
-    const mostRequests = this.single.size > 0 ? 1 : this.context.config['max.in.flight.requests']
-    const outcomes = await this.bulk.write(changes, mostRequests)
+    const maxRequests = this.single.size > 0 ? 1 : this.context.config['max.in.flight.requests']
+    const outcomes = await this.bulk.write(changes, maxRequests)
     if (changes.some((one) => one.version?.from === 'offsets' && outcomes.get(one)?.kind === 'outdated'))
       this.versions.doubtTopics()
     const waiting = new Set<string>()

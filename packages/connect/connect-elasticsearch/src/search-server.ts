@@ -14,7 +14,7 @@ import { rawNumber } from './document.ts'
 import { tlsOptions } from './tls.ts'
 
 /** A response of the server: its status and its JSON. */
-export interface Answer {
+export interface SearchResponse {
   readonly status: number
   readonly body: unknown
 }
@@ -30,7 +30,7 @@ const BUSY = new Set([408, 429, 500, 502, 503, 504])
 
 /** The REST API of an Elasticsearch or OpenSearch cluster, through any of its URLs. */
 export class SearchServer {
-  private readonly addresses: readonly URL[]
+  private readonly urls: readonly URL[]
   private readonly agent: Agent
   private readonly headers: Readonly<Record<string, string>>
   private readonly config: Config
@@ -42,15 +42,15 @@ export class SearchServer {
   constructor(config: Config, signal: AbortSignal) {
     this.config = config
     this.signal = signal
-    this.addresses = addressesOf(config)
+    this.urls = urlsOf(config)
     this.headers = authorization(config)
     const options = { keepAlive: true, maxSockets: config['max.in.flight.requests'] }
-    const isSecure = this.addresses[0]?.protocol === 'https:'
+    const isSecure = this.urls[0]?.protocol === 'https:'
     this.agent = isSecure ? new HttpsAgent({ ...options, ...tlsOptions(config) }) : new HttpAgent(options)
   }
 
   /** Rejects with a `ClusterBusyError` if no URL can serve this request. `body` is JSON or newline-delimited JSON. */
-  async ask(method: string, path: string, body?: string): Promise<Answer> {
+  async ask(method: string, path: string, body?: string): Promise<SearchResponse> {
     const isLines = body?.endsWith('\n') === true
     const type = { 'content-type': isLines ? 'application/x-ndjson' : 'application/json' }
     const isCompressed = body !== undefined && this.config['connection.compression']
@@ -61,13 +61,13 @@ export class SearchServer {
       ...(isCompressed && { 'content-encoding': 'gzip' }),
     }
     const problems: string[] = []
-    for (const _ of this.addresses) {
-      const address = this.addresses[this.current % this.addresses.length] as URL
+    for (const _ of this.urls) {
+      const url = this.urls[this.current % this.urls.length] as URL
       try {
-        return await this.send(address, { method, path, headers }, sent)
+        return await this.send(url, { method, path, headers }, sent)
       } catch (error) {
         if (this.signal.aborted) throw error
-        problems.push(`${address.host}: ${(error as Error).message}`)
+        problems.push(`${url.host}: ${(error as Error).message}`)
         this.current++
       }
     }
@@ -78,12 +78,12 @@ export class SearchServer {
     this.agent.destroy()
   }
 
-  private async send(address: URL, options: RequestOptions, body?: string | Buffer): Promise<Answer> {
+  private async send(url: URL, options: RequestOptions, body?: string | Buffer): Promise<SearchResponse> {
     const { signal, agent } = this
-    const path = address.pathname.replace(/\/$/, '') + options.path
-    const start = address.protocol === 'https:' ? httpsRequest : httpRequest
+    const path = url.pathname.replace(/\/$/, '') + options.path
+    const start = url.protocol === 'https:' ? httpsRequest : httpRequest
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const request = start(address, { ...options, path, agent, signal }, resolve).on('error', reject)
+      const request = start(url, { ...options, path, agent, signal }, resolve).on('error', reject)
       const limit = (ms: number, what: string): NodeJS.Timeout =>
         setTimeout(() => request.destroy(new Error(`${what} within ${ms} ms`)), timerMs(ms))
       request.on('socket', (socket) => {
@@ -98,10 +98,10 @@ export class SearchServer {
     const text = await textOf(response)
     const status = response.statusCode ?? 0
     if (BUSY.has(status)) throw new Error(`status ${status}, ${text.slice(0, 300)}`)
-    const answer = { status, body: jsonOf(text) }
+    const result = { status, body: jsonOf(text) }
     // A blocked index has the status code of an authorization error, but is transient.
-    if (status === 403 && text.includes('cluster_block_exception')) throw new Error(reasonOf(answer))
-    return answer
+    if (status === 403 && text.includes('cluster_block_exception')) throw new Error(reasonOf(result))
+    return result
   }
 }
 
@@ -123,7 +123,7 @@ function jsonOf(text: string): unknown {
 }
 
 /** The URLs in `connection.url`. Throws if one is invalid. */
-export function addressesOf(config: Config): readonly URL[] {
+export function urlsOf(config: Config): readonly URL[] {
   const urls = config['connection.url'].map((url) => new URL(/^\w+:\/\//.test(url) ? url : `http://${url}`))
   const isSecure = urls.some(({ protocol }) => protocol === 'https:')
   for (const url of urls) if (isSecure) url.protocol = 'https:'
@@ -138,7 +138,7 @@ function authorization(config: Config): Readonly<Record<string, string>> {
 }
 
 /** The reason for a failure, as the response gives it. */
-export function reasonOf({ status, body }: Answer): string {
+export function reasonOf({ status, body }: SearchResponse): string {
   const { error } = (body ?? {}) as { readonly error?: { readonly type?: string; readonly reason?: string } }
   const reason = error?.reason === undefined ? JSON.stringify(body).slice(0, 300) : `${error.type}: ${error.reason}`
   return `status ${status}, ${reason}`

@@ -1,14 +1,14 @@
 import type { ConfigProblem } from '@millrace/connect'
 import type { Config } from './config.ts'
-import { addressesOf, ClusterBusyError, reasonOf, SearchServer } from './search-server.ts'
+import { urlsOf, ClusterBusyError, reasonOf, SearchServer } from './search-server.ts'
 import { namesByTopic, writesStreams } from './targets.ts'
 import { tlsProblems } from './tls.ts'
 
 /** Checks what cannot be validated key by key. An unreachable cluster is not an error: the sink waits for it. */
 export async function problemsOf(config: Config, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
   const problems = [
-    ...addressProblems(config),
-    ...loginProblems(config),
+    ...urlProblems(config),
+    ...credentialProblems(config),
     ...unsupported(config),
     ...streamProblems(config),
     ...nameProblems(config),
@@ -23,9 +23,9 @@ function problem(key: Key, message: string): ConfigProblem {
   return { key, message }
 }
 
-function addressProblems(config: Config): readonly ConfigProblem[] {
+function urlProblems(config: Config): readonly ConfigProblem[] {
   try {
-    const urls = addressesOf(config)
+    const urls = urlsOf(config)
     if (urls.length === 0) return [problem('connection.url', 'At least one URL is required.')]
     const isOpen = urls.some(({ protocol }) => protocol !== 'https:')
     if (isOpen && config['elastic.security.protocol'] === 'SSL')
@@ -36,7 +36,7 @@ function addressProblems(config: Config): readonly ConfigProblem[] {
   }
 }
 
-function loginProblems({
+function credentialProblems({
   'connection.username': name,
   'connection.password': password,
   'api.key.value': key,
@@ -82,15 +82,15 @@ function nameProblems(config: Config): readonly ConfigProblem[] {
 }
 
 /** How long validation waits for the cluster. */
-const ANSWER_MS = 5_000
+const VALIDATION_TIMEOUT_MS = 5_000
 
 async function serverProblems(config: Config, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
-  const ending = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)])
+  const ending = AbortSignal.any([signal, AbortSignal.timeout(VALIDATION_TIMEOUT_MS)])
   const server = new SearchServer(config, ending)
   try {
-    const answer = await server.ask('GET', '/')
-    if (answer.status === 401)
-      return [problem('connection.url', `The cluster rejected the credentials: ${reasonOf(answer)}`)]
+    const response = await server.ask('GET', '/')
+    if (response.status === 401)
+      return [problem('connection.url', `The cluster rejected the credentials: ${reasonOf(response)}`)]
     const names = namesByTopic(config['topic.to.external.resource.mapping']).values()
     const missing: string[] = []
     for (const name of names) if ((await server.ask('HEAD', `/${name}`)).status === 404) missing.push(name)

@@ -7,7 +7,7 @@ import { jdbcSink } from '../src/index.ts'
 import { describeMigrations } from '../test/suites/migration-suite.ts'
 import { describeOrder } from '../test/suites/order-suite.ts'
 import { keyed, type Place, struct, TEXT } from '../test/suites/place.ts'
-import { describeRepeats } from '../test/suites/repeat-suite.ts'
+import { describeDuplicates } from '../test/suites/duplicate-suite.ts'
 import { describeSink } from '../test/suites/sink-suite.ts'
 import { describeSource } from '../test/suites/source-suite.ts'
 
@@ -37,7 +37,7 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerP
   const shared = async (): Promise<Place> => ({ ...place, [Symbol.asyncDispose]: async () => undefined })
   describeSink(shared)
   describeOrder(shared, 2)
-  describeRepeats(shared)
+  describeDuplicates(shared)
   describeMigrations(shared)
   describeSource(shared)
 

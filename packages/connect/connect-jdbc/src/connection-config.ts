@@ -85,10 +85,10 @@ export function connectionProblems(config: ConnectionConfig): readonly ConfigPro
 }
 
 /** How long validation waits for the database. */
-const LOGIN_MS = 5_000
+const VALIDATION_TIMEOUT_MS = 5_000
 
 /** Reports it if the database rejects the connection. An unreachable one is not an error, because tasks wait for it. */
-export async function loginProblems(config: ConnectionConfig): Promise<readonly ConfigProblem[]> {
+export async function authenticationProblems(config: ConnectionConfig): Promise<readonly ConfigProblem[]> {
   const address = addressOf(config)
   // A file has no authentication, and opening it would create it.
   if (address.product === 'sqlite') return []
@@ -98,7 +98,7 @@ export async function loginProblems(config: ConnectionConfig): Promise<readonly 
     (error: unknown) => error as Error,
   )
   void opened.then(() => session.close())
-  const error = await Promise.race([opened, sleep(LOGIN_MS, null, { ref: false })])
+  const error = await Promise.race([opened, sleep(VALIDATION_TIMEOUT_MS, null, { ref: false })])
   if (error === null || ['lost', 'conflict'].includes(session.faultOf(error))) return []
   return [{ key: 'connection.url', message: `The database rejected the connection: ${error.message}` }]
 }

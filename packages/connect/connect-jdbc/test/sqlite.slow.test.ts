@@ -8,7 +8,7 @@ import { jdbcSink } from '../src/index.ts'
 import { describeMigrations } from './suites/migration-suite.ts'
 import { describeOrder } from './suites/order-suite.ts'
 import type { Place } from './suites/place.ts'
-import { describeRepeats } from './suites/repeat-suite.ts'
+import { describeDuplicates } from './suites/duplicate-suite.ts'
 import { describeSink } from './suites/sink-suite.ts'
 import { describeSource } from './suites/source-suite.ts'
 
@@ -37,7 +37,7 @@ async function openFile(): Promise<Place> {
 
 describeSink(openFile)
 describeOrder(openFile, 12)
-describeRepeats(openFile)
+describeDuplicates(openFile)
 describeMigrations(openFile)
 describeSource(openFile)
 

@@ -162,7 +162,7 @@ export interface S3Error extends Error {
 }
 
 /** Transient errors, even if the response has a status such as 400 or 200: S3 detects some only after it has begun to respond. */
-const PASSING = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|OperationAborted|Throttl.*)$/
+const TRANSIENT = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|OperationAborted|Throttl.*)$/
 /** Errors without a response that are not retriable: invalid settings, and untrusted certificates. */
 const LASTING =
   /^(?:CredentialsProviderError|AbortError|TypeError|ERR_INVALID_URL|ERR_TLS_CERT.*|CERT_.*|.*SELF_SIGNED.*|UNABLE_TO_.*)$/
@@ -170,9 +170,9 @@ const LASTING =
 const UNSUPPORTED = [501, 505]
 
 /** Whether the request is retriable. */
-export function isTemporary(error: unknown): boolean {
+export function isRetriable(error: unknown): boolean {
   const { name, code = '', $metadata } = error as S3Error & { readonly code?: string }
-  if (PASSING.test(name)) return true
+  if (TRANSIENT.test(name)) return true
   const status = $metadata?.httpStatusCode
   if (status === undefined) return !LASTING.test(name) && !LASTING.test(code)
   return (status >= 500 && !UNSUPPORTED.includes(status)) || status === 408 || status === 429

@@ -21,8 +21,8 @@ export const TOPIC_ID = 'topic-id'
 export const OFFSETS = 'record-offsets'
 
 /** A directory with its trailing delimiter, or the whole bucket. */
-export function placeOf(bucket: string, folder: string): string {
-  return `s3://${bucket}/${folder}`
+export function placeOf(bucket: string, directory: string): string {
+  return `s3://${bucket}/${directory}`
 }
 
 export function markOf(topicId: string): string {

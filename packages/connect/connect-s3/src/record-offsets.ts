@@ -1,5 +1,5 @@
 /** The maximum number of offset ranges that an object stores. Later records are treated as consecutive. */
-const MAX_TURNS = 10_000
+const MAX_RANGES = 10_000
 
 /**
  * The offsets of the records of an object, as ranges. Objects of several schemas or directories are written concurrently, so their offsets interleave. With these
@@ -22,7 +22,7 @@ export class RecordOffsets {
   add(offset: number): void {
     const last = this.steps.length - 1
     if (offset === this.next && last > 0) this.steps[last] = (this.steps[last] as number) + 1
-    else if (last < 2 * MAX_TURNS) this.steps.push(offset - this.next, 1)
+    else if (last < 2 * MAX_RANGES) this.steps.push(offset - this.next, 1)
     this.next = offset + 1
   }
 

@@ -352,7 +352,7 @@ describe('the S3 sink', () => {
         key: requestChecksumCalculation,
         encoder: jsonFormat({ gzipLevel: null, numericDecimals: false }).encoder(null),
         uploads,
-        patience: { retries: signal, requests: signal },
+        signals: { retries: signal, requests: signal },
         settings: { bucket: 'test', partBytes: 5 << 20, tagsObjects: false, creation: {} },
         topicId: '',
         isBesideOthers: () => false,

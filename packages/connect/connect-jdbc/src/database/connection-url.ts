@@ -34,7 +34,7 @@ const PRODUCTS: Readonly<Record<string, 'postgresql' | 'mysql'>> = {
   mariadb: 'mysql',
 }
 
-export interface Login {
+export interface Credentials {
   readonly user?: string | null
   readonly password?: string | null
 }
@@ -46,7 +46,7 @@ const PASSWORD = /(?<=^\/\/[^/?@:[]*:)(?!\d*(?:[/?]|$))[^@/?]*[/?][^@]*(?=@)/
 const SHARED = /^(?:loadbalance|replication|failover|sequential|aurora|load-balance-read):(?=\/\/)/i
 
 /** Reads a JDBC URL, such as `jdbc:postgresql://localhost/shop?user=ada`, or the same without `jdbc:`. Throws an error that describes the problem. */
-export function parseConnectionUrl(given: string, login: Login = {}): Address {
+export function parseConnectionUrl(given: string, credentials: Credentials = {}): Address {
   const url = given.trim().replace(/^jdbc:/i, '')
   const file = /^sqlite:(?:\/\/(?=\/))?(.*)$/i.exec(url)?.[1]
   if (file !== undefined) return sqliteAddress(file)
@@ -70,8 +70,8 @@ export function parseConnectionUrl(given: string, login: Login = {}): Address {
     product,
     host: parsed.hostname.replace(/^\[|\]$/g, '') || 'localhost',
     port: parsed.port === '' ? PORTS[product] : Number(parsed.port),
-    user: (login.user || parameters.get('user')) ?? decoded(parsed.username),
-    password: (login.password || parameters.get('password')) ?? decoded(parsed.password),
+    user: (credentials.user || parameters.get('user')) ?? decoded(parsed.username),
+    password: (credentials.password || parameters.get('password')) ?? decoded(parsed.password),
     database: decoded(parsed.pathname.slice(1)),
     tls: tlsOf(product, parameters),
     parameters,

@@ -180,9 +180,9 @@ export function withoutRows(error: unknown): never {
 }
 
 /** The type for a string of bits with a fixed length; null for other values, and for strings that are too long for it. */
-export function bitsType({ name, parameters }: Schema, most: number): string | null {
+export function bitsType({ name, parameters }: Schema, max: number): string | null {
   const length = Number(parameters?.['length'])
-  return name === 'io.debezium.data.Bits' && length >= 1 && length <= most ? `BIT(${length})` : null
+  return name === 'io.debezium.data.Bits' && length >= 1 && length <= max ? `BIT(${length})` : null
 }
 
 /** The columns of a statement that get a value. */
@@ -221,9 +221,9 @@ export async function inTransaction<T>(database: Database, work: () => Promise<T
 }
 
 /** The failure of a part (the cause) has rolled back the whole transaction, as `RAISE(ROLLBACK)` does in SQLite. */
-export class UndoneError extends Error {}
+export class RolledBackError extends Error {}
 
-/** Runs a part of a transaction in a savepoint, and rolls back only this part if it fails. Throws `UndoneError` if that is impossible. */
+/** Runs a part of a transaction in a savepoint, and rolls back only this part if it fails. Throws `RolledBackError` if that is impossible. */
 export async function inSavepoint(database: Database, work: () => Promise<void>): Promise<void> {
   await database.execute('SAVEPOINT part')
   try {
@@ -231,7 +231,7 @@ export async function inSavepoint(database: Database, work: () => Promise<void>)
     await database.execute('RELEASE SAVEPOINT part')
   } catch (error) {
     await database.execute('ROLLBACK TO SAVEPOINT part; RELEASE SAVEPOINT part').catch(() => {
-      throw new UndoneError('The transaction was rolled back.', { cause: error })
+      throw new RolledBackError('The transaction was rolled back.', { cause: error })
     })
     throw error
   }

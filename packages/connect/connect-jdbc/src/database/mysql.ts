@@ -44,9 +44,9 @@ const SESSION = `SET time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO
 const LIMITS = "'max_statement_time', 'max_execution_time'"
 
 /** The capabilities and limits of the server. */
-interface Abilities {
+interface Capabilities {
   /** The maximum size of a statement. */
-  readonly mostBytes: number
+  readonly maxBytes: number
   /** Whether columns of long text, bytes and JSON may have a default, as an expression. */
   readonly hasLongDefaults: boolean
   /** A collation for keys that distinguishes all strings, even by trailing spaces. Old servers have none for the latter. */
@@ -54,7 +54,7 @@ interface Abilities {
   readonly isMariadb: boolean
 }
 
-async function abilitiesOf(connection: mysql.Connection): Promise<Abilities> {
+async function capabilitiesOf(connection: mysql.Connection): Promise<Capabilities> {
   const limits = await rowsOf(connection, `SHOW VARIABLES WHERE variable_name IN (${LIMITS})`)
   for (const [name] of limits) await connection.promise().query(`SET ${String(name)} = 0`)
   const [row = []] = await rowsOf(
@@ -68,7 +68,7 @@ async function abilitiesOf(connection: mysql.Connection): Promise<Abilities> {
   const isMariadb = /mariadb/i.test(version ?? '')
   return {
     isMariadb,
-    mostBytes: Number(bytes),
+    maxBytes: Number(bytes),
     hasLongDefaults: number >= (isMariadb ? 100_201 : 80_013),
     keyCollation: collation ?? 'utf8mb4_bin',
   }
@@ -93,14 +93,14 @@ class MysqlDatabase implements Database {
   readonly begin = 'BEGIN'
   private readonly connection: mysql.Connection
   private readonly promised: ReturnType<mysql.Connection['promise']>
-  private readonly abilities: Abilities
+  private readonly capabilities: Capabilities
   /** The tables and keys for which this transaction has found a unique index. */
   private readonly checkedKeys = new Set<string>()
 
-  private constructor(connection: mysql.Connection, abilities: Abilities) {
+  private constructor(connection: mysql.Connection, capabilities: Capabilities) {
     this.connection = connection
     this.promised = connection.promise()
-    this.abilities = abilities
+    this.capabilities = capabilities
   }
 
   static async open({ host, port, user, password, database, tls, parameters }: Address): Promise<MysqlDatabase> {
@@ -130,7 +130,7 @@ class MysqlDatabase implements Database {
     try {
       await connection.promise().connect().catch(explained)
       await connection.promise().query(SESSION)
-      return new MysqlDatabase(connection, await abilitiesOf(connection))
+      return new MysqlDatabase(connection, await capabilitiesOf(connection))
     } catch (error) {
       connection.destroy()
       throw error
@@ -177,10 +177,12 @@ class MysqlDatabase implements Database {
 
   /** Without the id there is only the second in which the table was created. */
   async identity(table: TableName): Promise<string | null> {
-    const ids = await rowsOf(this.connection, tableIdSql(table, this.abilities.isMariadb)).catch((error: unknown) => {
-      if (faultOf(error) === 'lost') throw error
-      return []
-    })
+    const ids = await rowsOf(this.connection, tableIdSql(table, this.capabilities.isMariadb)).catch(
+      (error: unknown) => {
+        if (faultOf(error) === 'lost') throw error
+        return []
+      },
+    )
     const [[id = null] = []] = ids.length > 0 ? ids : await rowsOf(this.connection, creationSql(table))
     return id === null ? null : String(id)
   }
@@ -276,14 +278,14 @@ class MysqlDatabase implements Database {
     let length = 0
     const send = async (): Promise<void> => {
       const sql = start + rows.join(between) + end
-      if (rows.length === 1) checkSize(sql, this.abilities.mostBytes)
+      if (rows.length === 1) checkSize(sql, this.capabilities.maxBytes)
       const [found] = await this.promised.query(sql).catch(withoutRows)
       results.push(...[found].flat(3))
     }
     for (const values of write.rows) {
       const text = row(values.map((value, at) => literal(value, write.columns[at] as Column)))
       // A character has up to three bytes.
-      if (rows.length > 0 && (length + text.length) * 3 > this.abilities.mostBytes) {
+      if (rows.length > 0 && (length + text.length) * 3 > this.capabilities.maxBytes) {
         await send()
         rows = []
         length = 0
@@ -330,13 +332,13 @@ class MysqlDatabase implements Database {
   }
 
   typeFor(schema: Schema, isKey: boolean): string {
-    return newType(schema, isKey ? this.abilities.keyCollation : null)
+    return newType(schema, isKey ? this.capabilities.keyCollation : null)
   }
 
   defaultSql(value: SqlValue, column: Column): string | null {
     const text = literal(value, column)
     if (!/^(?:LONG|JSON|GEOMETRY|POINT)/.test(column.type)) return text
-    return this.abilities.hasLongDefaults ? `(${text})` : null
+    return this.capabilities.hasLongDefaults ? `(${text})` : null
   }
 
   /** Statements that are still running, for example waiting for row locks, are aborted with the connection. */
@@ -387,10 +389,10 @@ export const mysqlAndMariadb: Driver = {
 }
 
 /** The server would close the connection instead of responding. */
-function checkSize(sql: string, most: number): void {
+function checkSize(sql: string, max: number): void {
   const bytes = Buffer.byteLength(sql)
-  if (bytes >= most)
+  if (bytes >= max)
     throw new RefusedError(
-      `The row needs a statement of ${bytes} bytes, but the server accepts at most ${most}: see its variable max_allowed_packet.`,
+      `The row needs a statement of ${bytes} bytes, but the server accepts at most ${max}: see its variable max_allowed_packet.`,
     )
 }

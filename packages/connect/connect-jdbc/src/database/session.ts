@@ -9,14 +9,14 @@ const DRIVERS: Readonly<Record<Address['product'], Driver>> = { postgresql: post
 
 export interface Retries {
   /** How often a step is retried while the database is unavailable. Conflicts with other transactions do not count. */
-  readonly most: number
-  readonly pauseMs: number
+  readonly max: number
+  readonly backoffMs: number
   readonly signal: AbortSignal
   /** Called before each backoff. */
-  readonly failed: (error: Error, pauseMs: number) => void
+  readonly failed: (error: Error, backoffMs: number) => void
 }
 
-const LONGEST_CONFLICT_PAUSE_MS = 200
+const MAX_CONFLICT_BACKOFF_MS = 200
 
 /** The connection of a task, which is opened on demand, and reopened after it was lost. */
 export class Session {
@@ -54,16 +54,16 @@ export class Session {
   }
 
   /** Retries a step while the database is unavailable, or it conflicts with other transactions. */
-  async retried<T>(step: (database: Database) => Promise<T>, { most, pauseMs, signal, failed }: Retries): Promise<T> {
+  async retried<T>(step: (database: Database) => Promise<T>, { max, backoffMs, signal, failed }: Retries): Promise<T> {
     for (let losses = 0; ;)
       try {
         return await step(await this.open())
       } catch (error) {
         const fault = this.faultOf(error)
         if (fault === 'lost') void this.close()
-        const isOver = fault === 'lost' && ++losses > most
+        const isOver = fault === 'lost' && ++losses > max
         if (isOver || fault === 'refused' || fault === 'setup' || signal.aborted) throw error
-        const ms = fault === 'lost' ? pauseMs : Math.random() * LONGEST_CONFLICT_PAUSE_MS
+        const ms = fault === 'lost' ? backoffMs : Math.random() * MAX_CONFLICT_BACKOFF_MS
         failed(error as Error, ms)
         await sleep(ms, undefined, { signal }).catch(() => undefined)
         if (signal.aborted) throw error

@@ -5,7 +5,7 @@ import {
   RefusedError,
   type SqlValue,
   type TableName,
-  UndoneError,
+  RolledBackError,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { SinkSettings } from './sink-config.ts'
@@ -22,11 +22,11 @@ export interface Change {
   /** The row had another key, also if that is not known. */
   readonly hasMoved: boolean
   /** The source may have written it before. */
-  readonly mayRepeat?: boolean
+  readonly mayBeDuplicate?: boolean
 }
 
 /** The database has rejected one of these changes by rolling back the whole transaction. */
-export class UndoneByRefusal extends RefusedError {
+export class RolledBackByRejection extends RefusedError {
   readonly changes: readonly Change[]
 
   constructor(changes: readonly Change[], cause: Error) {
@@ -35,24 +35,24 @@ export class UndoneByRefusal extends RefusedError {
   }
 }
 
-export interface WriteRules {
+export interface WriteOptions {
   readonly mode: SinkSettings['mode']
   /** One of the tables is sensitive to the order of changes to different rows. */
   readonly isOrdered: boolean
   /** Rejections roll back the whole transaction, so only trying each change alone identifies the offending one. */
   readonly triesSingly: boolean
-  readonly isRefusal: (error: unknown) => boolean
+  readonly isRejection: (error: unknown) => boolean
   readonly reject: (record: SinkRecord, error: Error) => Promise<void>
 }
 
 /** Writes changes in an open transaction, with the effect of their order. */
 export class ChangeWriter {
   private readonly database: Database
-  private readonly rules: WriteRules
+  private readonly rules: WriteOptions
   /** What the database has rejected so far, by the name of its row. */
   private readonly waiting = new Map<string, { readonly change: Change; readonly error: Error }>()
 
-  constructor(database: Database, rules: WriteRules) {
+  constructor(database: Database, rules: WriteOptions) {
     this.database = database
     this.rules = rules
   }
@@ -114,8 +114,9 @@ export class ChangeWriter {
     else await this.rules.reject(change.record, error)
   }
 
-  private async wasInserted({ table, operation, row, mayRepeat }: Change): Promise<boolean> {
-    if (mayRepeat !== true || this.rules.mode !== 'insert' || operation !== 'write' || row.keyLength === 0) return false
+  private async wasInserted({ table, operation, row, mayBeDuplicate }: Change): Promise<boolean> {
+    if (mayBeDuplicate !== true || this.rules.mode !== 'insert' || operation !== 'write' || row.keyLength === 0)
+      return false
     return this.database.has(keyIn(table, row))
   }
 
@@ -156,9 +157,9 @@ export class ChangeWriter {
       await inSavepoint(this.database, () => this.write(changes))
       return null
     } catch (failure) {
-      const error = failure instanceof UndoneError ? failure.cause : failure
-      if (!this.rules.isRefusal(error)) throw error
-      if (failure instanceof UndoneError) throw new UndoneByRefusal(changes, error as Error)
+      const error = failure instanceof RolledBackError ? failure.cause : failure
+      if (!this.rules.isRejection(error)) throw error
+      if (failure instanceof RolledBackError) throw new RolledBackByRejection(changes, error as Error)
       return error as Error
     }
   }

@@ -41,7 +41,7 @@ export function fitOf(schema: Schema | null, column: Column): Fit | null {
 /** No database keeps more fractional digits of a second. */
 const MAX_SECOND_DIGITS = 6
 
-function cut(wider: WiderType | null): Misfit {
+function truncated(wider: WiderType | null): Misfit {
   return { wider, isSilent: true }
 }
 
@@ -51,7 +51,7 @@ function rounded(wider: WiderType | null): Misfit {
 
 function dateFit(schema: Schema | null): Fit {
   const kind = schema?.name === 'io.debezium.time.ZonedTimestamp' ? 'instant' : 'timestamp'
-  return (value) => (/\d[ T][\d:.]*[1-9]/.test(String(value)) ? cut({ kind }) : null)
+  return (value) => (/\d[ T][\d:.]*[1-9]/.test(String(value)) ? truncated({ kind }) : null)
 }
 
 function secondsFit(kind: 'time' | 'timestamp' | 'instant', scale: number): Fit | null {
@@ -107,7 +107,7 @@ function floatFit(schema: Schema | null, { size = 64 }: Column): Fit | null {
   if (schema?.type === 'float32' || (size === 64 && schema?.type === 'float64')) return null
   return (value) => {
     if (isFloat(value, size)) return null
-    const misfit = Number.isFinite(nearestFloat(value, size)) ? rounded : cut
+    const misfit = Number.isFinite(nearestFloat(value, size)) ? rounded : truncated
     return misfit(size < 64 && isFloat(value, 64) ? { kind: 'float' } : null)
   }
 }
@@ -128,17 +128,17 @@ export function isFloat(value: SqlValue, bits: number): boolean {
 /** A numeric column of SQLite makes an integer or a float of text, whatever size it declares. */
 function sqliteNumber(value: SqlValue): Misfit | null {
   if ((typeof value !== 'string' && typeof value !== 'bigint') || isFloat(value, 64)) return null
-  if (/^-?\d+$/.test(String(value))) return BigInt.asIntN(64, BigInt(value)) === BigInt(value) ? null : cut(null)
-  return Number.isFinite(Number(value)) ? rounded(null) : cut(null)
+  if (/^-?\d+$/.test(String(value))) return BigInt.asIntN(64, BigInt(value)) === BigInt(value) ? null : truncated(null)
+  return Number.isFinite(Number(value)) ? rounded(null) : truncated(null)
 }
 
-function textFit(most: number): Fit {
+function textFit(max: number): Fit {
   return (value) => {
     const text = String(value)
-    const length = text.length > most && !(value instanceof Uint8Array) ? Array.from(text).length : 0
-    if (length <= most) return null
+    const length = text.length > max && !(value instanceof Uint8Array) ? Array.from(text).length : 0
+    if (length <= max) return null
     // Databases silently drop trailing spaces.
-    return { wider: { kind: 'text', length }, isSilent: length - (text.length - text.trimEnd().length) <= most }
+    return { wider: { kind: 'text', length }, isSilent: length - (text.length - text.trimEnd().length) <= max }
   }
 }
 

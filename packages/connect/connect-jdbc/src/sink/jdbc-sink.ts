@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SinkConnector, SinkContext, SinkOffset, SinkRecord, SinkTask, TopicPartition } from '@millrace/connect'
-import { addressOf, loginProblems } from '../connection-config.ts'
+import { addressOf, authenticationProblems } from '../connection-config.ts'
 import { Session } from '../database/session.ts'
 import { leavesKey, unfinished } from './key-changes.ts'
 import { Progress } from './progress.ts'
@@ -28,7 +28,7 @@ export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
   config: SINK_KEYS,
   async validate(config, { properties }) {
     const problems = sinkProblems(config, properties)
-    return problems.length > 0 ? problems : loginProblems(sinkConnection(config))
+    return problems.length > 0 ? problems : authenticationProblems(sinkConnection(config))
   },
   verifier: (context) => JdbcVerifier.open(context),
   createTask: () => new JdbcSinkTask(),

@@ -12,7 +12,7 @@ export interface Step {
   /** The deletion under the former key. */
   readonly left?: SinkRecord | undefined
   /** It creates a row, at the same position in the source's log as the change before it. */
-  readonly mayRepeat?: boolean
+  readonly mayBeDuplicate?: boolean
 }
 
 /** Whether the record deletes a row because it gets another key. */

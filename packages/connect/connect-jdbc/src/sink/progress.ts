@@ -105,10 +105,10 @@ export class Progress {
     for (const step of steps) {
       const { source, offset } = step.record
       const { applied: former, committed } = this.noteBefore(step.record, notes)
-      const { applied, isRepeat } = after(former ?? { ...BEGINNING, topicId: this.topicIds.get(source) ?? '' }, step)
+      const { applied, isDuplicate } = after(former ?? { ...BEGINNING, topicId: this.topicIds.get(source) ?? '' }, step)
       notes.set(source, { applied, committed, offset })
-      const mayRepeat = step.event.before === null && isSamePosition(applied.position, former?.position ?? null)
-      if (!isRepeat) fresh.push(mayRepeat ? { ...step, mayRepeat } : step)
+      const mayBeDuplicate = step.event.before === null && isSamePosition(applied.position, former?.position ?? null)
+      if (!isDuplicate) fresh.push(mayBeDuplicate ? { ...step, mayBeDuplicate } : step)
     }
     const rows = Array.from(notes, ([source, one]) => [
       ...this.keyOf(source),
@@ -223,15 +223,15 @@ export class Progress {
 const NOTHING_NOTED: Noted = { applied: null, committed: 0 }
 const BEGINNING = { next: 0, timestamp: -1, position: null, skipsTombstone: false } as const
 
-function after(last: Applied, { record, event }: Step): { readonly applied: Applied; readonly isRepeat: boolean } {
-  if (record.offset < last.next && record.timestamp <= last.timestamp) return { applied: last, isRepeat: true }
+function after(last: Applied, { record, event }: Step): { readonly applied: Applied; readonly isDuplicate: boolean } {
+  if (record.offset < last.next && record.timestamp <= last.timestamp) return { applied: last, isDuplicate: true }
   const read = { ...last, next: record.offset + 1, timestamp: Math.max(last.timestamp, record.timestamp) }
   if (event.source === null && event.operation === 'delete')
-    return { applied: { ...read, skipsTombstone: false }, isRepeat: last.skipsTombstone }
+    return { applied: { ...read, skipsTombstone: false }, isDuplicate: last.skipsTombstone }
   const found = positionOf(event)
   if (isBefore(found, last.position))
-    return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isRepeat: true }
+    return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isDuplicate: true }
   // Once a record is applied, all after it must be, also if they were before.
   const position = advanced(found, last.position)
-  return { applied: { ...read, position, skipsTombstone: false }, isRepeat: false }
+  return { applied: { ...read, position, skipsTombstone: false }, isDuplicate: false }
 }

@@ -3,7 +3,7 @@ import { type Database, inTransaction, RefusedError, SetupError, type TableName 
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
-import { type Change, ChangeWriter, UndoneByRefusal } from './change-writer.ts'
+import { type Change, ChangeWriter, RolledBackByRejection } from './change-writer.ts'
 import { joinAcross, joinKeyChanges, leavesKey, type Step } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
 import type { Notes, Progress } from './progress.ts'
@@ -146,20 +146,20 @@ export class RecordWriter {
       } catch (error) {
         this.progress?.forget()
         if (error instanceof Detour) await error.step()
-        else if (error instanceof UndoneByRefusal) await this.blame(batch, error)
+        else if (error instanceof RolledBackByRejection) await this.blame(batch, error)
         else if (this.session.faultOf(error) === 'refused' && !batch.isSuspect) batch.isSuspect = true
         else throw error
       }
   }
 
-  private async blame(batch: Batch, { changes: [first, other], cause }: UndoneByRefusal): Promise<void> {
+  private async blame(batch: Batch, { changes: [first, other], cause }: RolledBackByRejection): Promise<void> {
     batch.triesSingly = true
     if (first !== undefined && other === undefined) await this.reject(first.record, cause as Error)
   }
 
   private async write(database: Database, batch: Batch, isNoted: boolean): Promise<Notes> {
     const { targets, isOrdered } = await this.describe(database, batch)
-    const progress = isNoted || isOrdered || this.mustNotRepeat(batch.steps) ? this.progress : null
+    const progress = isNoted || isOrdered || this.needsDeduplication(batch.steps) ? this.progress : null
     if (progress?.isMissing === true) throw new Detour(() => progress.create(database))
     const { fresh = batch.steps, notes = new Map() } = (await progress?.advance(database, batch.steps)) ?? {}
     const changes: Change[] = []
@@ -175,13 +175,13 @@ export class RecordWriter {
       mode: this.settings.mode,
       isOrdered,
       triesSingly: batch.triesSingly,
-      isRefusal: (error) => this.session.faultOf(error) === 'refused',
+      isRejection: (error) => this.session.faultOf(error) === 'refused',
       reject: (record, error) => this.reject(record, error),
     })
     await (batch.isSuspect ? writer.sift(changes) : writer.write(changes))
     await this.checkOwnership()
-    const repeats = batch.steps.length - fresh.length
-    if (repeats > 0) this.context.log.info({ records: repeats }, 'skipped records that were already stored')
+    const duplicates = batch.steps.length - fresh.length
+    if (duplicates > 0) this.context.log.info({ records: duplicates }, 'skipped records that were already stored')
     return notes
   }
 
@@ -202,7 +202,7 @@ export class RecordWriter {
   }
 
   /** Whether a duplicate would fail or lose a value, even in a table without constraints. */
-  private mustNotRepeat(steps: readonly Step[]): boolean {
+  private needsDeduplication(steps: readonly Step[]): boolean {
     const { mode, keyMode } = this.settings
     if (keyMode === 'none') return false
     return mode === 'insert' || steps.some(({ event }) => Object.values(event.row ?? {}).some(isUnavailable))
@@ -237,9 +237,9 @@ export class RecordWriter {
   private async retried(step: (database: Database) => Promise<void>): Promise<void> {
     const { signal } = this.context
     let hasFailed = false
-    const failed = (error: Error, pauseMs: number): void => {
+    const failed = (error: Error, backoffMs: number): void => {
       hasFailed = true
-      this.context.status(`waiting ${Math.ceil(pauseMs / 1000)} s for the database: ${error.message}`)
+      this.context.status(`waiting ${Math.ceil(backoffMs / 1000)} s for the database: ${error.message}`)
     }
     await this.session.retried(step, { ...this.settings.retries, signal, failed })
     if (hasFailed) this.context.status('storing records again')

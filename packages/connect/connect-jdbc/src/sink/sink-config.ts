@@ -137,7 +137,7 @@ export const SINK_KEYS = {
 } as const satisfies ConfigKeys
 
 /** Unsupported settings that would change what is stored where. */
-const REFUSED: Readonly<Record<string, { readonly unless: RegExp; readonly fix: string }>> = {
+const UNSUPPORTED: Readonly<Record<string, { readonly unless: RegExp; readonly fix: string }>> = {
   'table.naming.strategy': { unless: /\.DefaultTableNamingStrategy$/, fix: 'use table.name.format' },
   'collection.naming.strategy': { unless: /\.DefaultCollectionNamingStrategy$/, fix: 'use table.name.format' },
   'column.naming.strategy': {
@@ -174,7 +174,7 @@ export interface SinkSettings {
   readonly evolves: boolean
   readonly zone: string
   readonly batchSize: number
-  readonly retries: { readonly most: number; readonly pauseMs: number }
+  readonly retries: { readonly max: number; readonly backoffMs: number }
 }
 
 export function sinkSettings(config: SinkConfig, properties: Properties): SinkSettings {
@@ -200,8 +200,8 @@ export function sinkSettings(config: SinkConfig, properties: Properties): SinkSe
     zone: zoneOf(config),
     batchSize: config['batch.size'],
     retries: {
-      most: config['flush.max.retries'] ?? config['max.retries'],
-      pauseMs: config['flush.retry.delay.ms'] ?? config['retry.backoff.ms'],
+      max: config['flush.max.retries'] ?? config['max.retries'],
+      backoffMs: config['flush.retry.delay.ms'] ?? config['retry.backoff.ms'],
     },
   }
 }
@@ -231,7 +231,7 @@ export function sinkProblems(config: SinkConfig, properties: Properties): readon
     problem('insert.mode', `insert.mode=${mode} needs a primary key: set pk.mode to record_key, record_value or kafka.`)
   if (keyMode === 'kafka' && keyFields.length !== 0 && keyFields.length !== 3)
     problem('pk.fields', 'With pk.mode=kafka it names three columns, for the topic, the partition and the offset.')
-  for (const [key, { unless, fix }] of Object.entries(REFUSED))
+  for (const [key, { unless, fix }] of Object.entries(UNSUPPORTED))
     if (properties[key] !== undefined && !unless.test(properties[key].trim()))
       problem(key, `This connector does not support ${key}: ${fix}.`)
   return problems

@@ -73,7 +73,7 @@ export class Target {
     if (layout.isDeletion) return { record, table, operation: 'delete', row, formers: NONE, hasMoved: false }
     const formers = this.settings.deletes ? this.formerKeys(step, fields, row) : NONE
     const hasMoved = formers.length > 0 || takesKey(record)
-    return { record, table, operation: 'write', row, formers, hasMoved, mayRepeat: step.mayRepeat === true }
+    return { record, table, operation: 'write', row, formers, hasMoved, mayBeDuplicate: step.mayBeDuplicate === true }
   }
 
   private bind(columns: readonly Column[], layout: Layout): Binding {

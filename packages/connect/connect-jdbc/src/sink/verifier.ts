@@ -100,8 +100,8 @@ export class JdbcVerifier implements SinkVerifier {
 
   /** The sink may skip duplicates, so its table is ahead of the topic until the replay is complete. */
   doubtOf(table: string): string | null {
-    const isRepeating = [...this.partitions.values()].some(({ repeated }) => repeated === table)
-    return isRepeating ? 'the source of the topic is repeating earlier changes' : null
+    const isReplaying = [...this.partitions.values()].some(({ repeated }) => repeated === table)
+    return isReplaying ? 'the source of the topic is replaying earlier changes' : null
   }
 
   close(): Promise<void> {
@@ -186,10 +186,10 @@ export class JdbcVerifier implements SinkVerifier {
     const notNull = key.map(({ name }) => `${database.quote(name)} IS NOT NULL`).join(' AND ')
     for (let after = '', size = FETCH_ROWS; ;) {
       const sql = `${select} WHERE ${notNull}${after} ORDER BY ${names(key)} LIMIT ${size}`
-      const { page, isCut } = await firstRows(database.read({ sql, columns, pageRows: FETCH_ROWS }))
+      const { page, isTruncated } = await firstRows(database.read({ sql, columns, pageRows: FETCH_ROWS }))
       yield page
-      if (!isCut && page.length < size) return
-      size = isCut ? page.length : Math.min(RANGE_ROWS, 2 * size)
+      if (!isTruncated && page.length < size) return
+      size = isTruncated ? page.length : Math.min(RANGE_ROWS, 2 * size)
       after = ` AND (${this.isAfter(key, page.at(-1) ?? [])})`
     }
   }
@@ -206,16 +206,16 @@ export class JdbcVerifier implements SinkVerifier {
 /** Keeps as many rows as fit into a range, but at least one. The query is read to its end, because MySQL would lose its connection. */
 async function firstRows(
   pages: ReturnType<Database['read']>,
-): Promise<{ readonly page: readonly (readonly ReadValue[])[]; readonly isCut: boolean }> {
+): Promise<{ readonly page: readonly (readonly ReadValue[])[]; readonly isTruncated: boolean }> {
   const page: (readonly ReadValue[])[] = []
-  let [bytes, isCut] = [0, false]
+  let [bytes, isTruncated] = [0, false]
   for await (const rows of pages)
     for (const row of rows) {
-      isCut ||= bytes > RANGE_BYTES
-      if (!isCut) page.push(row)
+      isTruncated ||= bytes > RANGE_BYTES
+      if (!isTruncated) page.push(row)
       bytes += sizeOf(row)
     }
-  return { page, isCut }
+  return { page, isTruncated }
 }
 
 function sizeOf(value: ReadValue): number {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError } from '@millrace/base'
 import type { SourceConnector, SourceContext, SourcePosition, SourceRecord, SourceTask } from '@millrace/connect'
-import { addressOf, loginProblems } from '../connection-config.ts'
+import { addressOf, authenticationProblems } from '../connection-config.ts'
 import type { Selection } from '../database/database.ts'
 import { Session } from '../database/session.ts'
 import { parseDateTime } from '../times.ts'
@@ -21,7 +21,7 @@ export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
   config: SOURCE_KEYS,
   async validate(config, { properties }) {
     const problems = sourceProblems(config, properties)
-    return problems.length > 0 ? problems : loginProblems(config)
+    return problems.length > 0 ? problems : authenticationProblems(config)
   },
   exactlyOnce: readsNumbers,
   checkPosition,
@@ -127,7 +127,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     if (next === undefined) this.context.status(`waiting for a table that the connector may read${this.missing}`)
     await sleep(Math.min(Math.max(dueMs - Date.now(), 0), MAX_SLEEP_MS), undefined, { signal }).catch(() => undefined)
     if (signal.aborted) return
-    this.lookForTables()
+    this.checkForTables()
     if (next === undefined || next.dueMs > Date.now()) return
     next.dueMs = Date.now() + this.context.config['poll.interval.ms']
     this.current = next.reader
@@ -138,7 +138,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   }
 
   /** The worker redistributes the tables, and restarts the tasks if the tables have changed. */
-  private lookForTables(): void {
+  private checkForTables(): void {
     const { config, task } = this.context
     if (task !== 0 || config.query !== '' || Date.now() < this.tablesDueMs) return
     this.tablesDueMs = Date.now() + config['table.poll.interval.ms']

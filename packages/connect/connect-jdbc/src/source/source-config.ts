@@ -153,7 +153,7 @@ export const TABLES = 'tables'
 export type SourceConfig = ConfigOf<typeof SOURCE_KEYS>
 
 /** Unsupported settings that would change which rows are read. */
-const REFUSED: Readonly<Record<string, string>> = {
+const UNSUPPORTED: Readonly<Record<string, string>> = {
   'timestamp.columns.mapping': 'run a connector for the tables with other columns',
   'incrementing.column.mapping': 'run a connector for the tables with other columns',
   'catalog.pattern': 'name the database in connection.url',
@@ -182,7 +182,7 @@ export function sourceProblems(config: SourceConfig, properties: Properties): re
   for (const key of ['table.include.list', 'table.exclude.list'] as const)
     for (const pattern of config[key])
       if (patternOf(pattern) === null) problem(key, `"${pattern}" is not a valid regular expression.`)
-  for (const [key, fix] of Object.entries(REFUSED))
+  for (const [key, fix] of Object.entries(UNSUPPORTED))
     if ((properties[key] ?? '').trim() !== '') problem(key, `This connector does not support ${key}: ${fix}.`)
   return problems
 }

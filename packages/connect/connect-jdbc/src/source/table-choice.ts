@@ -68,8 +68,8 @@ function likePattern(pattern: string): RegExp {
 }
 
 /** Distributes the tables among tasks. There is always one task, which checks for new tables. */
-export function taskTables(database: Database, tables: readonly TableName[], most: number): readonly Properties[] {
-  const count = Math.max(Math.min(tables.length, most), 1)
+export function taskTables(database: Database, tables: readonly TableName[], max: number): readonly Properties[] {
+  const count = Math.max(Math.min(tables.length, max), 1)
   return Array.from({ length: count }, (_, task) => {
     const own = tables.slice(
       Math.floor((task * tables.length) / count),

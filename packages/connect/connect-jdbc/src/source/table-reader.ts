@@ -25,7 +25,7 @@ interface Version {
 
 const SLOW_LOOKUP_MS = 1_000
 /** The backoff after a slow lookup, in multiples of its duration. */
-const SLOW_LOOKUP_PAUSES = 50
+const SLOW_LOOKUP_BACKOFF_FACTOR = 50
 const HINT_INTERVAL_MS = 60_000
 /** More than the clock skew between machines, and less than the difference between time zones. */
 const CLOCK_DIFFERENCE_MS = 10 * 60_000
@@ -139,7 +139,7 @@ export class TableReader {
     if (startMs < this.lookUpDueMs) return null
     const found = await currentLandmarks(rows)
     const tookMs = performance.now() - startMs
-    this.lookUpDueMs = tookMs < SLOW_LOOKUP_MS ? 0 : startMs + tookMs * SLOW_LOOKUP_PAUSES
+    this.lookUpDueMs = tookMs < SLOW_LOOKUP_MS ? 0 : startMs + tookMs * SLOW_LOOKUP_BACKOFF_FACTOR
     return found
   }
 

@@ -56,7 +56,7 @@ export function avroFormat(codec: (typeof AVRO_CODECS)[number], rule: NullRule):
 
 class AvroEncoder implements Encoder {
   readonly blockBytes = BLOCK_BYTES
-  readonly tellsOffsets = true
+  readonly storesOffsets = true
   heldBytes = 0
   private readonly layout: Layout
   private readonly codec: string

@@ -7,7 +7,7 @@ export interface Encoder {
   /** When `heldBytes` reaches this size, `encode` should be called. */
   readonly blockBytes: number
   /** Whether the file has a place for the offsets of its records. Default: no. */
-  readonly tellsOffsets?: boolean
+  readonly storesOffsets?: boolean
   /** Throws if the record does not fit. The returned function adds it, and must be called before the next record is prepared. */
   prepare(data: Data): () => void
   /** The bytes of what was added since the last call. */

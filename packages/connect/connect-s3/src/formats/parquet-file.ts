@@ -64,7 +64,7 @@ type Row = Readonly<Record<string, unknown>>
 
 class ParquetEncoder implements Encoder {
   readonly blockBytes = GROUP_BYTES
-  readonly tellsOffsets = true
+  readonly storesOffsets = true
   heldBytes = 0
   private readonly layout: Layout
   private readonly bytes = new ByteWriter()

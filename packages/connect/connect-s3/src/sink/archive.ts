@@ -1,6 +1,6 @@
 import { HeadObjectCommand, paginateListObjectsV2, type S3Client } from '@aws-sdk/client-s3'
 import type { Logger, SinkRecord } from '@millrace/connect'
-import { isTemporary, reasonOf, type S3Error } from '../connection.ts'
+import { isRetriable, reasonOf, type S3Error } from '../connection.ts'
 import { markOf, nameIn, nameStart, TOPIC_ID } from '../object-names.ts'
 import type { SinkConfig } from './sink-config.ts'
 
@@ -20,19 +20,19 @@ export interface ArchivePlace {
 
 /**
  * Checks whether the bucket has objects of an earlier topic with the same name, which the new one must not replace: its own object names then get a mark.
- * `folder` is that of the first record that the task stores of the partition.
+ * `directory` is that of the first record that the task stores of the partition.
  */
 export async function findArchive(
   topicId: string,
-  { record, folder }: { readonly record: SinkRecord; readonly folder: string },
+  { record, directory }: { readonly record: SinkRecord; readonly directory: string },
   place: ArchivePlace,
 ): Promise<Archive> {
   try {
-    return { topicId, mark: await findMark(topicId, { record, folder }, place) }
+    return { topicId, mark: await findMark(topicId, { record, directory }, place) }
   } catch (error) {
-    if (isTemporary(error))
+    if (isRetriable(error))
       throw Object.assign(new Error(`S3 cannot be reached: ${reasonOf(error)}`), { retriable: true })
-    if (!isNeverAnswered(error as S3Error))
+    if (!isDeniedOrUnsupported(error as S3Error))
       throw new Error(`S3 rejected a request: ${reasonOf(error)}`, { cause: error })
     const fix = 'the sink needs s3:ListBucket and s3:GetObject to keep the objects of a recreated topic'
     place.log.warn({ topic: record.source.topic, error, fix }, 'cannot check for objects of an earlier topic')
@@ -44,13 +44,13 @@ export async function findArchive(
 const NOT_AUTHENTICATED = /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|RequestTimeTooSkewed)$/
 
 /** Whether the request is denied or unsupported. After any other error a later upload can succeed, and must not replace objects that were not seen. */
-function isNeverAnswered({ name, $metadata }: S3Error): boolean {
+function isDeniedOrUnsupported({ name, $metadata }: S3Error): boolean {
   return [403, 405, 501].includes($metadata?.httpStatusCode ?? 0) && !NOT_AUTHENTICATED.test(name)
 }
 
 async function findMark(
   topicId: string,
-  { record, folder }: { readonly record: SinkRecord; readonly folder: string },
+  { record, directory }: { readonly record: SinkRecord; readonly directory: string },
   { client, config }: ArchivePlace,
 ): Promise<string> {
   const { 's3.bucket.name': Bucket, 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
@@ -58,7 +58,7 @@ async function findMark(
   const own = markOf(topicId)
   const inTopic = (root === '' ? '' : root + slash) + topic + slash
   // With time-based partitioning, the first directories of the topic have its oldest objects.
-  for (const Prefix of [inTopic + folder + slash + nameStart(source, plus), inTopic]) {
+  for (const Prefix of [inTopic + directory + slash + nameStart(source, plus), inTopic]) {
     let found: readonly { readonly Key: string; readonly mark: string }[] = []
     // The objects of other partitions can fill many pages before the first one of this partition.
     for await (const { Contents = [] } of paginateListObjectsV2({ client }, { Bucket, Prefix })) {

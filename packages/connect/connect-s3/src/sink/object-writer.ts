@@ -12,7 +12,7 @@ import type { Data } from '@millrace/connect'
 import type { Encoder } from '../formats/format.ts'
 import { OFFSETS, TOPIC_ID } from '../object-names.ts'
 import { RecordOffsets } from '../record-offsets.ts'
-import type { Patience, Uploads } from './uploads.ts'
+import type { AbortSignals, Uploads } from './uploads.ts'
 
 /** The minimum part size of S3, except for the last part of an object. */
 export const MIN_PART_BYTES = 5 << 20
@@ -33,7 +33,7 @@ export interface ObjectParts {
   readonly key: string
   readonly encoder: Encoder
   readonly uploads: Uploads
-  readonly patience: Patience
+  readonly signals: AbortSignals
   readonly settings: ObjectSettings
   readonly topicId: string
   /** Whether other objects are open at the same time, whose records interleave with its own. */
@@ -92,16 +92,16 @@ export class ObjectWriter {
 
   /** Sends the rest. `mayAppear` resolves when the object may become visible. */
   async finish(mayAppear: Promise<void> | null): Promise<void> {
-    const { uploads, patience, settings, encoder } = this.parts
-    const offsets = this.toldOffsets()
+    const { uploads, signals, settings, encoder } = this.parts
+    const offsets = this.offsetsText()
     this.take(() => encoder.end(offsets))
     if (this.upload === null) {
       await mayAppear
       this.addHead()
       const Body = this.joined(this.chunkBytes)
-      const isInMetadata = encoder.tellsOffsets !== true && (offsets?.length ?? 0) <= MAX_METADATA
+      const isInMetadata = encoder.storesOffsets !== true && (offsets?.length ?? 0) <= MAX_METADATA
       const put = new PutObjectCommand({ ...this.place, ...this.creation(isInMetadata ? offsets : null), Body })
-      await uploads.send(Body.length, (client, signal) => client.send(put, signal), patience)
+      await uploads.send(Body.length, (client, signal) => client.send(put, signal), signals)
     } else {
       this.sendParts(this.partBytes ?? settings.partBytes)
       if (this.chunkBytes > 0) this.sendPart(this.chunkBytes)
@@ -115,14 +115,14 @@ export class ObjectWriter {
 
   /** Discards the object. It does not appear in the bucket if it is not complete. */
   async abandon(): Promise<void> {
-    const { uploads, patience } = this.parts
+    const { uploads, signals } = this.parts
     uploads.heldBytes -= this.bytes
     this.chunks = []
     const UploadId = await this.upload?.catch(() => undefined)
     await Promise.allSettled(this.sent)
     if (UploadId === undefined) return
     const abort = new AbortMultipartUploadCommand({ ...this.place, UploadId })
-    await uploads.send(0, (client, signal) => client.send(abort, signal), patience)
+    await uploads.send(0, (client, signal) => client.send(abort, signal), signals)
   }
 
   private add(add: () => void, offset: number): void {
@@ -163,7 +163,7 @@ export class ObjectWriter {
   }
 
   /** Null if they are consecutive, or if that does not matter. */
-  private toldOffsets(): string | null {
+  private offsetsText(): string | null {
     const { offsets } = this
     return offsets === null || offsets.isWhole || !this.parts.isBesideOthers() ? null : String(offsets)
   }
@@ -172,7 +172,7 @@ export class ObjectWriter {
     if (this.hasHead) return
     this.hasHead = true
     this.counted(() => {
-      const head = this.parts.encoder.head?.(this.toldOffsets()) ?? []
+      const head = this.parts.encoder.head?.(this.offsetsText()) ?? []
       this.chunks.unshift(...head)
       for (const { length } of head) this.chunkBytes += length
     })
@@ -190,7 +190,7 @@ export class ObjectWriter {
     // An error surfaces in the parts, which wait for it.
     upload.catch(() => undefined)
     this.upload = upload
-    const { uploads, patience } = this.parts
+    const { uploads, signals } = this.parts
     const [PartNumber, Body] = [this.sent.length + 1, this.joined(bytes)]
     this.sentBytes += bytes
     const sending = uploads.send(
@@ -200,7 +200,7 @@ export class ObjectWriter {
         const { ETag, ChecksumCRC32 } = await client.send(part, signal)
         return { ETag, PartNumber, ...(ChecksumCRC32 !== undefined && { ChecksumCRC32 }) }
       },
-      patience,
+      signals,
     )
     // `finish` waits for it. Until then `Uploads` knows of an error.
     sending.catch(() => undefined)
@@ -208,7 +208,7 @@ export class ObjectWriter {
   }
 
   private async begin(): Promise<string> {
-    const { uploads, patience } = this.parts
+    const { uploads, signals } = this.parts
     const { UploadId = '' } = await uploads.send(
       0,
       async (client, signal) => {
@@ -220,13 +220,13 @@ export class ObjectWriter {
           signal,
         )
       },
-      patience,
+      signals,
     )
     return UploadId
   }
 
   private async complete(UploadId: string, Parts: CompletedPart[]): Promise<void> {
-    const { uploads, patience } = this.parts
+    const { uploads, signals } = this.parts
     const complete = new CompleteMultipartUploadCommand({ ...this.place, UploadId, MultipartUpload: { Parts } })
     await uploads.send(
       0,
@@ -240,19 +240,19 @@ export class ObjectWriter {
           if (ContentLength !== this.sentBytes) throw error
         }
       },
-      patience,
+      signals,
     )
   }
 
   private async tag(): Promise<void> {
-    const { uploads, patience } = this.parts
+    const { uploads, signals } = this.parts
     const { firstOffset: startOffset, lastOffset: endOffset, records: recordCount } = this
     const TagSet = Object.entries({ startOffset, endOffset, recordCount }).map(([Key, value]) => ({
       Key,
       Value: String(value),
     }))
     const tag = new PutObjectTaggingCommand({ ...this.place, Tagging: { TagSet } })
-    await uploads.send(0, (client, signal) => client.send(tag, signal), patience)
+    await uploads.send(0, (client, signal) => client.send(tag, signal), signals)
   }
 
   /** Takes the next bytes out of the chunks. */

@@ -4,12 +4,12 @@ import { objectName } from '../object-names.ts'
 import type { Archive } from './archive.ts'
 import type { SinkConfig } from './sink-config.ts'
 import { ObjectWriter, type ObjectSettings } from './object-writer.ts'
-import type { Folder, Partitioner, TimestampExtractor } from './partitioner.ts'
+import type { Directory, Partitioner, TimestampExtractor } from './partitioner.ts'
 import { RecordObjects, type WrittenPart } from './record-objects.ts'
 import type { PartBeside } from './record-parts.ts'
 import type { Progress, Rotation } from './rotation.ts'
 import { fits, type KnownSchemas, projected } from './schema-choice.ts'
-import type { Patience, Uploads } from './uploads.ts'
+import type { AbortSignals, Uploads } from './uploads.ts'
 
 /** What all partitions of a task share. */
 export interface FilesParts {
@@ -32,9 +32,9 @@ interface Generation extends Progress {
   /** The offset after the last record before them. */
   readonly from: number
   records: number
-  latestFolderMs: number
+  latestDirMs: number
   /** The open objects in each directory, of each schema. */
-  readonly folders: Map<string, RecordObjects[]>
+  readonly directories: Map<string, RecordObjects[]>
   /** The schema of the last object that was opened in each directory. */
   readonly newest: Map<string, Schema | null>
 }
@@ -60,7 +60,7 @@ export class PartitionFiles {
   archive: Archive | null = null
   private readonly source: TopicPartition
   private readonly parts: FilesParts
-  private readonly patience: Patience
+  private readonly signals: AbortSignals
   private readonly retries = new AbortController()
   private readonly requests = new AbortController()
   private open: Generation | null = null
@@ -74,7 +74,7 @@ export class PartitionFiles {
   constructor(source: TopicPartition, parts: FilesParts, ending: AbortSignal) {
     this.source = source
     this.parts = parts
-    this.patience = { retries: AbortSignal.any([ending, this.retries.signal]), requests: this.requests.signal }
+    this.signals = { retries: AbortSignal.any([ending, this.retries.signal]), requests: this.requests.signal }
   }
 
   /** Everything before this offset is in complete objects. */
@@ -94,7 +94,7 @@ export class PartitionFiles {
   }
 
   /** The directory of a record, below that of its topic. Throws if the record lacks what determines it. */
-  folderOf(record: SinkRecord, timeMs = this.parts.timeOf(record)): Folder {
+  directoryOf(record: SinkRecord, timeMs = this.parts.timeOf(record)): Directory {
     return isTombstone(record) ? this.tombstones : this.parts.partitioner(record, timeMs)
   }
 
@@ -102,12 +102,12 @@ export class PartitionFiles {
   add(record: SinkRecord): void {
     const { timeOf, rotation } = this.parts
     const timeMs = timeOf(record)
-    const folder = this.folderOf(record, timeMs)
-    const folderMs = folder.fromMs ?? -Infinity
-    if (this.open !== null && rotation.endsBefore(this.open, timeMs, folderMs)) this.end()
-    const open = this.open ?? generation(this.next, timeMs, folderMs)
-    this.store(open, folder, record)
-    open.latestFolderMs = Math.max(open.latestFolderMs, folderMs)
+    const directory = this.directoryOf(record, timeMs)
+    const dirMs = directory.fromMs ?? -Infinity
+    if (this.open !== null && rotation.rotatesBefore(this.open, timeMs, dirMs)) this.end()
+    const open = this.open ?? generation(this.next, timeMs, dirMs)
+    this.store(open, directory, record)
+    open.latestDirMs = Math.max(open.latestDirMs, dirMs)
     this.open = open
     this.next = record.offset + 1
     if (rotation.isFull(open)) this.end()
@@ -187,17 +187,17 @@ export class PartitionFiles {
   }
 
   /** Tombstones have their own directory, because they have no file of values. */
-  private get tombstones(): Folder {
+  private get tombstones(): Directory {
     return { path: this.parts.config['tombstone.encoded.partition'] }
   }
 
-  private store(open: Generation, { path }: Folder, record: SinkRecord): void {
+  private store(open: Generation, { path }: Directory, record: SinkRecord): void {
     const parts = this.partsOf(open, path, record)
-    const objects = open.folders.get(path) ?? []
+    const objects = open.directories.get(path) ?? []
     const known = objects.find((one) => one.takes(parts))
     const own = known ?? this.begin(open, path, { parts, record })
     own.add(parts, record.offset)
-    if (known === undefined) open.folders.set(path, [...objects, own])
+    if (known === undefined) open.directories.set(path, [...objects, own])
     if (!isTombstone(record)) open.newest.set(path, parts[0]?.schema ?? null)
     open.records++
   }
@@ -235,10 +235,10 @@ export class PartitionFiles {
     const { topicId, mark } = this.archive ?? { topicId: '', mark: '' }
     const width = config['filename.offset.zero.pad.width']
     const name = objectName({ ...this.source, offset, mark }, { plus, width })
-    const folder = [...(root === '' ? [] : [root]), topic, path].join(slash)
-    const common = { uploads, patience: this.patience, settings, topicId }
+    const directory = [...(root === '' ? [] : [root]), topic, path].join(slash)
+    const common = { uploads, signals: this.signals, settings, topicId }
     const writers = parts.map(({ suffix, format, data }) => {
-      const key = folder + slash + name + suffix + format.extension
+      const key = directory + slash + name + suffix + format.extension
       const encoder = format.encoder(data.schema)
       const isBesideOthers = (): boolean => suffix === '' && objectsOf(open).length > 1
       return new ObjectWriter({ ...common, key, encoder, isBesideOthers })
@@ -268,12 +268,12 @@ async function finish(objects: readonly RecordObjects[], mayAppear: Promise<void
 /** How long a task that loses a partition may need to store its records. */
 const CLOSE_MS = 20_000
 
-function generation(from: number, firstMs: number, latestFolderMs: number): Generation {
-  return { from, records: 0, begunMs: Date.now(), firstMs, latestFolderMs, folders: new Map(), newest: new Map() }
+function generation(from: number, firstMs: number, latestDirMs: number): Generation {
+  return { from, records: 0, begunMs: Date.now(), firstMs, latestDirMs, directories: new Map(), newest: new Map() }
 }
 
-function objectsOf({ folders }: Generation): readonly RecordObjects[] {
-  return [...folders.values()].flat()
+function objectsOf({ directories }: Generation): readonly RecordObjects[] {
+  return [...directories.values()].flat()
 }
 
 function isTombstone({ value: { value } }: SinkRecord): boolean {

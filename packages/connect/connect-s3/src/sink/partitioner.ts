@@ -3,14 +3,14 @@ import type { SinkConfig } from './sink-config.ts'
 import { pathFormat, zoneOffset } from './path-format.ts'
 
 /** The directory of a record, below that of its topic. */
-export interface Folder {
+export interface Directory {
   readonly path: string
   /** The start of its time window, for time-based partitioning. */
   readonly fromMs?: number
 }
 
 /** Chooses the directory of a record. Throws if the record lacks what determines it. */
-export type Partitioner = (record: SinkRecord, timeMs: number) => Folder
+export type Partitioner = (record: SinkRecord, timeMs: number) => Directory
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -50,8 +50,8 @@ export class SettingError extends Error implements ConfigProblem {
 }
 
 function byNumber(): Partitioner {
-  const folders: Folder[] = []
-  return ({ partition }) => (folders[partition] ??= { path: `partition=${partition}` })
+  const directories: Directory[] = []
+  return ({ partition }) => (directories[partition] ??= { path: `partition=${partition}` })
 }
 
 function byFields(config: SinkConfig, delimiter: string): Partitioner {
@@ -63,11 +63,11 @@ function byFields(config: SinkConfig, delimiter: string): Partitioner {
     )
   const isNamed = config['partition.field.format.path']
   return ({ value: { value } }) => ({
-    path: fields.map((name) => (isNamed ? `${name}=` : '') + folderName(name, value)).join(delimiter),
+    path: fields.map((name) => (isNamed ? `${name}=` : '') + directoryName(name, value)).join(delimiter),
   })
 }
 
-function folderName(name: string, record: unknown): string {
+function directoryName(name: string, record: unknown): string {
   const value = fieldOf(record, name)
   if (
     typeof value === 'string' ||
@@ -108,13 +108,13 @@ function byTime(config: SinkConfig, pattern: string | null, durationMs: number):
       'TimeBasedPartitioner needs partition.duration.ms, the time span of a directory.',
     )
   const [format, offset] = [formatOf(pattern, config.locale), offsetOf(config.timezone)]
-  const folders = new Map<number, Folder>()
+  const directories = new Map<number, Directory>()
   return (_record, timeMs) => {
     const fromMs = Math.floor((timeMs + offset(timeMs)) / durationMs) * durationMs
-    const folder = folders.get(fromMs) ?? { path: format(fromMs), fromMs }
-    if (folders.size >= MAX_KNOWN) folders.clear()
-    folders.set(fromMs, folder)
-    return folder
+    const directory = directories.get(fromMs) ?? { path: format(fromMs), fromMs }
+    if (directories.size >= MAX_KNOWN) directories.clear()
+    directories.set(fromMs, directory)
+    return directory
   }
 }
 

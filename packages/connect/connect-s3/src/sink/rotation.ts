@@ -9,7 +9,7 @@ export interface Progress {
   /** The time of the first record, by `timestamp.extractor`. */
   readonly firstMs: number
   /** The start of the latest time-based directory. */
-  readonly latestFolderMs: number
+  readonly latestDirMs: number
 }
 
 /** The rotation policy of objects. */
@@ -31,8 +31,8 @@ export class Rotation {
   }
 
   /** Whether to rotate before a record with this time and directory. Late records never rotate: streams that mix two hours would have an object for each record. */
-  endsBefore({ firstMs, latestFolderMs }: Progress, timeMs: number, folderMs: number): boolean {
-    return this.intervalMs > 0 && (timeMs - firstMs >= this.intervalMs || folderMs > latestFolderMs)
+  rotatesBefore({ firstMs, latestDirMs }: Progress, timeMs: number, dirMs: number): boolean {
+    return this.intervalMs > 0 && (timeMs - firstMs >= this.intervalMs || dirMs > latestDirMs)
   }
 
   /** Whether to rotate although no record has arrived. The clock can also be set back, as at the end of daylight saving time. */

@@ -10,11 +10,11 @@ import {
   type SinkTask,
   type TopicPartition,
 } from '@millrace/connect'
-import { bucketProblems, isTemporary, reasonOf, s3Client } from '../connection.ts'
+import { bucketProblems, isRetriable, reasonOf, s3Client } from '../connection.ts'
 import { placeOf } from '../object-names.ts'
 import { findArchive } from './archive.ts'
 import { formatNamed, SINK_CONFIG, type SinkConfig } from './sink-config.ts'
-import { removeLeftovers } from './leftovers.ts'
+import { abortIncompleteUploads } from './incomplete-uploads.ts'
 import { MIN_PART_BYTES } from './object-writer.ts'
 import { type FilesParts, PartitionFiles } from './partition-files.ts'
 import { partitionerOf, timestampExtractor } from './partitioner.ts'
@@ -45,7 +45,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   private parts!: FilesParts
   private readonly files = new Map<TopicPartition, PartitionFiles>()
   /** The location of all objects of the sink, as the source writes it in the records that it copies. */
-  private folder = ''
+  private directory = ''
   private hasCopies = false
   /** Partitions whose earlier task may have left incomplete uploads. */
   private readonly opened = new Set<TopicPartition>()
@@ -57,7 +57,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     const client = s3Client(config)
     const { 's3.bucket.name': bucket, 'topics.dir': root, 'directory.delim': slash } = config
     const place = placeOf(bucket, root)
-    this.folder = root === '' ? place : place + slash
+    this.directory = root === '' ? place : place + slash
     this.context = context
     this.client = client
     this.uploads = new Uploads({
@@ -154,10 +154,10 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   /** Whether the source has read the record from the directory of this sink. Otherwise the two would copy records in a loop. */
   private isCopy({ headers, source }: SinkRecord): boolean {
     const header = headers.find(({ key }) => key === COPIED_FROM)
-    if (header === undefined || headerText(header)?.startsWith(this.folder) !== true) return false
+    if (header === undefined || headerText(header)?.startsWith(this.directory) !== true) return false
     if (!this.hasCopies)
       this.context.log.info(
-        { ...source, place: this.folder },
+        { ...source, place: this.directory },
         'skipping records that were copied from the directory of the sink',
       )
     this.hasCopies = true
@@ -177,15 +177,15 @@ class S3SinkTask implements SinkTask<SinkConfig> {
 
   /** Determines the names of the objects of the partition. Does nothing if the record cannot be stored, which `add` reports. */
   private async find(record: SinkRecord, files: PartitionFiles): Promise<void> {
-    let folder: string
+    let directory: string
     try {
-      folder = files.folderOf(record).path
+      directory = files.directoryOf(record).path
     } catch {
       return
     }
     const { config, log } = this.context
     const { id } = await this.context.topic(record.source.topic)
-    files.archive = await findArchive(id, { record, folder }, { client: this.client as S3Client, config, log })
+    files.archive = await findArchive(id, { record, directory }, { client: this.client as S3Client, config, log })
   }
 
   /** Returns why the record cannot be stored, or null. */
@@ -212,7 +212,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     while (uploads.bytes > context.bufferBytes) {
       this.throwFailure()
       // The worker calls again soon. Meanwhile it can commit offsets, or give partitions to other tasks.
-      if (uploads.trouble !== null) throw retriable(uploads.trouble.message)
+      if (uploads.retriableError !== null) throw retriable(uploads.retriableError.message)
       if (uploads.sendingBytes < context.bufferBytes / 2 && this.sendLargest()) continue
       if (uploads.sendingBytes === 0) throw retriable('the memory is full until offsets are committed')
       await uploads.change()
@@ -238,9 +238,9 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     const { format, beside } = this.parts
     const endings = [format.extension, ...beside.map((part) => part.suffix + part.format.extension)]
     try {
-      await removeLeftovers([...opened], { client, config: this.context.config, log: this.context.log, endings })
+      await abortIncompleteUploads([...opened], { client, config: this.context.config, log: this.context.log, endings })
     } catch (error) {
-      if (isTemporary(error)) throw retriable(`S3 cannot be reached: ${reasonOf(error)}`)
+      if (isRetriable(error)) throw retriable(`S3 cannot be reached: ${reasonOf(error)}`)
       // Nothing else needs the permissions for this.
       this.context.log.warn({ error }, 'incomplete uploads of earlier tasks cannot be removed')
     }

@@ -1,13 +1,13 @@
 import { exponentialBackoff } from '@millrace/base'
 import type { S3Client } from '@aws-sdk/client-s3'
 import { pause } from '@millrace/connect'
-import { isTemporary, reasonOf } from '../connection.ts'
+import { isRetriable, reasonOf } from '../connection.ts'
 
 const MAX_REQUESTS = 8
-const PAUSE_MS = { first: 100, max: 10_000 }
+const BACKOFF_MS = { first: 100, max: 10_000 }
 
-/** The request timeout. */
-export interface Patience {
+/** The signals that limit how long a request may take. */
+export interface AbortSignals {
   /** Once it is aborted, failed requests are no longer retried. */
   readonly retries: AbortSignal
   /** Aborts in-flight requests. */
@@ -29,7 +29,7 @@ export class Uploads {
   heldBytes = 0
   sendingBytes = 0
   /** Why requests are currently being retried. */
-  trouble: Error | null = null
+  retriableError: Error | null = null
   /** A non-retriable error. */
   failure: Error | null = null
   private readonly parts: UploadsParts
@@ -54,13 +54,13 @@ export class Uploads {
   async send<T>(
     bytes: number,
     request: (client: S3Client, signal: { readonly abortSignal: AbortSignal }) => Promise<T>,
-    patience: Patience,
+    signals: AbortSignals,
   ): Promise<T> {
     this.sendingBytes += bytes
     if (this.running >= MAX_REQUESTS) await new Promise<void>((resolve) => this.waiting.push(resolve))
     else this.running++
     try {
-      return await this.repeated(() => request(this.parts.client, { abortSignal: patience.requests }), patience)
+      return await this.withRetries(() => request(this.parts.client, { abortSignal: signals.requests }), signals)
     } finally {
       this.sendingBytes -= bytes
       const next = this.waiting.shift()
@@ -70,26 +70,26 @@ export class Uploads {
     }
   }
 
-  private async repeated<T>(request: () => Promise<T>, { retries }: Patience): Promise<T> {
+  private async withRetries<T>(request: () => Promise<T>, { retries }: AbortSignals): Promise<T> {
     for (let failures = 0; ; failures++)
       try {
         await this.parts.certainty()
         const result = await request()
-        if (this.trouble !== null) this.parts.recovered()
-        this.trouble = null
+        if (this.retriableError !== null) this.parts.recovered()
+        this.retriableError = null
         return result
       } catch (error) {
         // Other requests that are still being retried report their errors again.
-        if (retries.aborted) this.trouble = null
+        if (retries.aborted) this.retriableError = null
         if (retries.aborted) throw error
-        if (!isTemporary(error)) {
+        if (!isRetriable(error)) {
           this.failure ??= new Error(`S3 rejected a request: ${reasonOf(error)}`, { cause: error })
           throw error
         }
-        this.trouble = new Error(`S3 cannot be reached: ${reasonOf(error)}`, { cause: error })
-        this.parts.failed(this.trouble.message)
+        this.retriableError = new Error(`S3 cannot be reached: ${reasonOf(error)}`, { cause: error })
+        this.parts.failed(this.retriableError.message)
         this.changed()
-        await pause(exponentialBackoff(PAUSE_MS, failures), { signal: retries })
+        await pause(exponentialBackoff(BACKOFF_MS, failures), { signal: retries })
       }
   }
 

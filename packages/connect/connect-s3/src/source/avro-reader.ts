@@ -14,13 +14,13 @@ const SUM_BYTES = 4
 
 const types = avroTypes(avsc, false)
 
-const CODECS: Readonly<Record<string, (block: Buffer, mostBytes: number) => Buffer>> = {
+const CODECS: Readonly<Record<string, (block: Buffer, maxBytes: number) => Buffer>> = {
   null: (block) => block,
   deflate: (block, maxOutputLength) => inflateRawSync(block, { maxOutputLength }),
   zstandard: (block, maxOutputLength) => zstdDecompressSync(block, { maxOutputLength }),
-  snappy(block, mostBytes) {
+  snappy(block, maxBytes) {
     const length = lengthOfSnappy(block)
-    if (length > mostBytes) throw Object.assign(new Error('too long'), { code: TOO_LARGE })
+    if (length > maxBytes) throw Object.assign(new Error('too long'), { code: TOO_LARGE })
     const output = Buffer.alloc(length)
     snappyUncompress(block.subarray(0, -SUM_BYTES), output)
     return output
@@ -35,7 +35,7 @@ export const readAvro: Reader = async function* (file) {
   if ((await bytes.take(MAGIC.length)).toString('latin1') !== MAGIC) throw new Error('it is not an Avro file')
   const header = await bytes.map()
   const offsets = header.get(OFFSETS)
-  if (offsets !== undefined) file.tellOffsets(offsets.toString())
+  if (offsets !== undefined) file.reportOffsets(offsets.toString())
   const sync = Buffer.from(await bytes.take(SYNC_BYTES))
   const codec = header.get('avro.codec')?.toString() ?? 'null'
   const decompressed = CODECS[codec]

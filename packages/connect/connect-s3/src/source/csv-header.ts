@@ -13,11 +13,11 @@ const NAMED = /^\uFEFF?"?sep=(.)"?(?:\r\n?|\n)/i
 /** A quoted field, which can contain separators and line breaks, and may be incomplete. */
 const QUOTED = /"(?:[^"]|"")*(?:"|$)/g
 const BLANK_LINES = /^\uFEFF?(?:[ ]*[\r\n])+/
-const LONGEST_START = 1 << 20
+const MAX_PREFIX_BYTES = 1 << 20
 
 /** Whether the header, the row after it and the line before it are there. */
 export function hasHeader(start: Buffer): boolean {
-  if (start.length > LONGEST_START) return true
+  if (start.length > MAX_PREFIX_BYTES) return true
   const text = start.toString()
   // After the last line end one character more, because a line feed can follow.
   return firstLines(text.replace(NAMED, '')).length > 2 && /[^\r\n]$/.test(text)
@@ -28,7 +28,7 @@ export function hasHeader(start: Buffer): boolean {
  * Lines may end with CR LF and LF in the same file; they end with CR alone only if the first one does.
  */
 export function formOf(start: Buffer, given: string | null): CsvForm {
-  const text = start.toString('utf8', 0, LONGEST_START)
+  const text = start.toString('utf8', 0, MAX_PREFIX_BYTES)
   const [named = '', separator] = NAMED.exec(text) ?? []
   const [header = '', row] = firstLines(text.slice(named.length))
   const delimiter = given ?? separator ?? separatorIn(header, row)

@@ -4,7 +4,7 @@ import type { Logger, SourceContext } from '@millrace/connect'
 import { OFFSETS, placeOf, TOPIC_ID } from '../object-names.ts'
 import { readerOf, separatorOf, type SourceConfig } from './source-config.ts'
 import { type FoundObject, listBeside, type ListedObject } from './object-list.ts'
-import { type ObjectOffset, OpenObject, type Told } from './open-object.ts'
+import { type ObjectOffset, OpenObject, type ObjectMetadata } from './open-object.ts'
 import type { ObjectFile, TextSettings } from './reader.ts'
 import { readRecords } from './record-reader.ts'
 
@@ -25,27 +25,27 @@ export class ObjectFiles {
   /** `before` is the offset of the object, or of one that had its name. */
   async open(object: FoundObject, before: ObjectOffset | null): Promise<OpenObject> {
     const { keys, headers } = await listBeside(this.client, this.config, object)
-    const told: Told = { offsets: '', topicId: '' }
+    const metadata: ObjectMetadata = { offsets: '', topicId: '' }
     const isOfSink = object.origin !== null
-    const read = (one: ListedObject, format: string | null, own = { ...told }) =>
-      readerOf(format, one.key)(this.fileOf(one, { isOfSink, told: own }))
-    const values = read(object, this.config['format.class'], told)
+    const read = (one: ListedObject, format: string | null, own = { ...metadata }) =>
+      readerOf(format, one.key)(this.fileOf(one, { isOfSink, metadata: own }))
+    const values = read(object, this.config['format.class'], metadata)
     const records = readRecords(values, { keys: keys && read(keys, null), headers: headers && read(headers, null) })
     const { 's3.bucket.name': bucket, 'directory.delim': slash } = this.config
     const place = placeOf(bucket, object.key.slice(0, object.key.lastIndexOf(slash) + slash.length))
-    return new OpenObject(object, before, { place, records, told })
+    return new OpenObject(object, before, { place, records, metadata })
   }
 
   private fileOf(
     { key, size, etag }: ListedObject,
-    { isOfSink, told }: { readonly isOfSink: boolean; readonly told: Told },
+    { isOfSink, metadata }: { readonly isOfSink: boolean; readonly metadata: ObjectMetadata },
   ): ObjectFile {
     const { client, config: limits, log, settings } = this
     const place = { Bucket: this.config['s3.bucket.name'], Key: key, IfMatch: etag }
     const get = async (part: { readonly Range?: string }) => {
       const { Body, Metadata } = await client.send(new GetObjectCommand({ ...place, ...part }))
-      told.offsets = Metadata?.[OFFSETS] ?? told.offsets
-      told.topicId = Metadata?.[TOPIC_ID] ?? ''
+      metadata.offsets = Metadata?.[OFFSETS] ?? metadata.offsets
+      metadata.topicId = Metadata?.[TOPIC_ID] ?? ''
       return Body
     }
     return {
@@ -54,7 +54,7 @@ export class ObjectFiles {
       isOfSink,
       settings,
       limits,
-      tellOffsets: (offsets) => void (told.offsets = offsets),
+      reportOffsets: (offsets) => void (metadata.offsets = offsets),
       warn: (message) => log.warn({ key }, message),
       stream: async () => (await get({})) as Readable,
       async slice(start, end) {

@@ -40,7 +40,7 @@ export async function* listObjects(
 ): AsyncGenerator<readonly FoundObject[]> {
   const described = describer(config)
   const isOwn = isInShare(config, share)
-  const place = { Bucket: config['s3.bucket.name'], Prefix: folderOf(config) }
+  const place = { Bucket: config['s3.bucket.name'], Prefix: directoryOf(config) }
   for await (const { Contents = [] } of paginateListObjectsV2({ client }, place))
     yield Contents.flatMap(({ Key: key = '', ETag: etag = '', Size: size = 0, LastModified }) => {
       seen(key)
@@ -50,7 +50,7 @@ export async function* listObjects(
 }
 
 /** The key prefix of all objects of the connector. */
-export function folderOf({ 'topics.dir': root, 'directory.delim': slash }: SourceConfig): string {
+export function directoryOf({ 'topics.dir': root, 'directory.delim': slash }: SourceConfig): string {
   return root === '' ? '' : root.replace(/\/$/, '') + slash
 }
 

@@ -22,7 +22,7 @@ type Lineage = {
 }
 
 /** The metadata of an object about its records. */
-export interface Told {
+export interface ObjectMetadata {
   offsets: string
   topicId: string
 }
@@ -31,7 +31,7 @@ interface Source {
   readonly place: string
   readonly records: AsyncIterator<() => StoredRecord | null>
   /** Complete when the first record was read. */
-  readonly told: Readonly<Told>
+  readonly metadata: Readonly<ObjectMetadata>
 }
 
 /** An object while it is read. */
@@ -45,17 +45,17 @@ export class OpenObject {
   private lineage: Lineage = {}
   private readonly records: AsyncIterator<() => StoredRecord | null>
   private next: Next | null = null
-  private readonly told: Readonly<Told>
+  private readonly metadata: Readonly<ObjectMetadata>
   private offsets: OffsetReader | null = null
 
   /** `before` is the offset of the object, or of one that had its name. */
-  constructor(found: FoundObject, before: ObjectOffset | null, { place, records, told }: Source) {
+  constructor(found: FoundObject, before: ObjectOffset | null, { place, records, metadata }: Source) {
     this.place = place
     this.found = found
     this.before = before
     this.record = before !== null && (before.etag === found.etag || found.origin !== null) ? before.record : 0
     this.records = records
-    this.told = told
+    this.metadata = metadata
   }
 
   /** Reads up to the next record, unless that was done. */
@@ -87,11 +87,11 @@ export class OpenObject {
 
   /** Skips the records that were read before, unless they were those of another object with this name. */
   private async resume(): Promise<Next> {
-    const { found, before, told } = this
+    const { found, before, metadata } = this
     let next = await this.records.next()
-    if (found.origin !== null && next.done !== true) this.lineage = lineageOf(next.value, told)
+    if (found.origin !== null && next.done !== true) this.lineage = lineageOf(next.value, metadata)
     if (before !== null && before.etag !== found.etag && !continues(this.lineage, before)) this.record = 0
-    const offsets = new OffsetReader(found.origin?.offset ?? 0, told.offsets)
+    const offsets = new OffsetReader(found.origin?.offset ?? 0, metadata.offsets)
     for (let skipped = 0; skipped < this.record; skipped++) {
       next = await this.records.next()
       offsets.pass()
@@ -101,7 +101,7 @@ export class OpenObject {
   }
 }
 
-function lineageOf(decode: () => StoredRecord | null, { topicId }: Told): Lineage {
+function lineageOf(decode: () => StoredRecord | null, { topicId }: ObjectMetadata): Lineage {
   const ofTopic = topicId === '' ? {} : { topicId }
   try {
     return { ...ofTopic, first: crc32(encodeValue(null, decode()?.value.value)) }

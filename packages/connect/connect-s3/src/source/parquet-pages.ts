@@ -94,9 +94,9 @@ export class CheckedGroup {
   }
 
   private checkColumn(column: Column, bytes: Uint8Array): void {
-    const most = isFlatColumn([...column.path]) ? this.rows : Infinity
+    const max = isFlatColumn([...column.path]) ? this.rows : Infinity
     const reader = new ThriftReader(bytes)
-    for (let values = 0; reader.at < bytes.length - 1 && values < most;) {
+    for (let values = 0; reader.at < bytes.length - 1 && values < max;) {
       const header = reader.struct()
       const size = numberIn(header, 3)
       const page = pageOf(header)
@@ -117,11 +117,11 @@ export class CheckedGroup {
     const own = header.get(8) as Fields
     const [definitions, repetitions] = [numberIn(own, 5), numberIn(own, 6)]
     const levels = [
-      { most: getMaxRepetitionLevel([...column.path]), at: 0, length: repetitions },
-      { most: getMaxDefinitionLevel([...column.path]), at: repetitions, length: definitions },
+      { max: getMaxRepetitionLevel([...column.path]), at: 0, length: repetitions },
+      { max: getMaxDefinitionLevel([...column.path]), at: repetitions, length: definitions },
     ]
-    for (const { most, ...place } of levels)
-      if (most > 0) checkRuns(content, { ...place, width: bitsOf(most), count: page.values })
+    for (const { max, ...place } of levels)
+      if (max > 0) checkRuns(content, { ...place, width: bitsOf(max), count: page.values })
     if (own.get(7) !== false) return true
     this.checkValues(column, page, { bytes: content, at: repetitions + definitions })
     return false
@@ -195,10 +195,10 @@ function columnOf(meta: ColumnMetaData | undefined, schema: SchemaTree): Column 
 function pageOf(header: Fields): Page {
   const [older, dictionary, newer] = [header.get(5), header.get(7), header.get(8)] as (Fields | undefined)[]
   const own = newer ?? older ?? dictionary
-  if (own === undefined) throw damagedPage()
+  if (own === undefined) throw corruptPage()
   const kind = own === newer ? 'newer' : own === older ? 'older' : 'dictionary'
   const [values, nulls] = [numberIn(own, 1), kind === 'newer' ? numberIn(own, 2) : 0]
-  if (nulls > values) throw damagedPage()
+  if (nulls > values) throw corruptPage()
   return {
     kind,
     values,
@@ -210,11 +210,11 @@ function pageOf(header: Fields): Page {
 
 function numberIn(fields: Fields, id: number): number {
   const value = fields.get(id)
-  if (typeof value !== 'number' || value < 0) throw damagedPage()
+  if (typeof value !== 'number' || value < 0) throw corruptPage()
   return value
 }
 
-function damagedPage(): Error {
+function corruptPage(): Error {
   return new Error('a page header is corrupt')
 }
 

@@ -38,7 +38,7 @@ export const readParquet: Reader = async function* (object) {
   const metadata = withUsualForms(withRawDecimals(await metadataOf(object)))
   const schema = schemaOfFile(metadata)
   const offsets = metadata.key_value_metadata?.find(({ key }) => key === OFFSETS)?.value
-  if (offsets !== undefined) object.tellOffsets(offsets)
+  if (offsets !== undefined) object.reportOffsets(offsets)
   const tree = parquetSchema(metadata)
   for (const group of metadata.row_groups) {
     const checked = new CheckedGroup(group, tree, object.limits)

@@ -15,7 +15,7 @@ export interface ObjectFile {
   /** The bytes from `start` to before `end`. */
   slice(start: number, end: number): Promise<Uint8Array>
   /** Called before the first record if the file stores the offsets of its records. */
-  tellOffsets(offsets: string): void
+  reportOffsets(offsets: string): void
   /** Logs a warning about the object. */
   warn(message: string): void
 }

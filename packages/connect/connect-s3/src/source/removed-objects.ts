@@ -1,6 +1,6 @@
 import type { SourceContext, SourceRemoval } from '@millrace/connect'
 import type { SourceConfig } from './source-config.ts'
-import { folderOf, isInShare, type Share } from './object-list.ts'
+import { directoryOf, isInShare, type Share } from './object-list.ts'
 
 /** Finds the offsets of objects that are gone from the bucket, for example through a lifecycle rule. Otherwise they would be kept forever. */
 export class RemovedObjects {
@@ -10,10 +10,10 @@ export class RemovedObjects {
   private missing: ReadonlySet<string> = new Set()
 
   constructor(context: SourceContext<SourceConfig>, share: Share) {
-    const folder = folderOf(context.config)
+    const directory = directoryOf(context.config)
     const isShared = isInShare(context.config, share)
     this.context = context
-    this.isOwn = (key) => key.startsWith(folder) && isShared(key)
+    this.isOwn = (key) => key.startsWith(directory) && isShared(key)
   }
 
   /**

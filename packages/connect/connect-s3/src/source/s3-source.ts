@@ -10,7 +10,7 @@ import {
   type SourceRemoval,
   type SourceTask,
 } from '@millrace/connect'
-import { bucketProblems, isTemporary, reasonOf, s3Client } from '../connection.ts'
+import { bucketProblems, isRetriable, reasonOf, s3Client } from '../connection.ts'
 import { SOURCE_CONFIG, type SourceConfig, sourceProblems } from './source-config.ts'
 import { ObjectFiles } from './object-files.ts'
 import { type FoundObject, inOrder, listObjects, type Share } from './object-list.ts'
@@ -153,11 +153,11 @@ class S3SourceTask implements SourceTask<SourceConfig> {
 
   /** The next records. Those before an error are returned, too. */
   private async batch(): Promise<readonly (SourceRecord | SourcePosition)[]> {
-    const { 'record.batch.max.size': most } = this.context.config
+    const { 'record.batch.max.size': max } = this.context.config
     const batch: (SourceRecord | SourcePosition)[] = []
     let bytes = 0
     try {
-      for (let isComplete = false; batch.length < most && bytes < MAX_BATCH_BYTES && !isComplete;) {
+      for (let isComplete = false; batch.length < max && bytes < MAX_BATCH_BYTES && !isComplete;) {
         const open = await this.earliest()
         const next = await open.peek()
         isComplete = next.done === true
@@ -236,7 +236,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     await this.closeAll()
     if ((error as Error).name === 'InvalidObjectState' && object !== undefined) return this.leaveArchived(object)
     if (isOfNetwork(error)) {
-      if (isTemporary(error))
+      if (isRetriable(error))
         throw Object.assign(new Error(`S3 cannot be reached: ${reasonOf(error)}`, { cause: error }), {
           retriable: true,
         })

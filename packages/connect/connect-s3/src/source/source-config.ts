@@ -7,7 +7,7 @@ import { endingOf, type Reader } from './reader.ts'
 import { readBytes, readCsv, readJson } from './text-readers.ts'
 
 const ignored = (doc: string) => ({ type: 'STRING', default: null, ignored: true, importance: 'LOW', doc }) as const
-const FOLDERS = 'All directories below topics.dir are read, whatever their names.'
+const ALL_DIRECTORIES = 'All directories below topics.dir are read, whatever their names.'
 
 export const SOURCE_CONFIG = {
   ...CONNECTION_KEYS,
@@ -81,12 +81,12 @@ export const SOURCE_CONFIG = {
   },
   'directory.delim': { type: 'STRING', default: '/', group: 'Objects', doc: 'The directory delimiter.' },
   ...LIMIT_KEYS,
-  'partitioner.class': ignored(FOLDERS),
-  'partition.field.name': ignored(FOLDERS),
-  'path.format': ignored(FOLDERS),
-  'partition.duration.ms': ignored(FOLDERS),
-  timezone: ignored(FOLDERS),
-  locale: ignored(FOLDERS),
+  'partitioner.class': ignored(ALL_DIRECTORIES),
+  'partition.field.name': ignored(ALL_DIRECTORIES),
+  'path.format': ignored(ALL_DIRECTORIES),
+  'partition.duration.ms': ignored(ALL_DIRECTORIES),
+  timezone: ignored(ALL_DIRECTORIES),
+  locale: ignored(ALL_DIRECTORIES),
   'task.batch.size': ignored('Each task lists its own objects.'),
   'file.metadata.headers.enable': ignored('Records have no headers.'),
   'storage.class': ignored('It is always S3.'),

@@ -20,7 +20,7 @@ const UNSUPPORTED: readonly (readonly [start: string, name: string])[] = [
   ['04224d18', 'compressed with LZ4'],
   ['377abcaf271c', 'compressed with 7-Zip'],
 ]
-const LONGEST_START = 10
+const MAX_PREFIX_BYTES = 10
 const NEWLINE = 0x0a
 const RETURN = 0x0d
 
@@ -55,8 +55,8 @@ export async function* joined({ start, rest }: Begun): AsyncGenerator<Buffer> {
 export async function contentOf(file: ObjectFile): Promise<Chunks> {
   let content: Chunks = await file.stream()
   for (let left = file.isOfSink ? 1 : 2; left > 0; left--) {
-    const begun = await begin(content, ({ length }) => length >= LONGEST_START)
-    const create = await unpackerOf(begun)
+    const begun = await begin(content, ({ length }) => length >= MAX_PREFIX_BYTES)
+    const create = await decompressorOf(begun)
     if (create === undefined) return joined(begun)
     content = limitedContent(
       pipeline(joined(begun), create(), () => undefined),
@@ -66,8 +66,8 @@ export async function contentOf(file: ObjectFile): Promise<Chunks> {
   return content
 }
 
-async function unpackerOf({ start, rest }: Begun): Promise<(() => Transform) | undefined> {
-  const hex = start.toString('hex', 0, LONGEST_START)
+async function decompressorOf({ start, rest }: Begun): Promise<(() => Transform) | undefined> {
+  const hex = start.toString('hex', 0, MAX_PREFIX_BYTES)
   const unsupported = UNSUPPORTED.find(([magic]) => hex.startsWith(magic))
   if (unsupported === undefined) return COMPRESSIONS.find(([magic]) => hex.startsWith(magic))?.[1]
   await rest[Symbol.asyncIterator]().return?.()
@@ -108,12 +108,12 @@ function endOfLines(chunk: Buffer): number {
 }
 
 async function* inUtf8(chunks: Chunks, file: ObjectFile): AsyncGenerator<Buffer> {
-  let isTold = false
+  let hasWarned = false
   const checked = (lines: Buffer): Buffer => {
     if (isUtf8(lines)) return lines
-    if (!isTold)
+    if (!hasWarned)
       file.warn('the object is not in UTF-8 and is read as Windows-1252; if it has another encoding, set file.charset')
-    isTold = true
+    hasWarned = true
     return convertedLines(lines)
   }
   const parts: Buffer[] = []

@@ -13,7 +13,7 @@ const LIST = 9
 const STRUCT = 12
 
 const MAX_LONG_BYTES = 10
-const DEEPEST = 100
+const MAX_DEPTH = 100
 
 /**
  * Reads Thrift's compact protocol as hyparquet does, but keeps no lists. hyparquet reserves memory for as many elements as a list claims to have. So
@@ -29,7 +29,7 @@ export class ThriftReader {
   }
 
   struct(depth = 0): Fields {
-    if (depth > DEEPEST) throw new Error('its metadata are nested too deeply')
+    if (depth > MAX_DEPTH) throw new Error('its metadata are nested too deeply')
     const fields = new Map<number, Value>()
     for (let id = 0; ;) {
       const head = this.byte()
@@ -54,12 +54,12 @@ export class ThriftReader {
     const head = this.byte()
     const size = head >> 4 === 15 ? this.varint() : head >> 4
     const type = (head & 0x0f) === TRUE || (head & 0x0f) === FALSE ? BYTE : head & 0x0f
-    if (size < 0 || size > this.bytes.length - this.at) throw damaged()
+    if (size < 0 || size > this.bytes.length - this.at) throw corrupt()
     for (let left = size; left > 0; left--) this.value(type, depth)
   }
 
   private skip(length: number): void {
-    if (length < 0 || length > this.bytes.length - this.at) throw damaged()
+    if (length < 0 || length > this.bytes.length - this.at) throw corrupt()
     this.at += length
   }
 
@@ -70,7 +70,7 @@ export class ThriftReader {
 
   private long(): void {
     const start = this.at
-    while (this.byte() >= 0x80) if (this.at - start > MAX_LONG_BYTES) throw damaged()
+    while (this.byte() >= 0x80) if (this.at - start > MAX_LONG_BYTES) throw corrupt()
   }
 
   /** A varint; 32 bits, as in hyparquet. */
@@ -80,17 +80,17 @@ export class ThriftReader {
       const byte = this.byte()
       value |= (byte & 0x7f) << shift
       if (byte < 0x80) return value
-      if (shift > 7 * MAX_LONG_BYTES) throw damaged()
+      if (shift > 7 * MAX_LONG_BYTES) throw corrupt()
     }
   }
 
   byte(): number {
     const byte = this.bytes[this.at++]
-    if (byte === undefined) throw damaged()
+    if (byte === undefined) throw corrupt()
     return byte
   }
 }
 
-function damaged(): Error {
+function corrupt(): Error {
   return new Error('its metadata are corrupt')
 }

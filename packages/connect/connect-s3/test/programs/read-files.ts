@@ -16,7 +16,7 @@ async function fileAt(path: string): Promise<ObjectFile> {
     limits,
     stream: () => Promise.resolve(createReadStream(path)),
     slice: async (start, end) => new Uint8Array(await blob.slice(start, end).arrayBuffer()),
-    tellOffsets: () => undefined,
+    reportOffsets: () => undefined,
     warn: () => undefined,
   }
 }

@@ -7,7 +7,7 @@ import { type AvroSchema, avroSchemaOf, schemaOfAvro } from './avro-schema.ts'
 import { isUnionSchema, memberOf } from './avro-unions.ts'
 import type { Converter } from './converter.ts'
 import { parseExactly } from './json-text.ts'
-import { checkFields } from './lacking-fields.ts'
+import { checkFields } from './missing-fields.ts'
 import { Prepared } from './prepared.ts'
 import {
   type ConvertedKey,

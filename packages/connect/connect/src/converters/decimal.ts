@@ -18,7 +18,7 @@ export function scaleOf({ parameters }: Schema): number {
 }
 
 /** Parses digits as a number, which takes superlinear time. */
-export function wholeNumber(digits: string): bigint {
+export function parseInteger(digits: string): bigint {
   if (digits.length > MAX_DIGITS + 1) throw tooLong()
   return BigInt(digits)
 }

@@ -13,7 +13,7 @@ import type { JsonReader } from './json-schema-values.ts'
 import { jsonSchemaOf, valueJson } from './json-schema-writer.ts'
 import { parseExactly } from './json-text.ts'
 import { anyJson, type ValueRules } from './json-values.ts'
-import { checkFields } from './lacking-fields.ts'
+import { checkFields } from './missing-fields.ts'
 import { Prepared } from './prepared.ts'
 import { type ConvertedKey, inferredSchema, REGISTRY_CONFIG, SchemaIds } from './registry-link.ts'
 

@@ -4,13 +4,13 @@ import { type JsonDocument, type JsonPart, type JsonPlace, partOf, resolved } fr
 import { ANY_JSON, JSON_ENUM, JSON_ONE_OF } from './json-schema-names.ts'
 import { type JsonReader, readerOf } from './json-schema-values.ts'
 
-export interface ReadRules extends NullRule {
+export interface ReadOptions extends NullRule {
   /** Whether properties that are not in `required` may be null. */
   readonly optionalForNonRequired: boolean
 }
 
 /** The schema of a connector for a JSON schema, and the function that reads its values. */
-export function jsonReader(document: JsonDocument, rules: ReadRules): JsonReader {
+export function jsonReader(document: JsonDocument, rules: ReadOptions): JsonReader {
   return readerOf(new PartReader(rules).schema({ document, part: document.content }), rules)
 }
 
@@ -26,12 +26,12 @@ const TYPES: Readonly<Record<string, SchemaType>> = {
 const MAX_PARTS = 100_000
 
 class PartReader {
-  private readonly rules: ReadRules
+  private readonly rules: ReadOptions
   /** The parts that enclose the current one, to detect recursion. */
   private readonly around: JsonPart[] = []
   private count = 0
 
-  constructor(rules: ReadRules) {
+  constructor(rules: ReadOptions) {
     this.rules = rules
   }
 

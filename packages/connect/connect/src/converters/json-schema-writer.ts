@@ -5,7 +5,7 @@ import { parseToWrite, textJson } from './json-text.ts'
 import { encodeValue, type ValueRules } from './json-values.ts'
 
 /** How the JSON schemas of structs are written. */
-export interface ObjectRules {
+export interface ObjectOptions {
   /** Whether records may have additional properties. */
   readonly additionalProperties: boolean
   /** Whether fields that are not null are listed in `required`. */
@@ -26,7 +26,7 @@ const TYPES: Readonly<Record<string, string>> = {
 const SELF_EVIDENT = new Set(['boolean', 'string'])
 
 /** The JSON schema for a schema of a connector. The properties `connect.…` are those of Confluent's converter. */
-export function jsonSchemaOf(schema: Schema, rules: ObjectRules, index?: number): object {
+export function jsonSchemaOf(schema: Schema, rules: ObjectOptions, index?: number): object {
   const place = index === undefined ? {} : { 'connect.index': index }
   if (isAnyJson(schema)) return place
   if (schema.optional !== true) return { ...withoutNull(schema, rules), ...place }
@@ -34,7 +34,7 @@ export function jsonSchemaOf(schema: Schema, rules: ObjectRules, index?: number)
   return { oneOf: [{ type: 'null' }, withoutNull(schema, rules)], ...place }
 }
 
-function withoutNull(schema: Schema, rules: ObjectRules): object {
+function withoutNull(schema: Schema, rules: ObjectOptions): object {
   if (isOneOf(schema)) return { oneOf: choices(schema, rules) }
   const { name, version, doc, default: given } = schema
   const parameters = Object.entries(schema.parameters ?? {}).filter(([key]) => !key.startsWith(JSON_ENUM))
@@ -50,11 +50,11 @@ function withoutNull(schema: Schema, rules: ObjectRules): object {
 
 const DEFAULTS: ValueRules = { numericDecimals: false, nullIsDefault: true }
 
-function choices({ fields = [] }: Schema, rules: ObjectRules): readonly object[] {
+function choices({ fields = [] }: Schema, rules: ObjectOptions): readonly object[] {
   return fields.map(({ schema }, at) => jsonSchemaOf({ ...schema, optional: false }, rules, at))
 }
 
-function typeOf(schema: Schema, rules: ObjectRules): object {
+function typeOf(schema: Schema, rules: ObjectOptions): object {
   const { type, name, keys, values } = schema
   if (type === 'struct') return objectOf(schema, rules)
   if (type === 'array') return { type, items: jsonSchemaOf(values as Schema, rules) }
@@ -71,7 +71,7 @@ function typeOf(schema: Schema, rules: ObjectRules): object {
   return { type: json, ...(!SELF_EVIDENT.has(type) && { 'connect.type': type }) }
 }
 
-function objectOf({ fields = [] }: Schema, rules: ObjectRules): object {
+function objectOf({ fields = [] }: Schema, rules: ObjectOptions): object {
   const { additionalProperties, required } = rules
   const properties = fields.map(({ name, schema }, at) => [name, jsonSchemaOf(schema, rules, at)] as const)
   const needed = fields.filter(({ schema }) => schema.optional !== true).map(({ name }) => name)

@@ -1,6 +1,6 @@
 import { type NullRule, orDefault, type Schema } from '../schema.ts'
 import { DataError, inField } from './data-error.ts'
-import { decimalBytes, decimalText, isDecimal, scaleOf, wholeNumber } from './decimal.ts'
+import { decimalBytes, decimalText, isDecimal, scaleOf, parseInteger } from './decimal.ts'
 import { doubleJson, floatJson, LongNumber, numberJson, textJson } from './json-text.ts'
 
 /** How values are written. */
@@ -28,7 +28,7 @@ export function decodeValue(schema: Schema | null, json: unknown, rules = DEFAUL
   return schema === null ? anyValue(json) : decoderOf(schema, rules)(json)
 }
 
-function remembered<T>(
+function cached<T>(
   cache: WeakMap<ValueRules, WeakMap<Schema, T>>,
   rules: ValueRules,
   schema: Schema,
@@ -42,7 +42,7 @@ function remembered<T>(
 }
 
 function encoderOf(schema: Schema, rules: ValueRules): Encoder {
-  return remembered(encoders, rules, schema, () => {
+  return cached(encoders, rules, schema, () => {
     const encode = encoderWithoutNull(schema, rules)
     return (value) => {
       if (value !== null && value !== undefined) return encode(value)
@@ -183,7 +183,7 @@ function entriesOf(value: object): readonly (readonly [unknown, unknown])[] {
 }
 
 function decoderOf(schema: Schema, rules: ValueRules): Decoder {
-  return remembered(decoders, rules, schema, () => {
+  return cached(decoders, rules, schema, () => {
     const decode = decoderWithoutNull(schema, rules)
     const ofNull = rules.nullIsDefault && schema.default !== undefined ? schema.default : null
     return (json) => {
@@ -222,7 +222,7 @@ function decoderWithoutNull(schema: Schema, rules: ValueRules): Decoder {
 
 function numberOf(json: unknown, type: string): number | bigint {
   if (typeof json === 'number') return type === 'float32' ? Math.fround(json) : json
-  if (json instanceof LongNumber) return type === 'int64' && json.isWhole ? wholeNumber(json.text) : Number(json.text)
+  if (json instanceof LongNumber) return type === 'int64' && json.isWhole ? parseInteger(json.text) : Number(json.text)
   const isWord = json === 'NaN' || json === 'Infinity' || json === '-Infinity'
   return isWord && type.startsWith('float') ? Number(json) : fail(json, type)
 }
@@ -269,7 +269,7 @@ function anyValue(json: unknown): unknown {
   if (json instanceof LongNumber) {
     const number = Number(json.text)
     // The same number must always be the same value: source partitions are compared by them.
-    return json.isWhole && !Number.isSafeInteger(number) ? wholeNumber(json.text) : number
+    return json.isWhole && !Number.isSafeInteger(number) ? parseInteger(json.text) : number
   }
   if (Array.isArray(json)) return json.map(anyValue)
   if (!isObjectOf(json)) return json

@@ -20,7 +20,7 @@ import { type Data, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
 import type { Converter, Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
-import { type Reader, type ReadRules, rootReader } from './protobuf-reader.ts'
+import { type Reader, type ReadOptions, rootReader } from './protobuf-reader.ts'
 import { protoOf, type ProtoText } from './protobuf-schema.ts'
 import { messageWriter } from './protobuf-writer.ts'
 import { type ConvertedKey, inferredSchema, REGISTRY_CONFIG, SchemaIds, type WrittenSchema } from './registry-link.ts'
@@ -123,7 +123,7 @@ export class ProtobufConverter implements Converter {
     return { type, ...rootReader(type, this.readRules()) }
   }
 
-  private readRules(): ReadRules {
+  private readRules(): ReadOptions {
     const { config } = this
     return {
       fullNames: config['enhanced.protobuf.schema.support'],

@@ -5,7 +5,7 @@ import { DECIMAL_MESSAGE, ENUM, isWrapper, mapKeyOf, messageOf, oneofName, TAG, 
 import { LOGICAL_MESSAGES } from './protobuf-times.ts'
 
 /** How messages become structs. The names are those of the settings of Confluent's converter. */
-export interface ReadRules {
+export interface ReadOptions {
   readonly fullNames: boolean
   readonly intForEnums: boolean
   readonly optionalForNullables: boolean
@@ -25,7 +25,7 @@ export interface Reader {
 type Parameters = Readonly<Record<string, string>>
 
 /** The value of a record: a struct, or the value in one of Google's wrappers. */
-export function rootReader(type: Type, rules: ReadRules): Reader {
+export function rootReader(type: Type, rules: ReadOptions): Reader {
   const wrapped = rules.wrapperForRawPrimitives ? wrapperReader(type) : null
   return wrapped ?? new MessageReaders(rules).message(type)
 }
@@ -42,12 +42,12 @@ function wrapperReader(type: Type): Reader | null {
 }
 
 class MessageReaders {
-  private readonly rules: ReadRules
+  private readonly rules: ReadOptions
   /** The messages that enclose the current one, to detect recursion. */
   private readonly around: Type[] = []
   private readonly known = new Map<Type, Reader>()
 
-  constructor(rules: ReadRules) {
+  constructor(rules: ReadOptions) {
     this.rules = rules
   }
 

@@ -5,7 +5,7 @@ import { DataError } from './data-error.ts'
 import { ENUM, messageOf, oneofOf, TAG, TYPE, WRAPPERS } from './protobuf-names.ts'
 
 /** How fields that may be null are declared. */
-export interface NullRules {
+export interface NullableOptions {
   /** As `optional`. */
   readonly optionalForNullables: boolean
   /** As messages such as `google.protobuf.StringValue`. */
@@ -54,7 +54,7 @@ const WRAPPERS_FILE = [
  * The .proto file for a schema of a connector, as Confluent's converter writes it. `known` is the message in the latest version of the subject: its fields keep
  * their numbers, and those of removed fields are not reused.
  */
-export function protoOf(schema: Schema, rules: NullRules, known: Type | null = null): ProtoText {
+export function protoOf(schema: Schema, rules: NullableOptions, known: Type | null = null): ProtoText {
   if (schema.type !== 'struct') return wrapperOf(schema)
   const path = avroTypeName(schema.name ?? `${UNNAMED}1`)
   const at = path.lastIndexOf('.')
@@ -107,11 +107,11 @@ export function membersOf({ fields = [] }: Schema): readonly Member[] {
 
 class ProtoWriter {
   readonly imports = new Set<string>()
-  private readonly rules: NullRules
+  private readonly rules: NullableOptions
   /** How many messages are anonymous. The top-level message counts as one. */
   private unnamed = 1
 
-  constructor(rules: NullRules) {
+  constructor(rules: NullableOptions) {
     this.rules = rules
   }
 

@@ -20,7 +20,7 @@ const CONFIG = {
 const POLL_MS = 250
 const CHUNK_BYTES = 64 * 1024
 /** No broker accepts a larger record. */
-const LONGEST_LINE = 100 * 2 ** 20
+const MAX_LINE_BYTES = 100 * 2 ** 20
 const NEWLINE = 0x0a
 const RETURN = 0x0d
 
@@ -99,7 +99,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
       return false
     }
     const { length } = this.buffer
-    if (length > LONGEST_LINE)
+    if (length > MAX_LINE_BYTES)
       throw new Error(
         `${path} has a line with more than 100 MiB, which no broker accepts. Split it, or name another file.`,
       )

@@ -3,10 +3,10 @@ import type { Properties } from '../connector.ts'
 import type { RestartRequest, StoredConnector, TargetState } from '../state/config-store.ts'
 import type { Status } from '../state/status-store.ts'
 import type { RestWorker } from './rest-worker.ts'
-import { objectOf, propertiesOf, settingText } from './given-properties.ts'
+import { objectOf, propertiesOf, settingText } from './request-properties.ts'
 import { RestError } from './rest-error.ts'
 import type { RoutePlace } from './rest-server.ts'
-import { shownConfig, withSecrets } from './shown-config.ts'
+import { redacted, withSecrets } from './redacted-config.ts'
 import { checkConfig } from './validation.ts'
 
 interface Named {
@@ -37,16 +37,16 @@ function addReadingRoutes({ server, worker }: RoutePlace): void {
     return Object.fromEntries((await Promise.all(all.map((one) => one.catch(withoutMissing)))).flat())
   })
   server.get('/connectors/:name', async (request) => infoOf(worker, connectorOf(worker, request)))
-  server.get('/connectors/:name/config', async (request) => shownConfig(worker, connectorOf(worker, request).config))
+  server.get('/connectors/:name/config', async (request) => redacted(worker, connectorOf(worker, request).config))
   server.get('/connectors/:name/status', async (request) => statusOf(worker, nameIn(request)))
   server.get('/connectors/:name/tasks', async (request) => {
     const { name, tasks } = connectorOf(worker, request)
-    const configs = await Promise.all(tasks.map((config) => shownConfig(worker, config)))
+    const configs = await Promise.all(tasks.map((config) => redacted(worker, config)))
     return configs.map((config, task) => ({ id: { connector: name, task }, config }))
   })
   server.get('/connectors/:name/tasks-config', async (request) => {
     const { name, tasks } = connectorOf(worker, request)
-    const configs = await Promise.all(tasks.map((config) => shownConfig(worker, config)))
+    const configs = await Promise.all(tasks.map((config) => redacted(worker, config)))
     return Object.fromEntries(configs.map((config, task) => [`${name}-${task}`, config]))
   })
   server.get('/connectors/:name/tasks/:task/status', async (request) => {
@@ -222,7 +222,7 @@ function known({ configs }: RestWorker, name: string): StoredConnector {
 async function infoOf(worker: RestWorker, { name, config, tasks }: StoredConnector): Promise<object> {
   return {
     name,
-    config: await shownConfig(worker, config),
+    config: await redacted(worker, config),
     tasks: tasks.map((_, task) => ({ connector: name, task })),
     type: await typeOf(worker, config),
   }

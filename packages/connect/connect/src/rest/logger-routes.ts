@@ -1,5 +1,5 @@
 import { LEVELS } from '../settings/log-levels.ts'
-import { objectOf } from './given-properties.ts'
+import { objectOf } from './request-properties.ts'
 import { RestError } from './rest-error.ts'
 import type { RoutePlace } from './rest-server.ts'
 

@@ -70,7 +70,7 @@ export class RestServer {
     return `http://${addressText({ host, port: port ?? bound[0] ?? 0 })}`
   }
 
-  private async checkLogin({ headers, url }: FastifyRequest, reply: FastifyReply): Promise<void> {
+  private async authenticate({ headers, url }: FastifyRequest, reply: FastifyReply): Promise<void> {
     if (isProbe(url) || this.logins === null) return
     const login = await this.logins.check(headers.authorization)
     if ('user' in login) {
@@ -160,7 +160,7 @@ export class RestServer {
       const problem = isProbe(url) ? null : originProblem(headers, this.knownNames)
       if (problem !== null) throw new RestError(403, problem)
     })
-    if (this.logins !== null) server.addHook('onRequest', (request, reply) => this.checkLogin(request, reply))
+    if (this.logins !== null) server.addHook('onRequest', (request, reply) => this.authenticate(request, reply))
     const { 'access.control.allow.origin': origin, 'access.control.allow.methods': methods } = this.worker.config
     if (origin !== '')
       server.addHook('onRequest', async (_, reply) => {

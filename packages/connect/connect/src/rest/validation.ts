@@ -10,7 +10,7 @@ import type { RestWorker } from './rest-worker.ts'
 import { HIDDEN } from '../settings/hidden-values.ts'
 import { partKeys } from './part-keys.ts'
 import { RestError } from './rest-error.ts'
-import { hiddenIn, shownValue } from './shown-config.ts'
+import { hiddenIn, shownValue } from './redacted-config.ts'
 
 /** A key as consoles show it. */
 export interface KeyDefinition {

@@ -10,7 +10,7 @@ import type { RoutePlace } from './rest-server.ts'
 
 const PROGRESS_MS = 1_000
 const TIMEOUT_SECONDS = 60
-const LONGEST_TIMEOUT_SECONDS = 86_400
+const MAX_TIMEOUT_SECONDS = 86_400
 /** Each has its own memory, files and connection. */
 const MAX_AT_ONCE = 4
 
@@ -78,7 +78,7 @@ function optionsOf({ query }: FastifyRequest): { readonly repairs: boolean; read
   if (repair !== 'true' && repair !== 'false')
     throw new RestError(400, `repair must be true or false, not "${repair}".`)
   const seconds = Number(timeout)
-  if (!(seconds > 0 && seconds <= LONGEST_TIMEOUT_SECONDS))
-    throw new RestError(400, `timeout must be a number of seconds up to ${LONGEST_TIMEOUT_SECONDS}, not "${timeout}".`)
+  if (!(seconds > 0 && seconds <= MAX_TIMEOUT_SECONDS))
+    throw new RestError(400, `timeout must be a number of seconds up to ${MAX_TIMEOUT_SECONDS}, not "${timeout}".`)
   return { repairs: repair === 'true', timeoutMs: seconds * 1000 }
 }

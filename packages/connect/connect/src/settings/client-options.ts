@@ -38,7 +38,7 @@ export function consumerOptions(worker: Properties, connector: Properties): Part
 }
 
 /** How many records a sink gets at once: all that have arrived, unless `max.poll.records` limits them. */
-export function mostRecords(worker: Properties, connector: Properties): number {
+export function maxPollRecords(worker: Properties, connector: Properties): number {
   const text = connector['consumer.override.max.poll.records'] ?? worker['consumer.max.poll.records']
   const most = Number(text ?? Infinity)
   if (most >= 1) return most

@@ -1,7 +1,7 @@
 import { byLikeness } from '@millrace/base'
 
 /** A status names at most this many entries, so that it remains readable. */
-const MOST = 3
+const MAX_NAMED = 3
 /** The nearest name is searched among the first names only, because a search among all would take long. */
 const MAX_NAMES = 10_000
 
@@ -11,11 +11,11 @@ const MAX_NAMES = 10_000
  */
 export function missingNames(key: string, missing: readonly string[], names: readonly string[]): string {
   if (missing.length === 0) return ''
-  const each = missing.slice(0, MOST).map((entry) => {
+  const each = missing.slice(0, MAX_NAMED).map((entry) => {
     const nearest = nearestOf(entry.replaceAll(/\\(.)/g, '$1').toLowerCase(), names)
     return nearest === null ? entry : `${entry} (the nearest name is ${nearest})`
   })
-  const more = missing.length > MOST ? ` and ${missing.length - MOST} more` : ''
+  const more = missing.length > MAX_NAMED ? ` and ${missing.length - MAX_NAMED} more` : ''
   return `; ${key} has entries that match nothing: ${each.join(', ')}${more}`
 }
 

@@ -2,7 +2,7 @@ import { isRetriable, type Logger } from '@millrace/base'
 import type { ConfigOf } from '../config.ts'
 import { pause } from '../pause.ts'
 import type { COMMON_KEYS } from '../settings/common-keys.ts'
-import { pauseAfter } from './retried.ts'
+import { backoffAfter } from './retry.ts'
 
 /** The stage at which a record failed, by Kafka Connect's names. */
 export type Stage =
@@ -80,9 +80,9 @@ export class ErrorHandling {
     for (let failures = 0; isRetriable(error); failures++) {
       if (this.parts.signal.aborted)
         throw new InterruptedError(`the task stopped after an error: ${(error as Error).message}`, { cause: error })
-      const pauseMs = pauseAfter(failures, delayMaxMs)
-      if (Date.now() + pauseMs > deadline) break
-      await pause(pauseMs, { signal: this.parts.signal })
+      const backoffMs = backoffAfter(failures, delayMaxMs)
+      if (Date.now() + backoffMs > deadline) break
+      await pause(backoffMs, { signal: this.parts.signal })
       try {
         return await step()
       } catch (next) {

@@ -4,7 +4,7 @@ import type { NewRecord } from '../state/topic-log.ts'
 import { converted, type DeliveryParts, Positions, roomFor } from './source-delivery.ts'
 import type { Delivery, SourceItem } from './source-loop.ts'
 
-export interface TransactionRules {
+export interface TransactionOptions {
   /** The transaction boundary: after each `poll`, at an interval, or defined by the connector. */
   readonly boundary: 'poll' | 'interval' | 'connector'
   /** It must be shorter than the transaction timeout. */
@@ -17,7 +17,7 @@ export interface TransactionRules {
  */
 export class ExactlyOnceDelivery implements Delivery {
   private readonly parts: DeliveryParts
-  private readonly rules: TransactionRules
+  private readonly rules: TransactionOptions
   private readonly closing = new AbortController()
   private readonly regular: Promise<void>
   private open: StreamedTransaction | null = null
@@ -26,7 +26,7 @@ export class ExactlyOnceDelivery implements Delivery {
   /** Steps run one after the other: a transaction can end at its interval while records arrive. */
   private last: Promise<unknown> = Promise.resolve()
 
-  constructor(parts: DeliveryParts, rules: TransactionRules) {
+  constructor(parts: DeliveryParts, rules: TransactionOptions) {
     this.parts = parts
     this.rules = rules
     this.regular = rules.boundary === 'interval' ? this.commitRegularly() : Promise.resolve()

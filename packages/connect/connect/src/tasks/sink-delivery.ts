@@ -1,8 +1,8 @@
 import type { SinkClosing, SinkContext, SinkTask } from '../connector.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
 import { placeKey } from '../settings/map-key.ts'
-import { inTime, LateError } from './in-time.ts'
-import { retried } from './retried.ts'
+import { withGrace, LateError } from './grace-period.ts'
+import { withRetries } from './retry.ts'
 
 /** A record for the task, or null where one was skipped, with the offset after it. */
 export interface SinkItem {
@@ -22,14 +22,14 @@ interface Progress {
   committed: number
 }
 
-export interface DeliveryRules {
+export interface DeliveryOptions {
   /** The grace period of a method after the signal of the context was aborted. */
   readonly graceMs: number
   /** Null while it is certain that the task has its partitions, otherwise a promise that resolves when it is certain again. */
   readonly doubt: () => Promise<void> | null
 }
 
-const RULES: DeliveryRules = { graceMs: 5_000, doubt: () => null }
+const RULES: DeliveryOptions = { graceMs: 5_000, doubt: () => null }
 /** The step was not run, because another task may have the partitions. */
 const DOUBTFUL = Symbol('doubtful')
 /** `close` may take longer than other methods, because it stores the remaining records. */
@@ -39,11 +39,11 @@ const CLOSE_MS = 30_000
 export class SinkDelivery<Config> {
   private readonly task: SinkTask<Config>
   private readonly context: SinkContext<Config>
-  private readonly rules: DeliveryRules
+  private readonly rules: DeliveryOptions
   /** A method has not returned although the task must stop. Only `stop` is called after that. */
   private isStuck = false
   /** How many removals from the group the task has not been notified of yet. */
-  private untoldExclusions = 0
+  private unreportedExclusions = 0
   private last: Promise<unknown> = Promise.resolve()
   private readonly partitions = new Map<string, Progress>()
   /** Aborted by the next commit. */
@@ -79,9 +79,9 @@ export class SinkDelivery<Config> {
   async put(items: readonly SinkItem[]): Promise<void> {
     const { signal } = this.context
     let hasFailed = false
-    const failed = (error: Error, pauseMs: number): void => {
+    const failed = (error: Error, backoffMs: number): void => {
       hasFailed = true
-      this.context.status(`waiting ${Math.ceil(pauseMs / 1000)} s after an error: ${error.message}`)
+      this.context.status(`waiting ${Math.ceil(backoffMs / 1000)} s after an error: ${error.message}`)
     }
     const attempt = async (): Promise<void> => {
       const open = items.filter(({ source }) => this.partitions.get(placeKey(source))?.source === source)
@@ -89,7 +89,7 @@ export class SinkDelivery<Config> {
       if (records.length > 0) await this.task.put(records)
       for (const item of open) this.taken(item)
     }
-    await retried(() => this.certainly(attempt), { signal, failed, change: () => this.nextCommit.signal })
+    await withRetries(() => this.certainly(attempt), { signal, failed, change: () => this.nextCommit.signal })
     if (hasFailed) this.context.status('storing records again')
   }
 
@@ -105,12 +105,12 @@ export class SinkDelivery<Config> {
 
   /** The task was removed from the group. Another one may already own these partitions, so nothing can be committed. */
   exclude(sources: readonly TopicPartition[]): Promise<void> {
-    this.untoldExclusions++
+    this.unreportedExclusions++
     return this.after(async () => {
       try {
         if (sources.length > 0) await this.giveUp(sources, { isLate: true })
       } finally {
-        this.untoldExclusions--
+        this.unreportedExclusions--
       }
     })
   }
@@ -118,7 +118,7 @@ export class SinkDelivery<Config> {
   /** See `SinkContext`. A method that is running delays `close`, and would otherwise keep writing for partitions that are lost. */
   async certainty(): Promise<void> {
     await this.rules.doubt()
-    if (this.untoldExclusions === 0) return
+    if (this.unreportedExclusions === 0) return
     const error = new Error('The task was removed from the group, and another task may own its partitions.')
     throw Object.assign(error, { retriable: true })
   }
@@ -212,7 +212,7 @@ export class SinkDelivery<Config> {
 
   private async limited<T>(step: () => Promise<T> | T, graceMs: number): Promise<T> {
     try {
-      return await inTime(step, { signal: this.context.signal, graceMs })
+      return await withGrace(step, { signal: this.context.signal, graceMs })
     } catch (error) {
       if (error instanceof LateError) {
         this.isStuck = true

@@ -30,7 +30,7 @@ export interface SinkLoopParts<Config> {
   /** The grace period of a method of the task after the signal was aborted. */
   readonly graceMs: number
   /** The maximum number of records per `put`. */
-  readonly mostRecords: number
+  readonly maxPollRecords: number
   /** Called for each topic once. */
   readonly used: (topic: string) => void
   readonly started: () => void
@@ -110,13 +110,13 @@ export class SinkLoop<Config> {
   }
 
   private async putAll(): Promise<void> {
-    const { mostRecords } = this.parts
+    const { maxPollRecords } = this.parts
     const { signal } = this.parts.context
     while (!signal.aborted) {
       const items = this.inbox.splice(0)
       this.inboxBytes = 0
-      for (let at = 0; at < items.length && !signal.aborted; at += mostRecords) {
-        const part = items.slice(at, at + mostRecords)
+      for (let at = 0; at < items.length && !signal.aborted; at += maxPollRecords) {
+        const part = items.slice(at, at + maxPollRecords)
         await this.delivery.put(part)
         this.parts.stored(part.length)
       }

@@ -231,7 +231,7 @@ export async function roomFor(
 }
 
 /** Errors that recur at every retry of a record. After any other error it may be written later. */
-const REFUSED: ReadonlySet<number> = new Set([
+const NON_RETRIABLE: ReadonlySet<number> = new Set([
   ErrorCode.MESSAGE_TOO_LARGE,
   ErrorCode.RECORD_LIST_TOO_LARGE,
   ErrorCode.INVALID_RECORD,
@@ -249,7 +249,7 @@ async function tolerant(
     await sending
   } catch (error) {
     if (!(error instanceof SendAllError)) throw error
-    const isRefused = (one: unknown): boolean => one instanceof KafkaError && REFUSED.has(one.code)
+    const isRefused = (one: unknown): boolean => one instanceof KafkaError && NON_RETRIABLE.has(one.code)
     if (error.outcomes.some((one) => one instanceof Error && !isRefused(one))) throw error
     for (const [at, outcome] of error.outcomes.entries())
       if (outcome instanceof Error) errors.giveUp(outcome, { topic: records[at]?.topic }, records[at])

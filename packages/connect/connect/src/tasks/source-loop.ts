@@ -1,7 +1,7 @@
 import type { SourceContext, SourceTask } from '../connector.ts'
 import type { SourcePosition, SourceRecord, SourceRemoval } from '../record.ts'
-import { inTime, LateError } from './in-time.ts'
-import { retried } from './retried.ts'
+import { withGrace, LateError } from './grace-period.ts'
+import { withRetries } from './retry.ts'
 
 export type SourceItem = SourceRecord | SourcePosition | SourceRemoval
 
@@ -31,7 +31,7 @@ export interface SourceLoop<Config> {
 export async function runSourceTask<Config>(loop: SourceLoop<Config>): Promise<void> {
   const { task, context, delivery, graceMs } = loop
   try {
-    await inTime(() => task.start?.(context), { signal: context.signal, graceMs })
+    await withGrace(() => task.start?.(context), { signal: context.signal, graceMs })
     loop.started?.()
     await pollUntilAborted(loop)
     await delivery.finish()
@@ -47,7 +47,7 @@ export async function runSourceTask<Config>(loop: SourceLoop<Config>): Promise<v
 
 /** A task that hangs must not keep the next one from starting. */
 async function stop<Config>({ task, context, graceMs }: SourceLoop<Config>): Promise<void> {
-  await inTime(() => task.stop?.(), { signal: AbortSignal.abort(), graceMs }).catch((error: unknown) => {
+  await withGrace(() => task.stop?.(), { signal: AbortSignal.abort(), graceMs }).catch((error: unknown) => {
     if (!(error instanceof LateError)) throw error
     context.log.warn({ afterMs: graceMs }, 'task did not stop in time and was abandoned')
   })
@@ -55,10 +55,10 @@ async function stop<Config>({ task, context, graceMs }: SourceLoop<Config>): Pro
 
 async function pollUntilAborted<Config>({ task, context, delivery, graceMs }: SourceLoop<Config>): Promise<void> {
   const { signal } = context
-  const failed = (error: Error, pauseMs: number): void =>
-    context.status(`waiting ${Math.ceil(pauseMs / 1000)} s after an error: ${error.message}`)
+  const failed = (error: Error, backoffMs: number): void =>
+    context.status(`waiting ${Math.ceil(backoffMs / 1000)} s after an error: ${error.message}`)
   while (!signal.aborted) {
-    const polling = inTime(() => retried(() => task.poll(), { signal, failed }), { signal, graceMs })
+    const polling = withGrace(() => withRetries(() => task.poll(), { signal, failed }), { signal, graceMs })
     const items = await polling.catch((error: unknown) => {
       if (signal.aborted) return []
       throw error

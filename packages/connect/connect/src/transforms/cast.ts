@@ -1,6 +1,6 @@
 import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
-import { isDecimal, wholeNumber } from '../converters/decimal.ts'
+import { isDecimal, parseInteger } from '../converters/decimal.ts'
 import { doubleJson, floatJson } from '../converters/json-text.ts'
 import type { Data } from '../record.ts'
 import { DATE, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
@@ -134,7 +134,7 @@ function wholeOf(value: unknown, schema: Schema | null, bits: number): bigint {
     throw new DataError(`"${value}" cannot be cast to int${bits}: it is not an integer`)
   const isFloat = schema === null ? !Number.isSafeInteger(value) : schema.type.startsWith('float')
   if (typeof value === 'number' && isFloat) return nearestWhole(value, bits === 64 ? 64 : 32)
-  return typeof value === 'string' ? wholeNumber(value.trim()) : BigInt(value as number | bigint | boolean)
+  return typeof value === 'string' ? parseInteger(value.trim()) : BigInt(value as number | bigint | boolean)
 }
 
 /** Java turns a float that is too large into the greatest integer. */

@@ -171,7 +171,7 @@ function expanded(config: Config, payload: Data): Data {
   const { value: text } = payload
   if (!config['table.expand.json.payload'] || typeof text !== 'string') return payload
   try {
-    const json = JSON.parse(text, wholeNumbers) as unknown
+    const json = JSON.parse(text, exactIntegers) as unknown
     const ofNull = config['table.json.payload.null.behavior'] === 'ignore' ? null : OPTIONAL_BYTES
     const schema = typeof json === 'object' ? schemaOf(json, { name: 'payload', ofNull }) : null
     return schema === null ? payload : { schema, value: decodeValue(schema, parseExactly(text)) }
@@ -181,7 +181,7 @@ function expanded(config: Config, payload: Data): Data {
 }
 
 /** Distinguishes 1 from 1.0, and keeps all digits. */
-function wholeNumbers(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
+function exactIntegers(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
   const source = context?.source ?? ''
   return typeof value === 'number' && /^-?\d+$/.test(source) ? BigInt(source) : value
 }

@@ -1,4 +1,4 @@
-import { decimalText, isDecimal, wholeNumber } from '../converters/decimal.ts'
+import { decimalText, isDecimal, parseInteger } from '../converters/decimal.ts'
 import { anyJson, decodeValue, encodeValue } from '../converters/json-values.ts'
 import { parseExactly } from '../converters/json-text.ts'
 import { isUnavailable, placeholderTest } from '../record.ts'
@@ -112,7 +112,7 @@ function unscaled(text: string): readonly bigint[] {
 }
 
 function unscaledBytes(base64: string): bigint {
-  return wholeNumber(decimalText(Buffer.from(base64, 'base64'), 0))
+  return parseInteger(decimalText(Buffer.from(base64, 'base64'), 0))
 }
 
 function isScaled(old: bigint, now: bigint): boolean {

@@ -148,7 +148,7 @@ export class Comparison {
     return this.isFirst || keys === null || keys.has(key)
   }
 
-  private async judge(round: Round, standstill: string | null): Promise<ReadonlySet<Finding>> {
+  private async judge(round: Round, stall: string | null): Promise<ReadonlySet<Finding>> {
     const found = new Set<Finding>()
     for (const state of this.states.values()) Object.assign(state, { tally: new Tally(), suspects: 0, keys: new Set() })
     const truncationsOf = (table: string) => {
@@ -159,7 +159,7 @@ export class Comparison {
     for await (const all of round.judge(truncationsOf, this.isFirst ? 'all' : 'suspects')) {
       for (const judged of all) {
         if (this.sides.problemOf(judged.table) !== null) continue
-        const finding = this.count(judged, standstill)
+        const finding = this.count(judged, stall)
         found.add(finding)
         if (finding !== 'equal') this.keep(judged, finding, kept++)
       }
@@ -174,7 +174,7 @@ export class Comparison {
     return found
   }
 
-  private count(judged: Judged, standstill: string | null): Finding {
+  private count(judged: Judged, stall: string | null): Finding {
     const { table, verdict } = judged
     const { tally, newColumns } = this.stateOf(table)
     if (verdict.kind === 'equal') {
@@ -182,7 +182,7 @@ export class Comparison {
       return 'equal'
     }
     const key = this.sides.shown(table, judged.key)
-    const reason = standstill ?? (verdict.kind === 'doubtful' ? verdict.reason : this.sides.doubtOf(judged))
+    const reason = stall ?? (verdict.kind === 'doubtful' ? verdict.reason : this.sides.doubtOf(judged))
     if (reason !== null || verdict.kind === 'changing') {
       tally.doubts(key, reason ?? 'the rows kept changing')
       return reason === null ? 'changing' : 'doubtful'

@@ -18,7 +18,7 @@ export interface Judged {
 }
 
 /** Longer values are replaced by their SHA-256, which has 44 characters. */
-const LONGEST_CELL = 43
+const MAX_CELL_LENGTH = 43
 
 /** Interns values that many lines share as numbers. */
 class Numbers<Thing> {
@@ -50,7 +50,7 @@ export class RowCodec {
 export type PackedRow = readonly [shape: number, cells: readonly Cell[]] | null
 
 function digest(cell: Cell): Cell {
-  if (typeof cell !== 'string' || cell.length <= LONGEST_CELL || cell.startsWith(DIGEST)) return cell
+  if (typeof cell !== 'string' || cell.length <= MAX_CELL_LENGTH || cell.startsWith(DIGEST)) return cell
   return DIGEST + hash('sha256', cell, 'base64')
 }
 

@@ -58,7 +58,7 @@ export function connectorClients(config: WorkerConfig, own: Client, { connectors
 }
 
 /** Authenticates users of the cluster at the REST API; null if authentication is disabled. */
-export function loginsOf(config: WorkerConfig, { worker }: Connections): ClusterAuthenticator | null {
+export function authenticatorOf(config: WorkerConfig, { worker }: Connections): ClusterAuthenticator | null {
   const { sasl } = worker
   if (config['rest.users'].length === 0 || !sasl) return null
   return new ClusterAuthenticator({

@@ -7,7 +7,7 @@ import { validConfig } from '../settings/config-values.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore, StoredConnector } from '../state/config-store.ts'
 import type { Status, StatusStore } from '../state/status-store.ts'
-import { pauseAfter } from '../tasks/retried.ts'
+import { backoffAfter } from '../tasks/retry.ts'
 import type { ConnectorClients } from './connections.ts'
 import { classOf, type Plugins } from '../plugins.ts'
 import { traceOf } from './task-runner.ts'
@@ -35,7 +35,7 @@ interface Plan {
   retry: NodeJS.Timeout | null
 }
 
-const LONGEST_RETRY_MS = 60_000
+const MAX_RETRY_BACKOFF_MS = 60_000
 
 /** What the leader of the workers does: it divides the work of each connector into tasks, and stores their configurations. */
 export class Planner {
@@ -96,9 +96,9 @@ export class Planner {
       await this.report(name, { state: stored.target === 'STARTED' ? 'RUNNING' : stored.target })
     } catch (error) {
       if (signal.aborted) return
-      const pauseMs = pauseAfter(plan.failures++ + 3, LONGEST_RETRY_MS)
-      this.parts.log.error({ connector: name, error, retryInMs: Math.round(pauseMs) }, 'connector failed')
-      plan.retry = setTimeout(() => this.changed(name), pauseMs).unref()
+      const backoffMs = backoffAfter(plan.failures++ + 3, MAX_RETRY_BACKOFF_MS)
+      this.parts.log.error({ connector: name, error, retryInMs: Math.round(backoffMs) }, 'connector failed')
+      plan.retry = setTimeout(() => this.changed(name), backoffMs).unref()
       await this.report(name, { state: 'FAILED', trace: traceOf(error) }).catch(() => undefined)
     }
   }

@@ -1,6 +1,6 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SinkConnector, TaskContext } from '../connector.ts'
-import { consumerOptions, groupOf, mostRecords, producerOptions } from '../settings/client-options.ts'
+import { consumerOptions, groupOf, maxPollRecords, producerOptions } from '../settings/client-options.ts'
 import { SINK_KEYS, type SinkSettings } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
 import { conversionParts } from '../tasks/conversion-parts.ts'
@@ -45,7 +45,7 @@ export class SinkRun<Keys extends ConfigKeys> {
       reading: this.reading(),
       flushIntervalMs: config['offset.flush.interval.ms'],
       graceMs: config['task.shutdown.graceful.timeout.ms'],
-      mostRecords: mostRecords(config.properties, properties),
+      maxPollRecords: maxPollRecords(config.properties, properties),
       used: usedTopic,
       started,
       stored: (records) => void (counts.records += records),

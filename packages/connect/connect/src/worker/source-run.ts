@@ -7,7 +7,7 @@ import { SOURCE_KEYS, type SourceSettings } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
 import { conversionParts } from '../tasks/conversion-parts.ts'
 import { ExactlyOnceDelivery } from '../tasks/exactly-once.ts'
-import { inTime } from '../tasks/in-time.ts'
+import { withGrace } from '../tasks/grace-period.ts'
 import { SourceConversion } from '../tasks/source-conversion.ts'
 import { AtLeastOnceDelivery, type DeliveryParts } from '../tasks/source-delivery.ts'
 import { runSourceTask } from '../tasks/source-loop.ts'
@@ -129,7 +129,10 @@ export class SourceRun<Keys extends ConfigKeys> {
       topic: (name) => creation.prepare(name),
       written: (records) => void (counts.records += records),
       committed: (positions) =>
-        inTime(() => task.committed?.(positions), { signal, graceMs: config['task.shutdown.graceful.timeout.ms'] }),
+        withGrace(() => task.committed?.(positions), {
+          signal,
+          graceMs: config['task.shutdown.graceful.timeout.ms'],
+        }),
       fail: (error) => this.fail(error),
       flushIntervalMs: config['offset.flush.interval.ms'],
       flushTimeoutMs: config['offset.flush.timeout.ms'],

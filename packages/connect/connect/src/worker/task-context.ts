@@ -41,7 +41,7 @@ export interface TaskRunParts {
   readonly counts: TaskCounts
   readonly started: () => void
   readonly usedTopic: (topic: string) => void
-  readonly tell: Pick<TaskContext<unknown>, 'status' | 'gauge' | 'requestTaskConfigs'>
+  readonly report: Pick<TaskContext<unknown>, 'status' | 'gauge' | 'requestTaskConfigs'>
 }
 
 /** What a task gets from its worker. */
@@ -58,7 +58,7 @@ export class WorkerContext<Config> implements TaskContext<Config> {
   private readonly budget: MemoryBudget
 
   constructor(
-    { connector, task, log, ending, tell }: TaskRunParts,
+    { connector, task, log, ending, report }: TaskRunParts,
     own: { readonly config: Config; readonly properties: Properties; readonly budget: MemoryBudget },
   ) {
     this.config = own.config
@@ -68,9 +68,9 @@ export class WorkerContext<Config> implements TaskContext<Config> {
     this.task = task
     this.log = log
     this.signal = ending.signal
-    this.status = tell.status
-    this.gauge = tell.gauge
-    this.requestTaskConfigs = tell.requestTaskConfigs
+    this.status = report.status
+    this.gauge = report.gauge
+    this.requestTaskConfigs = report.requestTaskConfigs
   }
 
   get bufferBytes(): number {

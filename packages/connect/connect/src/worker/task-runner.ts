@@ -9,7 +9,7 @@ import { type TaskCounts, type TaskResources, type TaskRunParts, WorkerContext }
 
 const RESTART_MS = { first: 1_000, max: 300_000 }
 /** A task that has run this long is treated as healthy: its backoff is reset. */
-const SOUND_MS = 60_000
+const HEALTHY_AFTER_MS = 60_000
 /** After a failure a task must run this long before it is reported as running. */
 const PROOF_MS = 3_000
 /** Status texts change often, and each one that is reported costs a record. */
@@ -65,7 +65,7 @@ export class TaskRunner {
     const before = this.end()
     this.stored = stored
     this.isPaused = isPaused
-    if (isPaused) void before.then(() => this.tell('PAUSED'))
+    if (isPaused) void before.then(() => this.report('PAUSED'))
     else this.begin(stored, before)
   }
 
@@ -73,7 +73,7 @@ export class TaskRunner {
   restart(): void {
     const { stored } = this
     if (stored === null || this.isPaused) return
-    const before = this.end().then(() => this.tell('RESTARTING'))
+    const before = this.end().then(() => this.report('RESTARTING'))
     this.begin(stored, before)
   }
 
@@ -84,7 +84,7 @@ export class TaskRunner {
     if (this.detailTimer !== null) clearTimeout(this.detailTimer)
     this.detailTimer = null
     await this.end()
-    if (this.stored !== null) await this.tell('UNASSIGNED', reporter)
+    if (this.stored !== null) await this.report('UNASSIGNED', reporter)
     this.stored = null
   }
 
@@ -107,14 +107,14 @@ export class TaskRunner {
       const begunMs = Date.now()
       const error = await this.runOnce(stored, { signal, isProved: failures === 0 })
       if (signal.aborted) return
-      failures = Date.now() - begunMs > SOUND_MS ? 1 : failures + 1
+      failures = Date.now() - begunMs > HEALTHY_AFTER_MS ? 1 : failures + 1
       this.failures++
-      const pauseMs = exponentialBackoff(RESTART_MS, failures - 1)
-      this.parts.log.error({ error, restartInMs: pauseMs }, 'task failed')
+      const backoffMs = exponentialBackoff(RESTART_MS, failures - 1)
+      this.parts.log.error({ error, restartInMs: backoffMs }, 'task failed')
       this.trace = traceOf(error)
-      this.detail = `starts again at ${new Date(Date.now() + pauseMs).toISOString()}`
-      await this.tell('FAILED')
-      await pause(pauseMs, { signal })
+      this.detail = `starts again at ${new Date(Date.now() + backoffMs).toISOString()}`
+      await this.report('FAILED')
+      await pause(backoffMs, { signal })
     }
   }
 
@@ -133,10 +133,10 @@ export class TaskRunner {
     const running = (): void => {
       if (signal.aborted) return
       this.trace = undefined
-      void this.tell('RUNNING')
+      void this.report('RUNNING')
     }
     const { connector, task, log, resources, usedTopic, requestTaskConfigs, mayWrite } = this.parts
-    const tell = {
+    const report = {
       // An abandoned task may still report a status.
       status: (text: string) => void (ending.signal.aborted || this.describe(text)),
       gauge: (name: string, value: number) => void gauges.set(name, value),
@@ -148,7 +148,7 @@ export class TaskRunner {
     }
     try {
       const { counts } = this
-      await runTask({ connector, task, stored, log, ending, mayWrite, counts, started, usedTopic, tell }, resources)
+      await runTask({ connector, task, stored, log, ending, mayWrite, counts, started, usedTopic, report }, resources)
       return new Error('The task stopped unexpectedly.')
     } catch (error) {
       return error
@@ -164,11 +164,11 @@ export class TaskRunner {
     this.detail = text
     this.detailTimer ??= setTimeout(() => {
       this.detailTimer = null
-      if (this.state_ === 'RUNNING') void this.tell('RUNNING')
+      if (this.state_ === 'RUNNING') void this.report('RUNNING')
     }, DETAIL_MS).unref()
   }
 
-  private async tell(state: RunState, reporter = this.parts.reporter()): Promise<void> {
+  private async report(state: RunState, reporter = this.parts.reporter()): Promise<void> {
     this.state_ = state
     const { trace, detail } = this
     const isKnown = detail !== undefined && (state === 'RUNNING' || state === 'FAILED')

@@ -15,7 +15,7 @@ import { Assignments } from './assignments.ts'
 import {
   type Connections,
   connectorClients,
-  loginsOf,
+  authenticatorOf,
   type ConnectorClients,
   readConnections,
   workerClient,
@@ -74,7 +74,7 @@ export class Worker implements AsyncDisposable {
     this.configs = new ConfigStore(topicSettings(config, 'config'), parts)
     this.statuses = new StatusStore(topicSettings(config, 'status'), parts)
     this.offsets = new OffsetStore(topicSettings(config, 'offset'), parts)
-    this.rest = new RestServer(this, loginsOf(config, connections))
+    this.rest = new RestServer(this, authenticatorOf(config, connections))
     this.planner = new Planner({
       ...parts,
       clients: this.clients,

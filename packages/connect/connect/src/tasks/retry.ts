@@ -1,35 +1,35 @@
 import { jitteredBackoff, isRetriable } from '@millrace/base'
 import { pause } from '../pause.ts'
 
-const FIRST_PAUSE_MS = 100
-const LONGEST_PAUSE_MS = 30_000
+const INITIAL_BACKOFF_MS = 100
+const MAX_BACKOFF_MS = 30_000
 
 export interface Retrying {
   /** Stops the retries: the last error is then thrown. */
   readonly signal: AbortSignal
   /** Called before each backoff. */
-  readonly failed: (error: Error, pauseMs: number) => void
+  readonly failed: (error: Error, backoffMs: number) => void
   /** Called before each attempt. When the signal is aborted, the step is retried immediately, and the backoff is reset. */
   readonly change?: () => AbortSignal
 }
 
 /** The backoff after `failures` consecutive failures. Jitter spreads out tasks that failed together. */
-export function pauseAfter(failures: number, longest = LONGEST_PAUSE_MS): number {
-  return jitteredBackoff({ first: FIRST_PAUSE_MS, max: longest }, failures, Math.random)
+export function backoffAfter(failures: number, max = MAX_BACKOFF_MS): number {
+  return jitteredBackoff({ first: INITIAL_BACKOFF_MS, max }, failures, Math.random)
 }
 
 /** Retries a step with exponential backoff while it throws errors whose `retriable` is true. */
-export async function retried<T>(step: () => Promise<T> | T, { signal, failed, change }: Retrying): Promise<T> {
+export async function withRetries<T>(step: () => Promise<T> | T, { signal, failed, change }: Retrying): Promise<T> {
   for (let failures = 0; ; failures++) {
     const changed = change?.()
     try {
       return await step()
     } catch (error) {
       if (signal.aborted || !isRetriable(error)) throw error
-      const pauseMs = pauseAfter(failures)
-      failed(error as Error, pauseMs)
+      const backoffMs = backoffAfter(failures)
+      failed(error as Error, backoffMs)
       const early = changed === undefined ? signal : AbortSignal.any([signal, changed])
-      await pause(pauseMs, { signal: early })
+      await pause(backoffMs, { signal: early })
       if (signal.aborted) throw error
       if (early.aborted) failures = -1
     }

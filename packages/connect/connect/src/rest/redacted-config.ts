@@ -6,7 +6,7 @@ import { partKeys } from './part-keys.ts'
 import { RestError } from './rest-error.ts'
 
 /** The configuration of a connector or a task for a response. References to secrets remain, because they reveal nothing. */
-export async function shownConfig({ plugins }: Pick<RestWorker, 'plugins'>, config: Properties): Promise<Properties> {
+export async function redacted({ plugins }: Pick<RestWorker, 'plugins'>, config: Properties): Promise<Properties> {
   const connector = await plugins.find(config['connector.class'] ?? '')
   return hiddenIn(config, { ...connector?.config, ...partKeys(config) })
 }

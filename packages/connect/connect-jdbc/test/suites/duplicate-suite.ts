@@ -20,7 +20,7 @@ function withSource(record: RecordToPut | undefined, fields: object): RecordToPu
 }
 
 /** How the sink tells records that come again from new ones. */
-export function describeRepeats(open: () => Promise<Place>): void {
+export function describeDuplicates(open: () => Promise<Place>): void {
   let place: Place
   beforeAll(async () => {
     place = await open()

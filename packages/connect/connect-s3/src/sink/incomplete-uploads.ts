@@ -20,7 +20,7 @@ export interface Leftovers {
  * Aborts the incomplete multipart uploads of the previous owners of these partitions. Otherwise they would be paid for and never seen. A task that has lost a
  * partition without knowing it cannot complete its uploads after that.
  */
-export async function removeLeftovers(
+export async function abortIncompleteUploads(
   partitions: readonly TopicPartition[],
   { client, config, log, endings }: Leftovers,
 ): Promise<void> {
