@@ -36,7 +36,7 @@ it('commits the offsets of a topic that was created again during a commit', asyn
     deadLetters: { flush: () => void (commits.length > 0 && ++laterFlushes === 3 && ending.abort()) },
     flushIntervalMs: 1,
     graceMs: 60_000,
-    mostRecords: 10,
+    maxPollRecords: 10,
     used: nothing,
     started: nothing,
     stored: nothing,
