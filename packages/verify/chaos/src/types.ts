@@ -1,7 +1,7 @@
 import type { ClientConfig } from '@millrace/client'
 import type { Ledger, Operation, Violation } from '@millrace/history-checker'
 
-/** The kinds of faults. `docs/reference/chaos.md` says what each does. */
+/** The kinds of faults. `docs/reference/chaos.md` describes each. */
 export const FAULTS = [
   'kill',
   'pause',
@@ -27,23 +27,23 @@ export interface Link {
   readonly to: number
 }
 
-/** A node of the cluster under test. Its files remain when its process ends, except after `wipe`. */
+/** A node of the cluster under test. Its files remain when its process exits, except after `wipe`. */
 export interface ChaosNode {
   readonly id: number
   readonly running: boolean
   /** Starts the process. Resolves when it accepts clients. */
   start(): Promise<void>
-  /** Ends the process at once (SIGKILL). */
+  /** Kills the process (SIGKILL). */
   kill(): Promise<void>
-  /** Ends the process with a controlled shutdown (SIGTERM). */
+  /** Stops the process with a controlled shutdown (SIGTERM). */
   stop(): Promise<void>
   pause(): Promise<void>
   resume(): Promise<void>
-  /** The power of the machine fails: the process ends, and so do writes that were not synced. The node must not run afterwards. */
+  /** Simulates a power failure: the process dies, and unsynced writes are lost. The node must not be running afterwards. */
   cutPower(): Promise<void>
-  /** Fills the disk of the node, or makes room again. */
+  /** Fills the disk of the node, or frees the space again. */
   fillDisk(full: boolean): Promise<void>
-  /** Lets the disk of the running node stop answering, or answer again. Ending the node ends that, too. */
+  /** Makes the disk of the running node hang, or respond again. Stopping the node also ends the hang. */
   hangDisk(hangs: boolean): Promise<void>
   /** Deletes all files of a stopped node. */
   wipe(): Promise<void>
@@ -59,18 +59,18 @@ export interface Environment {
   readonly nodes: readonly ChaosNode[]
   /** Where clients connect. */
   readonly bootstrap: readonly string[]
-  /** How clients encrypt their connections and log in, if the cluster asks for it. */
+  /** The TLS and SASL options of the clients, if the cluster requires them. */
   readonly connection?: ClientConfig
-  /** Why this environment cannot cause a kind of fault; null if it can. */
+  /** Why this environment cannot inject a kind of fault; null if it can. */
   cannot(kind: FaultKind): string | null
-  /** Replaces the state of the network: packets on these links are dropped, late or lost. Links that are not named work. Clients reach every node. */
+  /** Replaces the state of the network: packets on these links are blocked, delayed or lost. Links that are not named work. Clients reach every node. */
   links(state: {
     readonly cut?: readonly Link[]
     readonly delayMs?: number
     /** In percent. */
     readonly loss?: number
   }): Promise<void>
-  /** Ends everything and deletes the files, unless `keep` is set. */
+  /** Stops everything and deletes the files, unless `keep` is set. */
   close(options?: { readonly keep?: boolean }): Promise<void>
 }
 
@@ -83,7 +83,7 @@ export interface Workload {
   readonly progress: number
   /** Creates the topics and starts the clients. */
   start(): Promise<void>
-  /** Starts no new operations. Resolves when all have ended. */
+  /** Starts no new operations. Resolves when all have completed. */
   quiesce(): Promise<void>
   /** New clients read everything from the log start. Their polls and lookups are added to the history with `final`. */
   readAll(timeoutMs: number): Promise<void>
@@ -93,11 +93,11 @@ export interface Workload {
 /** A fault that was active during a run. */
 export interface FaultRecord {
   readonly kind: FaultKind
-  /** For people: the nodes, links or files. */
+  /** A description of the nodes, links or files. */
   readonly detail: string
   readonly startedUs: number
   readonly endedUs: number
-  /** Whether a majority of the nodes worked and were connected, so that clients must make progress. */
+  /** Whether a majority of the nodes were up and connected, so that clients must make progress. */
   readonly majority: boolean
   /** The number of operations that succeeded in this time. */
   readonly succeeded: number
@@ -114,7 +114,7 @@ export interface ChaosReport {
   readonly seed: number
   readonly environment: Environment['name']
   readonly version: string
-  /** When the run started, in milliseconds since 1970. */
+  /** When the run started, in milliseconds since the Unix epoch. */
   readonly startedMs: number
   /** When all faults had ended, and when everything was read. */
   readonly healedUs: number
@@ -122,7 +122,7 @@ export interface ChaosReport {
   readonly faults: readonly FaultRecord[]
   /** What the schedule of the faults depends on besides the seed. Reports of earlier versions do not have it. */
   readonly schedule?: FaultSchedule
-  /** Kinds of faults that this environment cannot cause, with the reason. */
+  /** Kinds of faults that this environment cannot inject, with the reason. */
   readonly skipped: readonly { readonly kind: FaultKind; readonly reason: string }[]
   readonly history: readonly Operation[]
   /** With the operations that contradict each other, where there are any: the page shows what happened around them. */

@@ -6,15 +6,15 @@ import type { HistoryIndex } from './history-index.ts'
 type Readings = ReadonlyMap<string, ReadonlyMap<string, Operation>>
 
 /**
- * Transactions that have read each other's values in a circle (Adya's G1c): none of them can have been the first. Only reads count. Kafka allows circles that
- * need the order of writes, because the records of concurrent transactions are mixed in the log.
+ * Transactions that have read each other's values in a cycle (Adya's G1c): none of them can have been the first. Only reads are checked. Kafka allows cycles that
+ * involve write-write edges, because the records of concurrent transactions interleave in the log.
  */
 export function checkCycles(index: HistoryIndex, findings: Findings): void {
   const readings = readingsOf(index)
   const circle = findCircle(readings)
   if (circle.length === 0) return
   const polls = circle.map((name, at) => readings.get(name)?.get(circle[(at + 1) % circle.length] as string))
-  findings.add('G1c', `transactions have read each other's values in a circle: ${circle.join(' from ')}`, ...polls)
+  findings.add('G1c', `transactions have read each other's values in a cycle: ${circle.join(' from ')}`, ...polls)
 }
 
 function readingsOf({ partitions, senders }: HistoryIndex): Readings {
@@ -33,7 +33,7 @@ function readingsOf({ partitions, senders }: HistoryIndex): Readings {
   return readings
 }
 
-/** Follows the transactions that each one has read from, depth first. Returns the first circle, or nothing. */
+/** Follows the transactions that each one has read from, depth first. Returns the first cycle, or nothing. */
 function findCircle(readings: Readings): readonly string[] {
   const writersOf = (name: string): Iterator<string, undefined> => (readings.get(name) ?? new Map()).keys()
   const finished = new Set<string>()

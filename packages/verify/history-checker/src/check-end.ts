@@ -25,7 +25,7 @@ export function checkEnd(index: HistoryIndex, partition: PartitionHistory, findi
       )
 }
 
-/** Readers of all records also get those of transactions that are aborted later. */
+/** `read_uncommitted` consumers also get the records of transactions that are aborted later. */
 function isVisible(index: HistoryIndex, value: string): boolean {
   const sender = index.senders.get(value)
   return sender === undefined || index.isVisible(sender.operation)

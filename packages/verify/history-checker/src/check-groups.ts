@@ -10,7 +10,7 @@ interface GroupPartition {
   readonly committed: Operation[]
 }
 
-/** Compares the answers of group coordinators: who owns a partition, and which offset is committed. */
+/** Compares the responses of group coordinators: who owns a partition, and which offset is committed. */
 export function checkGroups(index: HistoryIndex, history: readonly Operation[], findings: Findings): void {
   const partitions = new Map<string, GroupPartition>()
   const owners = new Map<string, Operation>()
@@ -79,7 +79,7 @@ function checkCommitted({ name, commits, committed }: Omit<GroupPartition, 'clai
   checkPhantoms({ name, commits, committed }, findings)
 }
 
-/** When a partition has a new owner, the former one must not commit any more. Its generation is over, or its epoch. */
+/** When a partition has a new owner, the former one must not commit any more. Its generation or member epoch is stale. */
 function checkFenced({ name, claims, commits }: GroupPartition, findings: Findings): void {
   let at = 0
   let owner: Operation | null = null
@@ -96,7 +96,7 @@ function checkFenced({ name, claims, commits }: GroupPartition, findings: Findin
   }
 }
 
-/** A group has read what it commits, so a committed offset is not above the high watermark. That never goes back, so its last value counts, too. */
+/** A group has read what it commits, so a committed offset is not above the high watermark. That never decreases, so its last value is a bound too. */
 function checkEnds(index: HistoryIndex, { name, commits, committed }: GroupPartition, findings: Findings): void {
   const [first] = [...commits, ...committed]
   if (first === undefined) return
@@ -134,13 +134,13 @@ function checkPhantoms({ name, commits, committed }: Omit<GroupPartition, 'claim
   }
 }
 
-/** Whether a request may be under way after the client has ended the operation: it got no answer, or it has sent the request again. */
+/** Whether a request may still be in flight after the client has completed the operation: it got no response, or it retried. */
 function mayComeLate({ outcome, error, copies = 1 }: Operation): boolean {
   return outcome === 'info' ? error === undefined : outcome === 'ok' && copies > 1
 }
 
 /**
- * A commit without an answer may reach the coordinator after the next one, on an old connection. It counts as long as the generation lasts.
+ * A commit without a response may reach the coordinator after the next one, on an old connection. It is valid as long as the generation lasts.
  */
 function cameLate(late: Operation, last: Operation, told: Operation): boolean {
   const stood = (late.generation ?? -1) >= (last.generation ?? -1)
@@ -156,7 +156,7 @@ function offsetOf({ from = -1, answer = from }: Operation): number {
   return answer
 }
 
-/** The largest offset of all operations that ended before a time. The times must be asked in ascending order. */
+/** The largest offset of all operations that ended before a time. The times must be queried in ascending order. */
 class Floor {
   private readonly ended: readonly Operation[]
   private at = 0

@@ -12,8 +12,8 @@ import { Findings } from './findings.ts'
 import { HistoryIndex } from './history-index.ts'
 
 /**
- * Finds answers to clients that contradict each other. The time is linear in the length of the history, except for sorting. What may be deleted follows
- * from the requests in the history. If new clients have read everything at the end (`final` polls), records that they did not find count as lost.
+ * Finds contradictory responses to clients. The time is linear in the length of the history, except for sorting. What may be deleted follows
+ * from the requests in the history. If new clients have read everything at the end (`final` polls), records that they did not find are treated as lost.
  */
 export function checkHistory(history: readonly Operation[]): Violation[] {
   const index = new HistoryIndex(history)

@@ -15,7 +15,7 @@ export interface TopicLife {
 }
 
 /**
- * Checks what clients were told about topics that were deleted and created again under the same name. `lives` are the decisions of the cluster, in order.
+ * Checks the responses about topics that were deleted and created again under the same name. `lives` are the decisions of the cluster, in order.
  * Every value and every committed offset in the history must be unique. Offsets never expire in it.
  */
 export function checkLives(history: readonly Operation[], lives: readonly TopicLife[]): readonly Violation[] {
@@ -29,7 +29,7 @@ export function checkLives(history: readonly Operation[], lives: readonly TopicL
 
 // Creations and deletions.
 
-/** Each decision has a request of its own that was open at that time. So no request is carried out twice, and none that was refused. */
+/** Each decision has a request of its own that was in flight at that time. So no request is executed twice, and no rejected one is. */
 function checkDecisions(history: readonly Operation[], lives: readonly TopicLife[], findings: Findings): void {
   for (const name of new Set(lives.map((life) => life.name))) {
     const all = lives.filter((life) => life.name === name)
@@ -62,7 +62,7 @@ function match(decisions: readonly Decision[], requests: readonly Operation[], f
     const { id, what, atUs } = unasked
     findings.add(
       'unasked-decision',
-      `topic ${id} was ${what} at ${(atUs / 1e6).toFixed(6)} s, but each request for that was refused or had ${what} another one`,
+      `topic ${id} was ${what} at ${(atUs / 1e6).toFixed(6)} s, but each request for that was rejected or had ${what} another one`,
       ...requests.filter((one) => may(unasked, one)).slice(0, 3),
     )
   }
@@ -71,7 +71,7 @@ function match(decisions: readonly Decision[], requests: readonly Operation[], f
   if (idle !== undefined) findings.add('idle-request', 'a request was acknowledged, but it has changed nothing', idle)
 }
 
-/** Gives each of `ones` another partner, and returns the first one for which that is impossible. Partners that were given before are exchanged if necessary. */
+/** Bipartite matching: gives each of `ones` a distinct partner, reassigning earlier ones if necessary. Returns the first that stays unmatched. */
 function withoutPartner<A, B>(
   ones: readonly A[],
   partners: readonly B[],
@@ -92,7 +92,7 @@ function withoutPartner<A, B>(
   return ones.find((one) => !place(one, new Set()))
 }
 
-/** A request without a clear answer may be carried out at any later time. */
+/** A request with an indeterminate outcome may be executed at any later time. */
 function deadlineOf({ outcome, endedUs }: Pick<Operation, 'outcome' | 'endedUs'>): number {
   return outcome === 'ok' ? endedUs : Infinity
 }
@@ -128,7 +128,7 @@ function foreign(send: Operation | undefined, poll: Operation, life: TopicLife |
   return isEarlier ? 'was acknowledged before this topic existed' : null
 }
 
-/** A copy of a request that names the topic may arrive after another one has got the name, and is written there if its transaction is still open. */
+/** A duplicate of a request that addresses the topic by name may arrive after the topic was recreated, and is written there if its transaction is open. */
 function mayBeRepeated(send: Operation | undefined, life: TopicLife | undefined): boolean {
   const { copies = 1, topicId, settledUs = 0 } = send ?? {}
   return copies > 1 && topicId === undefined && life !== undefined && life.createdUs < settledUs
@@ -186,7 +186,7 @@ function checkCommitted(told: Operation, life: TopicLife, { commits, named, find
     )
   if (source !== undefined && (source.invokedUs > endedUs || isAborted(source)))
     return findings.add('phantom-offset', `${place}, but that was not committed`, source, told)
-  // The offsets of a topic go with it.
+  // Committed offsets are deleted with their topic.
   if (life.deletedUs <= endedUs) return
   const newer = commits.find(
     (commit, index) =>
@@ -207,13 +207,13 @@ function isAborted({ transaction }: Operation): boolean {
   return transaction?.outcome === 'aborted' || transaction?.outcome === 'open'
 }
 
-/** When the offset counted for sure. In a transaction that was not surely committed that is never. */
+/** The time by which the offset had certainly taken effect. Never, in a transaction that is not known to be committed. */
 function settledUs({ transaction, endedUs, settledUs: atUs = Infinity }: Operation): number {
   if (transaction === undefined) return endedUs
   return transaction.outcome === 'committed' ? atUs : Infinity
 }
 
-/** Whether a commit was carried out after another one: it was sent when that one was answered, or later on the same connection. */
+/** Whether a commit was executed after another one: it was sent after that one's response, or later on the same connection. */
 function isAfter(commit: Operation, other: Operation): boolean {
   if (other.outcome === 'ok' && other.endedUs < commit.invokedUs) return true
   return commit.connection !== undefined && commit.connection === other.connection

@@ -10,7 +10,7 @@ interface Progress {
   readonly operation: Operation
 }
 
-/** Compares the answers to ListOffsets and OffsetForLeaderEpoch with the records that were read. */
+/** Compares the responses to ListOffsets and OffsetForLeaderEpoch with the records that were read. */
 export function checkLookups(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   checkPositions(partition, findings)
   checkTimestamps(index, partition, findings)
@@ -18,7 +18,7 @@ export function checkLookups(index: HistoryIndex, partition: PartitionHistory, f
 
 /**
  * Records that a client has read stay in the log of this leader and of all later ones. So the end never goes back, the position never becomes out of range,
- * and the epoch of the last batch does not end before it. An isolated former leader may return less, so only answers to requests with an epoch count.
+ * and the epoch of the last batch does not end before it. An isolated former leader may return less, so only requests with an epoch are checked.
  */
 function checkPositions(partition: PartitionHistory, findings: Findings): void {
   const progress = new Map<string, Progress>()

@@ -2,14 +2,19 @@ import { nameOf, type Operation, type ProducerNumbers } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
-/** A producer id is given to one producer only. */
+/** A producer id is assigned to one producer only. */
 export function checkProducerIds({ producers }: HistoryIndex, findings: Findings): void {
   const given = new Map<number, Operation>()
   for (const operation of producers) {
     const { producerId } = operation.numbered as ProducerNumbers
     const other = given.get(producerId)
     if (other !== undefined)
-      findings.add('producer-id-given-twice', `producer id ${producerId} was given to two producers`, other, operation)
+      findings.add(
+        'producer-id-given-twice',
+        `producer id ${producerId} was assigned to two producers`,
+        other,
+        operation,
+      )
     given.set(producerId, operation)
   }
 }

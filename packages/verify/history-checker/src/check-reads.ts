@@ -31,7 +31,7 @@ function checkWriter({ senders }: HistoryIndex, poll: Operation, value: string, 
   else if (operation.invokedUs > poll.endedUs)
     findings.add('phantom', `${value} was read before it was sent`, operation, poll)
   else if (operation.outcome === 'fail')
-    findings.add('G1a', `${value} was read, but its send was refused`, operation, poll)
+    findings.add('G1a', `${value} was read, but its send was rejected`, operation, poll)
   else if (operation.transaction !== undefined) checkTransaction(operation, poll, value, findings)
 }
 

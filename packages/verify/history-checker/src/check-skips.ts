@@ -10,7 +10,7 @@ export function checkSkips(index: HistoryIndex, partition: PartitionHistory, fin
   checkPassed(index, partition, checkRuns(partition, records, findings), findings)
 }
 
-/** The records that no reader may leave out. Without transactions each offset has one. */
+/** The records that no reader may skip. Without transactions each offset has one. */
 class Records {
   /** The known offsets with a committed record, in order; null if there are no gaps. */
   private readonly offsets: Float64Array | null = null
@@ -43,7 +43,7 @@ function checkPoll(poll: Operation, records: Records, findings: Findings): void 
   }
 }
 
-/** Offsets that a client has read in a row. */
+/** Consecutive offsets that a client has read. */
 interface Run {
   readonly from: number
   to: number
@@ -76,7 +76,7 @@ function checkRuns({ polls, afterClaims }: PartitionHistory, records: Records, f
 }
 
 /**
- * A record that was acknowledged is lost if readers have passed its offset and none of them has got it. Records behind the last one that was read may still be
+ * A record that was acknowledged is lost if readers have passed its offset and none of them has got it. Records after the last one that was read may still be
  * read.
  */
 function checkPassed(

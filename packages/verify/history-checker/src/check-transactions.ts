@@ -19,7 +19,7 @@ export function checkTransactions(ledger: Ledger): void {
 }
 
 /**
- * Compares what readers of committed records have seen with what producers were told about their transactions. Call it when everything was read at the end.
+ * Compares what `read_committed` consumers have seen with the transaction outcomes reported to producers. Call it when everything was read at the end.
  */
 export function checkLedger(ledger: Ledger): readonly Violation[] {
   const findings = new Findings()
@@ -59,7 +59,7 @@ class CommittedLog {
   }
 }
 
-/** No transaction is open at the end, so readers of committed records get everything. */
+/** No transaction is open at the end, so `read_committed` consumers get everything. */
 function checkStableEnd({ lastStableOffset, highWatermark, ...place }: FinalLog, findings: Findings): void {
   if (lastStableOffset !== highWatermark)
     findings.add(
@@ -110,12 +110,12 @@ function checkOrigins({ final }: CommittedLog, known: ReadonlySet<string>, findi
     if (!known.has(`${nameOf(final)} ${value}`))
       findings.add('phantom', `${value} is in ${nameOf(final)}, but no committed transaction has it`)
     if (seen.has(value))
-      findings.add('duplicate', `${value} is in ${nameOf(final)} more than once, at last at offset ${offset}`)
+      findings.add('duplicate', `${value} is in ${nameOf(final)} more than once, last at offset ${offset}`)
     seen.add(value)
     if (final.topic === COPIES_TOPIC) continue
     const { producer, place } = parse(value)
     if (place <= (last.get(producer) ?? -1))
-      findings.add('producer-order', `${value} is too late in ${nameOf(final)}, at offset ${offset}`)
+      findings.add('producer-order', `${value} is out of order in ${nameOf(final)}, at offset ${offset}`)
     last.set(producer, place)
   }
 }
@@ -140,7 +140,7 @@ function checkSums({ finalLogs }: Ledger, findings: Findings): void {
   let sum = 0
   for (const { topic, values } of finalLogs)
     if (topic === TRANSFERS_TOPIC) for (const { value } of values) sum += parse(value).amount
-  if (sum !== 0) findings.add('account-sum', `the accounts have ${sum} together, but transfers only move amounts`)
+  if (sum !== 0) findings.add('account-sum', `the accounts add up to ${sum}, but transfers only move amounts`)
 }
 
 /** The copy of a partition has its records up to the committed offset, in the same order. */

@@ -10,7 +10,7 @@ export function checkWrites(partition: PartitionHistory, findings: Findings): vo
   checkConnections(partition, findings)
 }
 
-/** An offset that was acknowledged with acks=all belongs to this value for ever. */
+/** An offset that was acknowledged with acks=all belongs to this value forever. */
 function checkAcknowledged(partition: PartitionHistory, findings: Findings): void {
   const acknowledged = new Map<number, Operation>()
   for (const send of partition.sends) {
@@ -49,7 +49,7 @@ function checkCopies(partition: PartitionHistory, findings: Findings): void {
       return send.numbered === undefined ? all : all.filter((offset) => offset >= partition.deletable)
     })
     places.forEach((offsets, at) => {
-      // A refused write that is in the log is reported as G1a.
+      // A rejected write that is in the log is reported as G1a.
       if (offsets.length > Math.max(1, copies))
         findings.add(
           'duplicate',

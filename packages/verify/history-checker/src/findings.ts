@@ -1,7 +1,7 @@
 import { Violation } from './violation.ts'
 import { nameOf, type Operation } from './operation.ts'
 
-/** The largest number of reported violations of one invariant. */
+/** The maximum number of reported violations of one invariant. */
 const MAX_OF_A_KIND = 5
 
 /** Collects the violations in a history. */
@@ -26,7 +26,7 @@ export function tell(operation: Operation): string {
   return `${seconds(invokedUs)} to ${seconds(endedUs)} ${client} ${kind}${asked} ${nameOf(operation)}: ${outcome}, ${tellDetails(operation)}`
 }
 
-/** Describes what an operation has sent and what it was told. */
+/** Describes what an operation has sent and received. */
 export function tellDetails(operation: Operation): string {
   const { values, acks, from, error, transaction } = operation
   const details = [

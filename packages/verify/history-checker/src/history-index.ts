@@ -89,7 +89,7 @@ export class HistoryIndex {
   private readonly byName = new Map<string, PartitionHistory>()
   /** Topics that had a retention limit at any time. */
   private readonly retained = new Set<string>()
-  /** The transactions of which a reader of committed records has seen something. */
+  /** The transactions of which a `read_committed` consumer has seen something. */
   private readonly seen = new Set<string>()
 
   constructor(history: readonly Operation[]) {
@@ -112,7 +112,7 @@ export class HistoryIndex {
     return found
   }
 
-  /** Whether readers of committed records get what the operation has written. A transaction that they have seen was committed, even if its client got no answer. */
+  /** Whether `read_committed` consumers get what the operation has written. A transaction that they have seen was committed, even if its client got no response. */
   isVisible({ transaction }: Operation): boolean {
     if (transaction === undefined || transaction.outcome === 'committed') return true
     return transaction.outcome === 'unknown' && this.seen.has(transaction.name)
@@ -151,7 +151,7 @@ export class HistoryIndex {
     })
   }
 
-  /** Refused requests have deleted nothing. All others may have. */
+  /** Rejected requests have deleted nothing. All others may have. */
   private addAdmin(operation: Operation): void {
     const { asked, outcome, topic, from = -1 } = operation
     if (outcome === 'fail') return

@@ -5,8 +5,8 @@ export const TRANSFERS_TOPIC = '__transfers'
 export const COPIES_TOPIC = '__copies'
 
 /**
- * What the producer of a transaction knows about its end. `open`: it has not sent a commit, so no reader may ever see the records. `unknown`: it has sent one
- * and got no answer, so readers see all of them or none.
+ * What the producer of a transaction knows about its outcome. `open`: it has not sent a commit, so no reader may ever see the records. `unknown`: it has sent one
+ * and got no response, so readers see all of them or none.
  */
 export type TransactionOutcome = 'open' | 'unknown' | 'committed' | 'aborted'
 
@@ -26,7 +26,7 @@ export interface LedgerTransaction {
   readonly writes: TransactionalWrite[]
 }
 
-/** What a reader of committed records got from `from` up to `next`. */
+/** What a `read_committed` consumer got from `from` up to `next`. */
 export interface CommittedRead extends Place {
   readonly client: string
   readonly from: number
@@ -39,14 +39,14 @@ export interface CommittedValue {
   readonly offset: number
 }
 
-/** A partition as a new reader of committed records finds it at the end. */
+/** A partition as a new `read_committed` consumer finds it at the end. */
 export interface FinalLog extends Place {
   readonly values: readonly CommittedValue[]
   readonly lastStableOffset: number
   readonly highWatermark: number
 }
 
-/** All transactions of a run, and what readers of committed records have seen of them. */
+/** All transactions of a run, and what `read_committed` consumers have seen of them. */
 export class Ledger {
   readonly transactions: LedgerTransaction[] = []
   readonly reads: CommittedRead[] = []
@@ -75,7 +75,7 @@ export class Ledger {
     }
   }
 
-  /** Says which producer has not committed since then, or returns null if all have. */
+  /** Describes which producer has not committed since then, or returns null if all have. */
   lagging(sinceUs: number): string | null {
     const behind = new Set(this.ids)
     for (let at = this.transactions.length - 1; at >= 0 && behind.size > 0; at--) {

@@ -20,9 +20,9 @@ export interface ProducerNumbers {
 
 /**
  * `commit` is one partition of an OffsetCommit, and `committed` one of an OffsetFetch. A `claim` is not a request: it marks the time from which a member of a
- * group considers a partition its own; from then on it reads from another position. `expelled` says that a coordinator has removed
+ * group considers a partition its own; from then on it reads from another position. `expelled` means that a coordinator has removed
  * a member although it had accepted a heartbeat within the session timeout. A `transaction` lasts from its begin to its end, for a whole topic. It is there
- * for people, and checked with the ledger.
+ * for display, and checked with the ledger.
  */
 export type OperationKind =
   | 'send'
@@ -38,14 +38,14 @@ export type OperationKind =
   | 'transaction'
 
 /**
- * An operation of a client. Sends are added to the history when they start, polls and lookups when they have an answer. All times come from one monotonic
- * clock. Clients that hide their requests leave out what they do not know: it is not checked then.
+ * An operation of a client. Sends are added to the history when they start, polls and lookups when they have a response. All times come from one monotonic
+ * clock. Clients that hide their requests omit what they do not know: it is not checked then.
  */
 export interface Operation {
   readonly client: string
   readonly kind: OperationKind
   readonly invokedUs: number
-  /** Infinity until it has ended. */
+  /** Infinity until it has completed. */
   endedUs: number
   /** `info`: it is unknown whether the request was executed. */
   outcome: 'ok' | 'fail' | 'info'
@@ -60,11 +60,11 @@ export interface Operation {
   error?: number
   /**
    * Sends: how often the batch may have been appended. Above 1 only after retries without idempotence. Commits: how often the request may have been sent.
-   * A client that may have repeated it without telling has `Infinity`.
+   * A client that may have retried it silently has `Infinity`.
    */
   copies?: number
   /**
-   * Sends: the connection, because requests of one connection are appended in order. -1 for a repeated send, which has lost its place. Without it the values
+   * Sends: the connection, because requests of one connection are appended in order. -1 for a retried send, which has lost its order. Without it the values
    * may be in several batches.
    */
   connection?: number
@@ -98,6 +98,6 @@ export interface Operation {
   readonly topicId?: string
   /** Creations of topics: a setting that no other request has, so that it shows which one has created a topic. */
   readonly mark?: string
-  /** Sends and commits in a transaction: when the answer to its end came. An offset counts from then on. */
+  /** Sends and commits in a transaction: when the EndTxn response arrived. An offset is in effect from then on. */
   settledUs?: number
 }

@@ -1,6 +1,6 @@
 import type { Operation } from './operation.ts'
 
-/** Something that must never happen did. `invariant` names the rule, so that runs which violate the same one can be compared. */
+/** A violated invariant. `invariant` names it, so that runs which violate the same one can be compared. */
 export class Violation extends Error {
   readonly invariant: string
   /** The operations that contradict each other, if clients have noticed it. */

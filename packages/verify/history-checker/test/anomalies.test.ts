@@ -194,7 +194,7 @@ const JEPSEN: readonly Row[] = [
       poll('w', 'b@0', { ...inside('w:1'), partition: 1 }),
       poll('v', 'a@0', inside('v:1')),
     ],
-    but: 'only the order of their writes closes the circle (G0, which Kafka allows)',
+    but: 'only the order of their writes closes the cycle (G0, which Kafka allows)',
     good: [
       send('w', 'a@0', inside('w:1')),
       send('v', 'b@1', inside('v:1')),

@@ -1,6 +1,6 @@
 import type { ByteStreams, Disk, Entry, HardState, IoErrorCode, Peers, RaftStoreFactory, Timer } from '@millrace/base'
 
-/** One run of a node's process, or of a client, from its start to its end. Every event belongs to a life, and none runs after the life has ended. */
+/** One run of a node's process, or of a client, from start to exit. Every event belongs to a life, and none runs after the life has ended. */
 export interface Life {
   /** For output and for the digest: `n2#3` is the third process of node 2. */
   readonly name: string
@@ -32,20 +32,20 @@ export interface Schedule {
   resume(life: Life): void
 }
 
-/** How often things go wrong in a network: per 10,000 messages. */
+/** The fault rates of a network, per 10,000 messages. */
 export interface NetworkFaults {
   readonly delayMinUs: number
   readonly delayMeanUs: number
-  /** A message is lost and never sent again, which breaks its stream. */
+  /** A message is lost and never retransmitted, which breaks its stream. */
   readonly breakPer10k: number
-  /** A message is lost and sent again by TCP. It arrives late by `retransmitMeanUs` on average. */
+  /** A message is lost and retransmitted by TCP. It arrives late by `retransmitMeanUs` on average. */
   readonly retransmitPer10k: number
   readonly retransmitMeanUs: number
   /** After a break the receiver may still get data that was on its way, which the sender may send a second time on another connection. */
   readonly deliverAfterBreakPercent: number
 }
 
-/** Hosts by name, and links between them that can be cut. Byte streams are split into chunks at random places. */
+/** Hosts by name, and links between them that can be partitioned. Byte streams are split into chunks at random places. */
 export interface Network {
   faults: NetworkFaults
   peers(host: string, life: Life): Peers
@@ -57,7 +57,7 @@ export interface Network {
   /** Delays everything that is sent from `from` to `to` until this time. */
   clog(from: string, to: string, untilUs: number): void
   /**
-   * Turns the power of a machine off or on. Turn it off before the lives on the machine end. Then its sockets are not closed: the other ends hear
+   * Turns the power of a machine off or on. Turn it off before the lives on the machine end. Then its sockets are not closed: the peers receive
    * nothing more, and new connections are not even refused.
    */
   power(host: string, on: boolean): void
@@ -65,7 +65,7 @@ export interface Network {
   breakStreams(a: string, b: string): void
 }
 
-/** How often things go wrong on a disk: per 100,000 calls. */
+/** The fault rates of a disk, per 100,000 calls. */
 export interface DiskFaults {
   readonly delayMinUs: number
   readonly delayMeanUs: number
@@ -87,7 +87,7 @@ export interface FaultBudget {
   mayDamage(node: number): boolean
   /** Whether calls of this node's disk may fail. After a failed write or sync the node takes the directory out of service, or stops. */
   mayFail(node: number): boolean
-  /** The disk was damaged. Until `recovered` the node counts as one that has lost its data. */
+  /** The disk was damaged. Until `recovered` the node is treated as having lost its data. */
   damaged(node: number): void
   /** The disk was replaced by an empty one. */
   wiped(node: number): void
@@ -102,7 +102,7 @@ export interface FaultBudget {
   readonly expectsHalt: boolean
 }
 
-/** The durable content of a Raft store. It may contain one write more than the node was told of. */
+/** The durable content of a Raft store. It may contain one write more than was acknowledged to the node. */
 export interface RaftMirror {
   readonly path: string
   /** Increases with every change. */
@@ -119,25 +119,25 @@ export interface RaftMirror {
 export interface DiskCopy {
   /** See `SimStorage.peek`. */
   peek(path: string, at: number, into: Uint8Array): number
-  /** The program that makes the backup has taken until now: a random part of the files is copied again. */
+  /** Simulates a file-by-file backup that has taken until now: a random subset of the files is copied again. */
   prolong(): void
   /**
    * Replaces the content of the disk, or of that of another machine, with the backup. Can be called once, while no process runs on the machine. Its node
-   * counts as damaged from then on.
+   * is treated as damaged from then on.
    */
   restore(onto?: SimStorage): void
 }
 
-/** What is wrong with a part of a disk, at every call. */
+/** A persistent fault of a part of a disk, which affects every call. */
 export interface Ailment {
   affects(path: string): boolean
-  /** Each asynchronous call takes so much longer. With `Infinity` it hangs as long as the ailment lasts. */
+  /** The latency added to each asynchronous call. With `Infinity` it hangs as long as the fault lasts. */
   readonly extraUs?: number
   /** Each call of this kind fails with EIO. */
   readonly fails?: 'append' | 'sync'
 }
 
-/** Every read of a file fails, at least half of it is cut off, its first byte is wrong, or it ends with a write whose content was lost. */
+/** Every read of a file fails, at least half of it is truncated, its first byte is wrong, or it ends with a write whose content was lost. */
 export type Spoiling = 'unreadable' | 'shortened' | 'garbled' | 'torn'
 
 /** The disk and the Raft store of one node. They outlive its processes. */
@@ -155,36 +155,36 @@ export interface SimStorage {
    * description, or null if there is nothing to damage or the fault budget does not allow it.
    */
   damage(kind: 'bit-rot' | 'misdirected-write' | 'lost-file' | 'lost-vote'): string | null
-  /** Damages this file. Its node counts as damaged then. Returns false if there is no such file. */
+  /** Damages this file. Its node is then treated as damaged. Returns false if there is no such file. */
   spoil(path: string, how: Spoiling): boolean
   /** The paths of the files that nodes have written and that are not empty, in ascending order. */
   readonly files: readonly string[]
-  /** Gives the disk an ailment until the next call; null for none. */
+  /** Gives the disk a persistent fault until the next call; null for none. */
   ail(ailment: Ailment | null): void
-  /** The disk with this folder fails: every call for something in the folder fails with EIO until `mendFolder`. */
+  /** The disk with this directory fails: every call for something in the directory fails with EIO until `mendFolder`. */
   breakFolder(path: string): void
-  /** The folder works again, with its old content or empty. `empty` needs a stopped node and the permission of the fault budget. */
+  /** The directory works again, with its old content or empty. `empty` needs a stopped node and the permission of the fault budget. */
   mendFolder(path: string, how: 'whole' | 'empty'): void
   /**
-   * Leaves the disk with this folder unmounted: the folder is empty. Returns a function that mounts the disk again, with its old content; what was written
-   * meanwhile is gone then. Both need a stopped node, which counts as damaged afterwards. Null if there is no such folder, or if something on the machine is
+   * Leaves the disk with this directory unmounted: the directory is empty. Returns a function that mounts the disk again, with its old content; what was written
+   * meanwhile is gone then. Both need a stopped node, which is treated as damaged afterwards. Null if there is no such directory, or if something on the machine is
    * damaged or has failed.
    */
   unmount(path: string): (() => void) | null
   /** Makes a backup of the whole disk. Null while something on it is damaged or has failed. */
   copy(): DiskCopy | null
-  /** Another program creates a small file, or a copy of the folder `original`. Returns false if the name exists, or the original does not. */
+  /** Another program creates a small file, or a copy of the directory `original`. Returns false if the name exists, or the original does not. */
   addForeign(path: string, original?: string): boolean
   /** What processes have done to such files, other than reading and moving them. */
   readonly harm: readonly string[]
   /** Lets the next call of this kind fail, for a path that contains `within`, as soon as the fault budget allows it. */
   failNext(operation: 'read' | 'append' | 'sync' | 'open', code: IoErrorCode, within?: string): void
   faults: DiskFaults
-  /** Reads a file as programs see it, without delay or faults. Returns the number of bytes, or -1 if there is no such file. */
+  /** Reads a file as processes see it, without delay or faults. Returns the number of bytes, or -1 if there is no such file. */
   peek(path: string, at: number, into: Uint8Array): number
-  /** The names of the folders in a folder, as programs see them, without those that have foreign files. */
+  /** The names of the directories in a directory, as processes see them, without those that have foreign files. */
   folders(path: string): readonly string[]
-  /** Whether a folder, which must exist, has no entries. */
+  /** Whether a directory, which must exist, has no entries. */
   isEmpty(path: string): boolean
   /** Whether all damage is gone because it was overwritten, removed or repaired. */
   readonly intact: boolean

@@ -17,7 +17,7 @@ const USAGE = `Runs simulated clusters of Millrace with random faults. A seed de
   npm run sim -- --cores                  only the Raft and replication state machines, for 20 seconds; --seeds, --seconds, --first and --seed as above
   npm run sim -- --golden                 checks that some seeds still give the digests in packages/verify/sim/golden.json
 
-  --scenario NAME       nodes fail only in this way, again and again:
+  --scenario NAME       nodes fail only in this way, repeatedly:
                         ${listed(SCENARIO_NAMES)}
   --with TEXT           skips seeds whose plan lacks this text, such as "disk-hangs of the active controller" with lasting-fault
   --probes              fails if no seed takes one of the rare code paths; meant for --scenario mixed
@@ -25,7 +25,7 @@ const USAGE = `Runs simulated clusters of Millrace with random faults. A seed de
   --json                prints one line of JSON for each seed, and one for the summary
   --repeat N            runs the first N seeds twice, and compares the digests
   --lines N             with --seed and --plan: length of the log (default: 60)
-  --write               with --golden: writes the present digests to the file
+  --write               with --golden: writes the current digests to the file
 `
 
 const { values } = parseArgs({
@@ -108,7 +108,7 @@ function listed(names: readonly string[]): string {
 function number(name: string, text: string): number {
   const value = Number(text)
   if (!Number.isSafeInteger(value) || value < 0) {
-    process.stderr.write(`--${name} must be a whole number, not "${text}"\n`)
+    process.stderr.write(`--${name} must be an integer, not "${text}"\n`)
     process.exit(2)
   }
   return value

@@ -20,10 +20,10 @@ export interface CertificateOptions {
 const LOCAL = 'DNS:localhost,IP:127.0.0.1'
 const CURVE = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
 
-/** A certificate authority for tests, with its files in a folder of its own. */
+/** A CA for tests, with its files in its own directory. */
 export class TestAuthority {
   readonly folder = mkdtempSync(join(tmpdir(), 'millrace-certificates-'))
-  /** The file with the certificate of the authority. */
+  /** The file with the CA certificate. */
   readonly path = join(this.folder, 'authority.pem')
   readonly certificate: string
   private readonly keyPath = join(this.folder, 'authority.key')

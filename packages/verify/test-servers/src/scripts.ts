@@ -15,7 +15,7 @@ const SCRIPTS = resolve(process.env['TEST_SERVERS'] || SERVERS_FOLDER)
 
 const run = promisify(execFile)
 
-/** Scripts in a folder of the user's own are trusted to have their servers. */
+/** Scripts in a user-supplied directory are assumed to have their servers installed. */
 export function hasScriptedServers(): boolean {
   if (SCRIPTS !== SERVERS_FOLDER) return existsSync(join(SCRIPTS, 'postgres'))
   return SERVER_NAMES.every((name) => existsSync(join(TEST_CACHE, 'servers', name, 'release')))
@@ -34,7 +34,7 @@ export async function startScripted(name: ServerName, port: number): Promise<Tes
   return { settings: settingsOf(lines), kill, start: async () => void (await up()), [Symbol.asyncDispose]: dispose }
 }
 
-/** Starts a process that kills the server and deletes its folder when its input ends: through the returned function, or because this process has died. */
+/** Starts a process that kills the server and deletes its directory when its stdin closes: through the returned function, or because this process has died. */
 function startReaper(script: string, folder: string): () => Promise<void> {
   const args = ['-c', 'read -r _; "$0" kill "$1" && rm -rf "$1"', script, folder]
   const reaper = spawn('sh', args, { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })

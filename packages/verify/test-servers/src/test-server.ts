@@ -4,17 +4,17 @@ export const SERVER_NAMES = ['postgres', 'mysql', 'mariadb', 's3', 'opensearch']
 
 export type ServerName = (typeof SERVER_NAMES)[number]
 
-/** The folder with the scripts, and with the options that scripts and containers have in common. */
+/** The directory with the scripts, and with the options that scripts and containers have in common. */
 export const SERVERS_FOLDER = join(import.meta.dirname, '..', 'servers')
 
-/** A real database or service on a free port of this machine, with an empty folder for its data. */
+/** A real database or service on a free port of this machine, with an empty data directory. */
 export interface TestServer {
   /** How to connect, such as `URL`, or `HOST`, `PORT`, `USER`, `PASSWORD` and `DATABASE`. */
   readonly settings: Readonly<Record<string, string>>
-  /** Ends it with SIGKILL. */
+  /** Kills it with SIGKILL. */
   kill(): Promise<void>
   /** Starts it again with its data, on the same port. */
   start(): Promise<void>
-  /** Ends it and deletes its data. */
+  /** Stops it and deletes its data. */
   [Symbol.asyncDispose](): Promise<void>
 }

@@ -12,8 +12,8 @@ interface Committing {
 }
 
 /**
- * Adds the commits of group members to the history. The client publishes what it has really sent: the offsets of all partitions that the member has then.
- * The asynchronous context tells whose commit it is.
+ * Adds the offset commits of group members to the history. The client publishes what it actually sent: the offsets of all partitions assigned to the member.
+ * The asynchronous context identifies the member.
  */
 export class CommitLog implements Disposable {
   private readonly committing = new AsyncLocalStorage<Committing>()
@@ -39,10 +39,10 @@ export class CommitLog implements Disposable {
     const { offsets, error } = message as CommitEvent
     for (const { topic, partition, offset: from } of offsets) {
       const place = { topic: names.plain(topic), partition }
-      // The client may have repeated the request.
+      // The client may have retried the request.
       const more = { values: [], group, from, invokedUs, copies: Number.POSITIVE_INFINITY }
       const operation = recorder.begin({ client, kind: 'commit', ...place, ...more })
-      // The error may be that of another partition, or of a repeated request, so the outcome is unknown.
+      // The error may be that of another partition, or of a retried request, so the outcome is unknown.
       recorder.end(operation, error === null ? 'ok' : 'info')
     }
   }

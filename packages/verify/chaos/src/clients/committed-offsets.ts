@@ -4,7 +4,7 @@ import { placesOf, WRITES_TOPIC } from './topics.ts'
 
 const PAUSE_MS = 1_000
 
-/** Asks again and again for the committed offsets of a group, which must never go back. */
+/** Polls the committed offsets of a group, which must never decrease. */
 export async function watchCommitted(role: Role, group: string): Promise<void> {
   const client = role.connect()
   await untilStopped(role, async () => {
@@ -17,7 +17,7 @@ export async function watchCommitted(role: Role, group: string): Promise<void> {
 export interface CommittedQuestion {
   readonly client: Client
   readonly group: string
-  /** Whether a new client asks at the end. */
+  /** Whether this is the final read, by a new client. */
   readonly final: boolean
 }
 

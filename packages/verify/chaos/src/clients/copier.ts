@@ -6,7 +6,7 @@ import { decodeValue } from './values.ts'
 
 /** The group of all copiers. */
 export const COPIERS = 'copiers'
-/** The mean time until a copier starts again. */
+/** The mean time between restarts of a copier. */
 const LIFE_MS = 60_000
 
 /**
@@ -33,7 +33,7 @@ export async function copy(role: Role): Promise<void> {
         })
       }
     } finally {
-      // After an error this client knows neither the outcome of its transaction nor the committed offsets. A new one asks for them.
+      // After an error this client knows neither the outcome of its transaction nor the committed offsets. A new one fetches them.
       await client.close(CLOSE)
     }
   })

@@ -14,11 +14,11 @@ const OPEN_STATES = ['Ongoing', 'PrepareCommit', 'PrepareAbort']
 /** The cluster was healed, but something could not be read in time. */
 export class UnreadableError extends Error {}
 
-/** A coordinator answers when a transaction is decided, and writes its markers afterwards. So the end is no trouble if it takes a moment. */
+/** A coordinator responds once a transaction is decided and writes its markers afterwards, so a short delay is not an error. */
 class StillOpen extends Error {}
 
 /**
- * Reads everything from the log start on as new clients. Until the signal of the role is aborted it repeats what fails, then it rejects with
+ * Reads everything from the log start on as new clients. Until the signal of the role is aborted it retries failed reads, then it rejects with
  * {@link UnreadableError}. What was read until then is in the history.
  */
 export async function readEverything(role: Role, groups: readonly string[]): Promise<void> {
@@ -38,14 +38,14 @@ export async function readEverything(role: Role, groups: readonly string[]): Pro
   }
 }
 
-/** Repeats a step until it succeeds. */
+/** Retries a step until it succeeds. */
 async function untilDone<T>(role: Role, what: string, step: () => Promise<T>): Promise<T> {
   let last: Error | null = null
   while (!role.signal.aborted)
     try {
       return await step()
     } catch (error) {
-      // The end of the time is no reason of its own.
+      // The timeout itself is not the cause to report.
       if (role.signal.aborted) break
       last = error as Error
       if (!(error instanceof StillOpen)) role.recorder.trouble(role.name, error)
@@ -113,7 +113,7 @@ function acknowledgedEnds({ recorder }: Role): ReadonlyMap<string, number> {
 async function readLedger(role: Role, client: Client): Promise<void> {
   const { names, recorder } = role
   const { ledger } = recorder
-  await untilDone(role, 'the end of all transactions', async () => {
+  await untilDone(role, 'the outcome of all transactions', async () => {
     const open = await client.admin.transactions.list({ states: OPEN_STATES })
     const own = open.find(({ transactionalId }) => transactionalId.startsWith(names.prefix))
     if (own !== undefined) throw new StillOpen(`${own.transactionalId} is in state ${own.state}`)
@@ -143,7 +143,7 @@ async function readCommittedLog(role: Role, client: Client, place: Place): Promi
   return { ...place, values, lastStableOffset, highWatermark }
 }
 
-/** Reads one partition up to its present end, and returns the offset there. */
+/** Reads one partition up to its current end, and returns the offset there. */
 async function readToEnd(role: Role, client: Client, following: Following): Promise<number> {
   const { signal } = role
   const consumer = client.consumer({ ...startOf(role, following), until: 'end', signal })

@@ -51,7 +51,7 @@ async function readAsMember(role: Role, { group, protocol, commits, ranges, clie
     take(role, ranges, batch)
     if (recorder.nowUs() - committedUs < COMMIT_US) continue
     committedUs = recorder.nowUs()
-    // The group may no longer know this member. Then it joins again by itself.
+    // The member may have been removed from the group. It then rejoins automatically.
     await commits
       .follow(role, group, () => consumer.commit())
       .catch((error: unknown) => recorder.trouble(role.name, error))

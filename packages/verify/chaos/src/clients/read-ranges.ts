@@ -1,9 +1,9 @@
 import { nameOf, type Place } from '@millrace/history-checker'
 import type { NamedValue } from './values.ts'
 
-/** Records of a partition that a client has read in a row. */
+/** Consecutive records of a partition that a client has read. */
 export interface ReadRange extends Place {
-  /** The position of the client before; null if it was not known. */
+  /** The previous position of the client; null if it was not known. */
   readonly from: number | null
   next: number
   readonly values: NamedValue[]
@@ -13,7 +13,7 @@ export interface ReadRange extends Place {
 
 const LONGEST_US = 1_000_000
 
-/** Joins the batches that a client reads within a second, so that the history has one operation for them. */
+/** Merges the batches that a client reads within a second, so that the history has one operation for them. */
 export class ReadRanges {
   private readonly nowUs: () => number
   private readonly keep: (range: ReadRange) => void
@@ -31,7 +31,7 @@ export class ReadRanges {
     return this.positions.get(nameOf(place)) ?? null
   }
 
-  /** The client goes on at another offset, or at an unknown one. */
+  /** The client resumes at another offset, or at an unknown one. */
   moved(place: Place, to: number | null = null): void {
     const name = nameOf(place)
     this.close(name)

@@ -15,7 +15,7 @@ export async function followWrites(role: Role): Promise<void> {
   await follow(role, { ranges, places: placesOf(WRITES_TOPIC, QUICK_TOPIC), committedOnly: false })
 }
 
-/** Follows the transfers and their copies as a reader of committed records. */
+/** Follows the transfers and their copies with `read_committed`. */
 export async function followLedger(role: Role): Promise<void> {
   const { recorder, name: client } = role
   const ranges = new ReadRanges(recorder.nowUs, ({ topic, partition, from, next, values }) => {
@@ -31,7 +31,7 @@ export interface Following {
   readonly committedOnly: boolean
 }
 
-/** Reads new records. From time to time it starts again as a new client, where it has ended. */
+/** Reads new records. Periodically restarts as a new client from its last position. */
 async function follow(role: Role, following: Following): Promise<void> {
   const { draw, signal } = role
   await untilStopped(role, async () => {
@@ -47,7 +47,7 @@ async function follow(role: Role, following: Following): Promise<void> {
   following.ranges.end()
 }
 
-/** The options of a consumer that goes on where the client has ended, or from the first record on. */
+/** The options of a consumer that resumes at the last position of the client, or starts at the first record. */
 export function startOf({ names }: Role, { places, ranges, committedOnly }: Following) {
   const assign = places.map((place) => {
     const offset = ranges.position(place)

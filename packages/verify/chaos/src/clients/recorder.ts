@@ -1,7 +1,7 @@
 import { Ledger, type Operation, type Place } from '@millrace/history-checker'
 import { SentValues } from './values.ts'
 
-/** An error that a client got. It went on afterwards. */
+/** An error that a client received and recovered from. */
 export interface ClientTrouble {
   readonly client: string
   readonly atUs: number

@@ -18,10 +18,10 @@ export interface Role {
 }
 
 const AGAIN_MS = 200
-/** How long a client may take to end, for example to leave its group. */
+/** How long a client may take to stop, for example to leave its group. */
 export const CLOSE = { timeoutMs: 5_000 }
 
-/** Repeats a step until the clients stop. An error never ends a client: it waits and goes on. */
+/** Repeats a step until the clients stop. An error never stops a client: it backs off and retries. */
 export async function untilStopped(role: Role, step: () => Promise<unknown>): Promise<void> {
   const { signal, recorder, name } = role
   while (!signal.aborted)

@@ -11,10 +11,10 @@ import { encodeValue } from './values.ts'
 
 const PAUSE_MS = 200
 const ABORT_PERCENT = 15
-/** After this time the cluster aborts a transaction whose producer is gone. */
+/** The transaction timeout, after which the cluster aborts the transaction of a dead producer. */
 export const TRANSACTION_MS = 10_000
 
-/** The function of a transaction throws it to abort the transaction. */
+/** Thrown inside a transaction to abort it. */
 class Aborted extends Error {}
 
 /** Writes transfers between accounts, each in a transaction: the amounts add up to 0. */
@@ -32,7 +32,7 @@ export async function transfer(role: Role): Promise<void> {
   await client.close(CLOSE)
 }
 
-/** The options of a transactional producer. Its transactional id is that of the role, also when it starts again. */
+/** The options of a transactional producer. Its transactional id is that of the role, even after a restart. */
 export function transactional({ names, name }: Role) {
   return {
     transactionalId: names.real(name),
@@ -54,7 +54,7 @@ interface Running {
   readonly topic: string
 }
 
-/** Runs a transaction and notes how it ended. Some are aborted on purpose. Rejects with every other error. */
+/** Runs a transaction and records its outcome. Some are aborted on purpose. Rejects with every other error. */
 export async function runInLedger(
   { recorder, draw, name: client }: Role,
   { producer, transaction, topic }: Running,
@@ -75,7 +75,7 @@ export async function runInLedger(
   }
 }
 
-/** Only an error that says so leaves open whether the transaction was committed. */
+/** The outcome is unknown only if the error indicates that. */
 function outcomeOf(error: unknown): TransactionOutcome {
   return (error as { readonly maybeCommitted?: boolean }).maybeCommitted === true ? 'unknown' : 'aborted'
 }
@@ -85,7 +85,7 @@ interface Written {
   readonly writes: readonly TransactionalWrite[]
 }
 
-/** Sends values in a transaction, and notes their offsets. */
+/** Sends values in a transaction, and records their offsets. */
 export async function send({ names }: Role, open: Transaction, { transaction, writes }: Written): Promise<void> {
   transaction.writes.push(...writes)
   const records = writes.map(({ topic, partition, value }) => ({

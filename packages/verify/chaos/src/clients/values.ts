@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { LIMITS } from '@millrace/base'
 
-/** A value whose bytes are not those that a client has sent is read as a text with this prefix. No client sends such a value. */
+/** The prefix that marks a corrupt value: one whose bytes differ from what was sent. No client sends such a value. */
 export const DAMAGED = '!damaged'
 
 /** The largest padding of an ordinary value. */
@@ -22,7 +22,7 @@ export function encodeValue(name: string, padding = 0): string {
   return `${name} ${checksum(name, rest)} ${rest}`
 }
 
-/** Returns the name of a value, or a text that begins with {@link DAMAGED} if its bytes are wrong. */
+/** Returns the name of a value, or a string that begins with {@link DAMAGED} if its bytes are wrong. */
 export function decodeValue(bytes: Uint8Array | null): string {
   if (bytes === null) return `${DAMAGED}: null`
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
@@ -36,7 +36,7 @@ function checksum(name: string, rest: string): string {
   return crc32(`${name} ${rest}`).toString(36)
 }
 
-/** The values that the writers have sent. A record that is read shares the text of its value with them, so that a long run fits into memory. */
+/** The values that the writers have sent. A record that is read shares its value string with them, so that a long run fits into memory. */
 export class SentValues {
   private readonly byWriter = new Map<string, NamedValue[]>()
 

@@ -19,9 +19,9 @@ import { write } from './writer.ts'
 export interface WorkloadOptions {
   /** `host:port` of one or more brokers. */
   readonly bootstrap: readonly string[]
-  /** How clients encrypt their connections and log in. */
+  /** The TLS and SASL options of the clients. */
   readonly connection?: ClientConfig
-  /** What clients draw depends on it. When they do it depends on the cluster, so two runs differ. */
+  /** Seeds the random choices of the clients. Their timing depends on the cluster, so two runs still differ. */
   readonly seed: number
   /** Microseconds since the start of the run. */
   readonly nowUs: () => number
@@ -29,7 +29,7 @@ export interface WorkloadOptions {
   readonly prefix?: string
   /** Deletes the topics and groups in `close`. */
   readonly deletesAll?: boolean
-  /** Called with the errors that clients get. The clients go on. */
+  /** Called with the errors that clients get. The clients continue. */
   readonly onTrouble?: (trouble: ClientTrouble) => void
 }
 
@@ -41,7 +41,7 @@ export function createWorkload(options: WorkloadOptions): ClientWorkload {
   return new ClientWorkload(options)
 }
 
-/** Writers, readers, members of groups, and transactions, which record what they are told. */
+/** Producers, consumers, group members and transactions, which record every response. */
 export class ClientWorkload implements Workload {
   private readonly options: WorkloadOptions
   private readonly random: SeededRandom

@@ -9,7 +9,7 @@ const MAX_RECORDS = 4
 const PAUSE_MS = 150
 /** The same for large batches. They add some 300 MB to each node in an hour. */
 const LARGE_PAUSE_MS = 10_000
-/** A batch without an acknowledgement is given up after this time. Its outcome is then unknown. */
+/** The delivery timeout. The outcome of a batch that exceeds it is unknown. */
 const DELIVERY_MS = 15_000
 const REQUEST_MS = 5_000
 /** Without idempotence each retry may write the batch once more. This is more than the retries within the delivery timeout. */
@@ -57,7 +57,7 @@ async function writeBatch(role: Role, producer: Producer, place: Batch): Promise
   try {
     const sent = await producer.sendAll(records)
     values.forEach((value, at) => (value.offset = sent[at]?.offset ?? -1))
-    // A broker that recognises a repeated batch need not know its offsets any more.
+    // A broker that detects a duplicate batch may no longer know its offsets.
     recorder.end(operation, values.every(({ offset }) => offset >= 0) ? 'ok' : 'info')
   } catch (error) {
     recorder.end(operation, outcomeOf(error))
@@ -65,7 +65,7 @@ async function writeBatch(role: Role, producer: Producer, place: Batch): Promise
   }
 }
 
-/** Only if the client is certain about each record that it was not written, the batch has failed. */
+/** A batch has failed only if the client is certain that none of its records was written. */
 export function outcomeOf(error: unknown): Operation['outcome'] {
   const errors = error instanceof SendAllError ? error.outcomes : [error]
   return errors.every((one) => (one as Partial<SendError>).maybeWritten === false) ? 'fail' : 'info'

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 
 /**
- * Runs in the node, before its program: shifts `Date` by the milliseconds in a file, which it reads at most every 200 ms. Monotonic time does not change.
- * The text of this function is written to a file, so it uses nothing from outside.
+ * Preloaded into the node: shifts `Date` by the milliseconds in a file, which it reads at most every 200 ms. Monotonic time does not change.
+ * The source of this function is written to a file, so it must be self-contained.
  */
 function shiftDates(file: string): void {
   const { readFileSync } = process.getBuiltinModule('node:fs')
@@ -33,7 +33,7 @@ function shiftDates(file: string): void {
   globalThis.Date = shifted
 }
 
-/** The wall clock of a node. It keeps its shift when the node restarts. */
+/** The wall clock of a node. It keeps its offset when the node restarts. */
 export class NodeClock {
   /** The files that the node needs, in `folder`. */
   static readonly FILES = ['clock.mjs', 'clock-shift-ms'] as const
@@ -42,7 +42,7 @@ export class NodeClock {
   private readonly file: string
   private shiftMs = 0
 
-  /** `seen` is the path that `folder` has for the node, where that differs. */
+  /** `seen` is the path of `folder` as the node sees it, if that differs. */
   constructor(folder: string, seen = folder) {
     const [module, shift] = NodeClock.FILES
     this.file = join(folder, shift)

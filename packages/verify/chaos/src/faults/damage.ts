@@ -7,7 +7,7 @@ interface Random {
 
 const CHUNK = 4_096
 
-/** What may be damaged. The kind is chosen first, because a node has many more segments than other files. */
+/** The kinds of files that may be corrupted. The kind is chosen first, because a node has many more segments than other files. */
 const KINDS: readonly RegExp[] = [
   /^(?!__cluster_metadata).*\.log$/,
   /\.(?:index|timeindex|txnindex)$/,
@@ -15,7 +15,7 @@ const KINDS: readonly RegExp[] = [
   /^__cluster_metadata\//,
 ]
 
-/** Damages one or two files: two flipped bits, or a chunk of 4 KiB with other bytes. Returns their names and what was done. */
+/** Corrupts one or two files: flips two bits, or overwrites a 4 KiB chunk. Returns their names and what was done. */
 export function damageFiles(data: string, random: Random): readonly string[] {
   const files = readdirSync(data, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())

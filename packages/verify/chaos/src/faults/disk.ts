@@ -4,7 +4,7 @@ import { basename, join } from 'node:path'
 import { InOrder, run, tryNow } from '../nodes/commands.ts'
 import { Throttle, whyNoThrottle } from './throttle.ts'
 
-/** Files of this size need space only for what was written. */
+/** The image is a sparse file, so only written blocks take space. */
 const DISK_BYTES = 4 * 1024 ** 3
 /** The file system needs some blocks for the ballast itself. */
 const SPARE_BYTES = 1024 ** 2
@@ -20,7 +20,7 @@ export class ImageDisk {
   /** Faults may begin and end at the same time. */
   private readonly changes = new InOrder()
   private mounted = false
-  /** Ends the hang; null while the disk answers. */
+  /** Ends the hang; null while the disk responds. */
   private release: (() => unknown) | null = null
 
   /** `image` is the path of the file, `folder` where it is mounted. */
@@ -37,7 +37,7 @@ export class ImageDisk {
     await this.mount()
   }
 
-  /** Leaves no free space, or makes room again. */
+  /** Fills the disk, or frees the space again. */
   fill(full: boolean): Promise<void> {
     return this.changes.run(async () => {
       // Otherwise the disk of this machine would be filled.
@@ -47,14 +47,14 @@ export class ImageDisk {
       if (!full) return
       const free = (): number => statfsSync(this.folder).bavail * statfsSync(this.folder).bsize
       await run(['fallocate', '--length', String(free() - SPARE_BYTES), ballast]).catch((error: unknown) => {
-        // The node may have taken the spare room meanwhile. Then the ballast is shorter, and the disk is full all the same.
+        // The node may have taken the spare space meanwhile. Then the ballast is shorter, and the disk is full all the same.
         if (free() > SPARE_BYTES) throw error
       })
     })
   }
 
   /**
-   * Stops answering the process. Where the kernel can throttle it, only what has to reach the disk waits, as with a network volume that is stuck. Elsewhere
+   * Blocks the I/O of the process. Where the kernel can throttle it, only what has to reach the disk waits, as with a network volume that is stuck. Elsewhere
    * the file system is frozen, as for a snapshot, so that writes to the page cache wait, too.
    */
   hang(pid: number): Promise<void> {
@@ -72,14 +72,14 @@ export class ImageDisk {
     })
   }
 
-  /** Ends a hang. It does not wait for other changes, because a power cut waits for the end of the process. */
+  /** Ends a hang. It does not wait for other changes, because a power cut waits for the process to exit. */
   async answer(): Promise<void> {
     const { release } = this
     this.release = null
     await release?.()
   }
 
-  /** Loses what was not synced. `kill` ends the process that uses the disk. Afterwards the file system is mounted again, which replays its journal. */
+  /** Loses what was not synced. `kill` kills the process that uses the disk. Afterwards the file system is mounted again, which replays its journal. */
   cutPower(kill: () => Promise<void>): Promise<void> {
     return this.changes.run(async () => {
       await run(['python3', '-c', SHUT_DOWN, this.folder])
@@ -101,7 +101,7 @@ export function unmountImages(chosen: (name: string) => boolean, { remove }: { r
   for (const device of readdirSync('/sys/block')) {
     const image = imageOf(device)
     if (image === null || !chosen(basename(image))) continue
-    // A frozen file system would keep its processes for ever.
+    // A frozen file system would block its processes forever.
     for (const folder of mountPointsOf(device)) tryNow(['fsfreeze', '--unfreeze', folder])
     // A process that was just killed may still have files open. The kernel then detaches the disk a moment later.
     tryNow(['umount', '--lazy', `/dev/${device}`])
@@ -115,7 +115,7 @@ function mountPointsOf(device: string): readonly string[] {
   return points.map((point) => point.replaceAll('\\040', ' '))
 }
 
-/** The file that a loop device shows as a disk. */
+/** The backing file of a loop device. */
 function imageOf(device: string): string | null {
   const file = `/sys/block/${device}/loop/backing_file`
   return existsSync(file) ? readFileSync(file, 'utf8').trim() : null

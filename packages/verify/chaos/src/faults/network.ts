@@ -1,5 +1,5 @@
-// A network for the nodes: each has a network namespace of its own with one cable to a router, which is a namespace, too. So has this machine, where the
-// clients run. What the router drops or delays between two nodes never concerns clients, and one direction of a link can fail alone.
+// A network for the nodes: each has its own network namespace, with a veth pair to a router, which is a namespace too. So does the host, where the
+// clients run. Packet loss and delay between two nodes never affect clients, and each direction of a link can fail separately.
 import { MillraceError } from '@millrace/base'
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -17,7 +17,7 @@ const BETWEEN_NODES = '100'
 
 /**
  * Creates the network device `late`, which returns each packet after a number of milliseconds. Not every kernel has `netem`, and this needs only a TUN
- * device. The device disappears with this program, which ends when its input is closed.
+ * device. The device disappears with this program, which exits when its stdin is closed.
  */
 const DELAY = `import collections, fcntl, os, select, struct, sys, time
 tun = os.open('/dev/net/tun', os.O_RDWR)
@@ -100,7 +100,7 @@ export class Network {
     const started = once(child.stdout, 'data').then(() => true)
     const ended = once(child, 'exit').then(() => false)
     if (!(await Promise.race([started, ended])))
-      throw new MillraceError('IO_FAILED', 'Packets cannot be delayed: the program that does it ended.')
+      throw new MillraceError('IO_FAILED', 'Packets cannot be delayed: the helper process has exited.')
     await this.configure('router', [
       'link set late up txqueuelen 10000',
       `route add default dev late table ${BETWEEN_NODES}`,
@@ -149,9 +149,9 @@ export class Network {
   }
 }
 
-/** Ends all processes in the namespaces with the chosen names, and removes these. The cables disappear with them. */
+/** Kills all processes in the selected namespaces and deletes the namespaces, along with their veth pairs. */
 export function removeNamespaces(chosen: (name: string) => boolean): void {
-  // The folder is created with the first namespace.
+  // The directory is created with the first namespace.
   const names = existsSync(NAMESPACES) ? readdirSync(NAMESPACES).filter(chosen) : []
   for (const name of names) {
     const { stdout } = spawnSync('ip', ['netns', 'pids', name], { encoding: 'utf8' })

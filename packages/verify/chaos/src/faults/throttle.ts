@@ -1,4 +1,4 @@
-// Lets the kernel delay the I/O of a process on one disk. Needs root, and the blkio controller of version 1 of Linux's control groups.
+// Lets the kernel delay the I/O of a process on one disk. Needs root, and the blkio controller of cgroup v1.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { newRunName } from '../nodes/run-name.ts'
@@ -7,12 +7,12 @@ const GROUPS = '/sys/fs/cgroup/blkio'
 const WRITES = 'blkio.throttle.write_iops_device'
 const BYTES = ['blkio.throttle.write_bps_device', 'blkio.throttle.read_bps_device']
 
-/** A control group for all threads of a process. The page cache still answers; only what has to reach the disk waits. */
+/** A control group for all threads of a process. The page cache still serves I/O; only what has to reach the disk waits. */
 export class Throttle {
   private readonly group: string
   private readonly device: string
 
-  /** Applies to the disk that has `folder`. */
+  /** Applies to the disk that contains `folder`. */
   constructor(pid: number, folder: string, name = `${newRunName()}-throttle`) {
     const { dev } = statSync(folder)
     this.device = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`
@@ -25,7 +25,7 @@ export class Throttle {
     writeFileSync(join(this.group, WRITES), `${this.device} ${writesPerSecond}`)
   }
 
-  /** No read or write ends before `lift`, and a process that waits for one cannot even be killed. */
+  /** No read or write completes before `lift`, and a process that waits for one cannot even be killed. */
   hang(): void {
     for (const file of BYTES) writeFileSync(join(this.group, file), `${this.device} 2`)
   }
@@ -59,7 +59,7 @@ export function removeThrottles(chosen: (name: string) => boolean): void {
       for (const pid of linesOf(join(group, 'cgroup.procs'))) writeFileSync(join(GROUPS, 'cgroup.procs'), pid)
       rmdirSync(group)
     } catch {
-      // A process that is ending cannot be moved. Its group has no limits, and a later run removes it.
+      // An exiting process cannot be moved. Its group has no limits, and a later run removes it.
     }
   }
 }

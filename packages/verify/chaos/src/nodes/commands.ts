@@ -1,20 +1,20 @@
 import { MillraceError } from '@millrace/base'
 import { execFile, spawnSync } from 'node:child_process'
 
-/** Runs a program of the system without blocking this process. Returns its output, and fails with its messages. */
+/** Runs a command asynchronously. Resolves with its output, or rejects with its error output. */
 export function run(command: readonly string[], input = ''): Promise<string> {
   const [program = '', ...args] = command
   return new Promise((resolve, reject) => {
     const child = execFile(program, args, { encoding: 'utf8', maxBuffer: 64 << 20 }, (error, out, errors) =>
       error === null ? resolve(out) : reject(failed(command, errors.trim() || error.message)),
     )
-    // A program that does not read its input closes it early. Its exit code tells whether that is an error.
+    // A program that does not read its input closes it early. Its exit code indicates whether that is an error.
     child.stdin?.on('error', () => {})
     child.stdin?.end(input)
   })
 }
 
-/** Runs a program of the system to its end, also while this process exits. Returns false if it fails. */
+/** Runs a command synchronously, so it also works while this process exits. Returns false if it fails. */
 export function tryNow(command: readonly string[]): boolean {
   const [program = '', ...args] = command
   return spawnSync(program, args, { stdio: 'ignore' }).status === 0

@@ -1,4 +1,4 @@
-// Each node has two containers: one owns the network, and therefore its address, ports and rules, and lives as long as the environment. The other runs
+// Each node has two containers: one owns the network, and therefore its address, ports and firewall rules, and lives as long as the environment. The other runs
 // Millrace in that network, and can be killed.
 import { MillraceError } from '@millrace/base'
 import { freePorts } from '@millrace/testing'
@@ -88,13 +88,13 @@ class ContainerNode extends ProcessNode {
 
   protected override async signal(signal: NodeJS.Signals): Promise<void> {
     await docker('kill', '--signal', signal, this.name).catch(async (error: unknown) => {
-      // The container may have ended by itself.
+      // The container may have exited by itself.
       const state = await docker('inspect', '--format', '{{.State.Running}}', this.name)
       if (state.trim() === 'true') throw error
     })
   }
 
-  /** The engine accepts connections to a published port also while nothing listens in the container. */
+  /** The engine accepts connections to a published port even while nothing listens in the container. */
   protected override accepts(): Promise<boolean> {
     return fetch(`http://${this.address.host}:${this.address.httpPort}/livez`).then(
       ({ ok }) => ok,
@@ -165,7 +165,7 @@ async function createOwner(id: number, { run, image }: Names, ports: readonly nu
   return { address, pid: Number(pid), isHere: isHere(Number(pid), container) }
 }
 
-/** Whether the process is one of this machine, and not of another one that runs the engine. */
+/** Whether the process runs on this machine, rather than on a remote host of the engine. */
 function isHere(pid: number, container: string): boolean {
   try {
     return process.getuid?.() === 0 && readFileSync(`/proc/${pid}/cgroup`, 'utf8').includes(container)
@@ -174,7 +174,7 @@ function isHere(pid: number, container: string): boolean {
   }
 }
 
-/** Replaces the rules in the network of each node. Packets are dropped where they arrive, so that one direction of a link can fail alone. */
+/** Replaces the firewall rules in the network of each node. Packets are dropped where they arrive, so that one direction of a link can fail alone. */
 async function setLinks(
   owners: readonly NetworkOwner[],
   { cut = [], delayMs = 0, loss = 0 }: LinkState,

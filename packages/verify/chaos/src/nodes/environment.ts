@@ -13,17 +13,17 @@ import { filesOf } from './properties.ts'
 type Kind = Exclude<Environment['name'], 'own'>
 
 export interface EnvironmentOptions {
-  /** Default: the kind that can cause most faults on this machine. */
+  /** Default: the kind that supports the most faults on this machine. */
   readonly kind?: Kind
   /** The number of nodes. Each is controller and broker. */
   readonly nodes: number
-  /** For the files of the nodes, in folders `n1`, `n2` and so on. Default: a new temporary folder. */
+  /** For the files of the nodes, in directories `n1`, `n2` and so on. Default: a new temporary directory. */
   readonly folder?: string
   /** The image of containers. Default `millrace:local`. */
   readonly image?: string
   /** Lines for server.properties of every node. */
   readonly overrides?: readonly string[]
-  /** The command line that runs Millrace, to which `server --config FILE` is added. Default: the program that runs now. */
+  /** The command line that runs Millrace, to which `server --config FILE` is added. Default: the current program. */
   readonly program?: readonly string[]
   /** Options of Node for the nodes, such as `--max-old-space-size=512`. */
   readonly nodeOptions?: readonly string[]
@@ -63,8 +63,8 @@ function createFolder({ folder, nodes }: EnvironmentOptions): string {
     .map((id) => filesOf(path, id).folder)
     .find((node) => existsSync(node))
   if (used !== undefined)
-    throw new MillraceError('CONFIG_INVALID', `${used} has the files of an earlier run.`, {
-      fix: 'Delete it, or choose another folder.',
+    throw new MillraceError('CONFIG_INVALID', `${used} contains the files of an earlier run.`, {
+      fix: 'Delete it, or choose another directory.',
     })
   mkdirSync(path, { recursive: true })
   return path

@@ -1,4 +1,4 @@
-// Removes what an environment has made on this machine when the process ends without closing it.
+// Cleans up the resources of an environment if the process exits without closing it.
 const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const
 
 const open = new Set<() => void>()
@@ -9,14 +9,14 @@ function removeAll(): void {
 }
 
 function onSignal(signal: NodeJS.Signals): void {
-  // A program with a handler of its own decides when it ends. It then closes the environment, or exits.
+  // An application with its own handler decides when to stop. It then closes the environment, or exits.
   if (process.listeners(signal).some((listener) => listener !== onSignal)) return
   removeAll()
   process.off(signal, onSignal)
   process.kill(process.pid, signal)
 }
 
-/** Calls `remove` when this process exits or is ended by a signal. `remove` must be synchronous. Returns a function that takes this back. */
+/** Calls `remove` when this process exits or is terminated by a signal. `remove` must be synchronous. Returns a function that unregisters it. */
 export function onExit(remove: () => void): () => void {
   if (open.size === 0) {
     process.on('exit', removeAll)

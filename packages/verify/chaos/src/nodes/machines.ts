@@ -4,7 +4,7 @@ import type { NodeAddress } from './properties.ts'
 
 /** What all nodes of an environment have in common. */
 export interface NodeSettings {
-  /** The folder of the environment. */
+  /** The directory of the environment. */
   readonly folder: string
   /** The command line of Millrace. */
   readonly program: readonly string[]
@@ -12,7 +12,7 @@ export interface NodeSettings {
   readonly nodeOptions: readonly string[]
   /** Lines for server.properties. */
   readonly overrides: readonly string[]
-  /** The path that the folder of a node has for the node, where that differs. */
+  /** The path of a node's directory as the node sees it, if that differs. */
   readonly seenFolder?: string
 }
 
@@ -28,14 +28,14 @@ export interface Machines {
   readonly nodes: readonly ChaosNode[]
   /** From node 1 on. */
   readonly addresses: readonly NodeAddress[]
-  /** The faults that are impossible, with the reason. */
+  /** The unsupported faults, with the reason. */
   readonly impossible: Partial<Record<FaultKind, string>>
   links(state: LinkState): Promise<void>
-  /** Ends all processes and removes all except the folder. It also runs while this process exits, so it does not wait. */
+  /** Kills all processes and removes everything except the directory. Synchronous, because it also runs while this process exits. */
   remove(): void
 }
 
-/** The faults that are impossible, with the reason, if packets between nodes cannot be dropped. */
+/** The unsupported faults, with the reason, if packets between nodes cannot be dropped. */
 export function withoutDrops(reason: string): Machines['impossible'] {
   return {
     'cut-one-way': reason,

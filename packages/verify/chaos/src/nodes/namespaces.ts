@@ -43,7 +43,7 @@ class NamespaceNode extends ProcessNode {
 
   protected override async signal(signal: NodeJS.Signals): Promise<void> {
     await super.signal(signal)
-    // A process cannot end while it waits for its disk.
+    // A process cannot exit while it waits for its disk.
     if (signal === 'SIGKILL') await this.disk.answer()
   }
 
@@ -58,8 +58,9 @@ export function whyNoNamespaces(): string | null {
   if (!ALL_USERS.test(readFileSync('/proc/self/uid_map', 'utf8')))
     return 'this process is root only in its own user namespace, and cannot mount disks'
   const missing = TOOLS.filter((tool) => !tryNow(['which', tool]))
-  if (missing.length > 0) return `these programs are not installed: ${missing.join(', ')}`
-  if (!tryNow(['unshare', '--net', 'iptables', '-S'])) return 'this process may not create network namespaces'
+  if (missing.length > 0) return `these commands are not installed: ${missing.join(', ')}`
+  if (!tryNow(['unshare', '--net', 'iptables', '-S']))
+    return 'this process is not permitted to create network namespaces'
   return existsSync('/dev/loop-control') ? null : 'there are no loop devices'
 }
 

@@ -22,10 +22,10 @@ import type { ClusterSettings } from './machines.ts'
 import { filesOf, type NodeAddress, type NodeFiles, propertiesOf } from './properties.ts'
 
 const START_TIMEOUT_MS = 120_000
-/** A shutdown that takes longer ends with SIGKILL, as it would under systemd or Kubernetes. */
+/** The grace period of a shutdown before SIGKILL, as under systemd or Kubernetes. */
 const STOP_TIMEOUT_MS = 60_000
 
-/** A node that is a process of this machine, with its files in a folder. */
+/** A node that is a process of this machine, with its files in a directory. */
 export class ProcessNode implements ChaosNode {
   readonly id: number
   protected readonly files: NodeFiles
@@ -52,7 +52,7 @@ export class ProcessNode implements ChaosNode {
     if (!this.running) this.spawn()
     const deadline = performance.now() + START_TIMEOUT_MS
     while (!(await this.accepts())) {
-      if (!this.running) throw this.failure('ended before it accepted clients')
+      if (!this.running) throw this.failure('exited before it accepted clients')
       if (performance.now() > deadline) throw this.failure(`did not accept clients within ${START_TIMEOUT_MS / 1000} s`)
       await sleep(20)
     }
@@ -91,13 +91,13 @@ export class ProcessNode implements ChaosNode {
   }
 
   async wipe(): Promise<void> {
-    assert(!this.running, `node ${this.id} runs, so its files cannot be deleted`)
+    assert(!this.running, `node ${this.id} is running, so its files cannot be deleted`)
     for (const name of readdirSync(this.files.disk))
       rmSync(join(this.files.disk, name), { recursive: true, force: true, maxRetries: 10 })
   }
 
   async damage(random: { below(limit: number): number }): Promise<readonly string[]> {
-    assert(!this.running, `node ${this.id} runs, so its files cannot be damaged`)
+    assert(!this.running, `node ${this.id} is running, so its files cannot be damaged`)
     return damageFiles(this.files.data, random)
   }
 
@@ -105,7 +105,7 @@ export class ProcessNode implements ChaosNode {
     return this.clock.shift(byMs)
   }
 
-  /** Ends the process while this one exits, without waiting. */
+  /** Kills the process while this one exits, without waiting. */
   killNow(): void {
     this.child?.kill('SIGKILL')
   }
@@ -169,7 +169,7 @@ export class ProcessNode implements ChaosNode {
 }
 
 function impossible(reason: string): MillraceError {
-  return new MillraceError('CONFIG_INVALID', `This fault is impossible for a plain process: ${reason}.`)
+  return new MillraceError('CONFIG_INVALID', `This fault is not supported for a plain process: ${reason}.`)
 }
 
 function accepts({ host, port }: NodeAddress): Promise<boolean> {

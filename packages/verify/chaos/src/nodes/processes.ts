@@ -4,7 +4,8 @@ import { fixedLinks, type Machines, type NodeSettings, withoutDrops } from './ma
 import { ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
 
-const LINKS = 'the nodes are processes on 127.0.0.1, so their links cannot fail; root on Linux can use namespaces'
+const LINKS =
+  'the nodes are processes on 127.0.0.1, so network faults cannot be injected; root on Linux can use namespaces'
 const DISK = 'the nodes share the disk of this machine; root on Linux can use namespaces'
 const IMPOSSIBLE: Machines['impossible'] = {
   ...withoutDrops(LINKS),

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 
-/** Where a node is reached. */
+/** The address of a node. */
 export interface NodeAddress {
   readonly host: string
   /** The host for the other nodes, where it differs. */
@@ -20,7 +20,7 @@ interface Cluster {
   readonly overrides: readonly string[]
 }
 
-/** The text of server.properties for node `id`, which is controller and broker. */
+/** The content of server.properties for node `id`, which is controller and broker. */
 export function propertiesOf(id: number, { addresses, overrides }: Cluster, data: string): string {
   const { host, peerHost = host, port, peerPort, httpPort } = addresses[id - 1] as NodeAddress
   const voters = addresses.map((node, at) => `${at + 1}@${node.peerHost ?? node.host}:${node.peerPort}`)
@@ -33,21 +33,21 @@ export function propertiesOf(id: number, { addresses, overrides }: Cluster, data
     'controller.listener.names=CONTROLLER',
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
     `http.listener=${peerHost}:${httpPort}`,
-    // A backslash of Windows would have to be doubled.
+    // Windows backslashes would have to be escaped.
     `log.dirs=${data.replaceAll('\\', '/')}`,
     ...overrides,
   ]
   return `${lines.join('\n')}\n`
 }
 
-/** The files of a node in the folder of the environment. */
+/** The files of a node in the directory of the environment. */
 export interface NodeFiles {
   readonly folder: string
   readonly properties: string
   /** The output of all processes of the node. */
   readonly log: string
   readonly errors: string
-  /** Here a disk of its own is mounted, if the node has one. */
+  /** The mount point of the node's own disk, if it has one. */
   readonly disk: string
   /** `log.dirs` */
   readonly data: string

@@ -1,10 +1,10 @@
-// Namespaces, disks and containers outlive the process that made them. Their names tell which one it was, so that a later run can remove what dead ones left.
+// Namespaces, disks and containers outlive the process that created them. Their names identify it, so that a later run can clean up after dead processes.
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
 let count = 0
 
-/** When a process started, or null if there is none. A process id alone is not enough, because it is used again after a while. */
+/** When a process started, or null if there is none. A process id alone is not enough, because ids are reused. */
 function startOf(pid: number): string | null {
   if (process.platform !== 'linux') {
     const { stdout } = spawnSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' })
@@ -24,7 +24,7 @@ export function newRunName(): string {
   return `millrace-chaos-${process.pid}-${startOf(process.pid)}-${++count}`
 }
 
-/** Whether this is the name of something whose process has ended. */
+/** Whether this is the name of something whose process has exited. */
 export function isLeftover(name: string): boolean {
   const [, pid, start] = /^millrace-chaos-(\d+)-(\d+)-/.exec(name) ?? []
   return start !== undefined && startOf(Number(pid)) !== start

@@ -1,4 +1,4 @@
-/** The network for tests between devices (RFC 2544). No host of the internet has such an address. */
+/** The address range reserved for benchmarks (RFC 2544). No internet host has such an address. */
 const TEST_NETWORK = '198.18'
 
 function numberOf(address: string): number {
@@ -16,7 +16,7 @@ function isUsed(third: number, routes: readonly string[]): boolean {
   })
 }
 
-/** The first three numbers of a network with 256 addresses that no route leads to, or null. `start` spreads runs that begin at the same time. */
+/** The first three octets of a /24 subnet that has no route, or null. `start` spreads out runs that begin at the same time. */
 export function freeSubnet(routes: string, start: number): string | null {
   const lines = routes.split('\n')
   for (let at = 0; at < 256; at++) {

@@ -2,9 +2,9 @@ import { nameOf, type Operation, tellDetails } from '@millrace/history-checker'
 import type { ChaosReport } from '../types.ts'
 
 const S = 1_000_000
-/** Operations that began or ended so long before or after one that contradicts another. */
+/** The time window shown before and after a conflicting operation. */
 const AROUND_US = 1 * S
-/** At most so many operations are shown around all violations, around one, and as a sample of the run. */
+/** The maximum number of operations shown around all violations, around one, and as a sample of the run. */
 const MAX_AROUND = 6_000
 const MAX_AROUND_ONE = 300
 const MAX_SAMPLED = 600
@@ -16,7 +16,7 @@ export interface Row {
   readonly outcome: string
   readonly place: string
   readonly from: number
-  /** Null if it never ended. */
+  /** Null if it never completed. */
   readonly to: number | null
   readonly details: string
 }
@@ -68,7 +68,7 @@ function nearOf(history: readonly Operation[], violations: ChaosReport['violatio
   return near
 }
 
-/** The operations that contradict each other, then those on the same partition, then the nearest in time; in the order of their beginning. */
+/** Selects the conflicting operations, then those on the same partition, then the nearest in time. Sorted by start time. */
 function nearest(near: readonly Operation[], own: readonly Operation[], most: number): readonly Operation[] {
   const times = own.flatMap(timesOf)
   const places = new Set(own.map(nameOf))
@@ -82,7 +82,7 @@ function nearest(near: readonly Operation[], own: readonly Operation[], most: nu
   return chosen.sort((a, b) => a.invokedUs - b.invokedUs)
 }
 
-/** Evenly chosen operations. Failed and unanswered ones are rare, so they get as many as the successful ones. */
+/** An even sample of operations. Failed and indeterminate ones are rare, so they get as large a share as the successful ones. */
 function sampleOf(history: readonly Operation[]): readonly Operation[] {
   const groups = [...Map.groupBy(history, ({ outcome }) => outcome).values()]
   const each = Math.floor(MAX_SAMPLED / Math.max(1, groups.length))

@@ -4,8 +4,8 @@ import type { PageData } from './page-data.ts'
 import type { Timeline } from './timeline.ts'
 
 /**
- * The table of operations in the browser, with its filters, and the buttons of the violations. The page contains the source of this class, so it may use
- * nothing from outside of itself.
+ * The table of operations in the browser, with its filters and the buttons of the violations. The page embeds the source of this class, so it must be
+ * self-contained.
  */
 export class Operations {
   private readonly document: PageDocument
@@ -48,7 +48,7 @@ export class Operations {
     return around.length > 0 ? around : data.sample
   }
 
-  /** Fills the filters with what occurs. */
+  /** Fills the filters with the values that occur. */
   private offer(): void {
     for (const name of this.filters) {
       const all = new Set(this.rows.map((at) => (this.data.rows[at] as Row)[name]))
@@ -86,7 +86,7 @@ export class Operations {
   private row({ client, kind, outcome, place, from, to, details }: Row, isOwn: boolean): PageElement {
     const row = this.document.createElement('tr')
     row.setAttribute('class', `${outcome}${isOwn ? ' own' : ''}`)
-    const took = to === null ? 'never ended' : `${((to - from) * 1_000).toFixed(1)} ms`
+    const took = to === null ? 'incomplete' : `${((to - from) * 1_000).toFixed(1)} ms`
     for (const text of [
       from.toFixed(3),
       took,

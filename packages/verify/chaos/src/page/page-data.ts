@@ -4,7 +4,7 @@ import { type Bar, barsOf } from './fault-bars.ts'
 import { type Excerpt, excerptOf } from './excerpt.ts'
 
 const S = 1_000_000
-/** A shorter time without a write is normal: clients pause, and leaders move. */
+/** A shorter gap between writes is normal: clients pause, and leaders change. */
 const MIN_GAP_US = 2 * S
 
 /** What the script of the page gets. All times are seconds since the start of the run. */
@@ -14,11 +14,11 @@ export interface PageData extends Excerpt {
   readonly healed: number
   /** For each second, how many operations of a kind succeeded. */
   readonly succeeded: readonly { readonly kind: string; readonly counts: readonly number[] }[]
-  /** For each second, how many operations failed, and how many ended without an answer. */
+  /** For each second, how many operations failed, and how many got no response. */
   readonly failed: readonly number[]
   readonly unknown: readonly number[]
   readonly bars: readonly Bar[]
-  /** The times in which no write succeeded. */
+  /** The intervals in which no write succeeded. */
   readonly gaps: readonly Gap[]
 }
 
@@ -32,13 +32,13 @@ const KINDS: Readonly<Partial<Record<OperationKind, string>>> = {
   send: 'writes',
   poll: 'reads',
   transaction: 'transactions',
-  commit: 'commits of offsets',
-  committed: 'reads of committed offsets',
-  lookup: 'lookups of offsets',
+  commit: 'offset commits',
+  committed: 'offset fetches',
+  lookup: 'offset lookups',
   admin: 'admin requests',
 }
 
-/** Summarises a report in the seconds of its run, so that the page stays small. */
+/** Summarises a report per second, so that the page stays small. */
 export function pageDataOf(report: ChaosReport): PageData {
   const seconds = Math.max(1, Math.ceil(endOf(report) / S))
   const zeros = (): number[] => Array.from({ length: seconds }, () => 0)
@@ -76,7 +76,7 @@ function endOf({ readUs, healedUs, faults, history }: ChaosReport): number {
   return end
 }
 
-/** The times between two acknowledgements that are longer than normal, from the first write to the last one. */
+/** The gaps between two acknowledgements that are longer than normal, from the first write to the last one. */
 export function gapsOf(history: readonly Operation[]): readonly Gap[] {
   const writes = history.filter(({ kind }) => kind === 'send')
   const [first] = writes

@@ -8,7 +8,7 @@ import { Timeline } from './timeline.ts'
 const S = 1_000_000
 
 /**
- * Shows a report as a page that needs nothing else: it can be opened from a file, sent, and printed. It contains the operations around the violations and a
+ * Renders a report as a self-contained page: it can be opened from a file, sent, and printed. It contains the operations around the violations and a
  * sample, so it stays small. The whole history is expected beside it, as `history.jsonl` with {@link historyLines}.
  */
 export function renderPage(report: ChaosReport): string {
@@ -46,12 +46,12 @@ addEventListener('resize', () => timeline.draw())
 addEventListener('beforeprint', () => timeline.draw())
 `
 
-/** Says in one sentence what the run found. */
+/** Summarises in one sentence what the run found. */
 export function verdictOf({ violations, history, faults }: ChaosReport): string {
   const succeeded = history.reduce((sum, { outcome }) => sum + (outcome === 'ok' ? 1 : 0), 0)
   if (violations.length > 0)
     return `${countOf(violations.length, 'violation')} in ${countOf(history.length, 'operation')} under ${countOf(faults.length, 'fault')}`
-  if (succeeded === 0) return 'No operation succeeded, so this run shows nothing'
+  if (succeeded === 0) return 'No operation succeeded, so this run is inconclusive'
   return `No violation in ${countOf(history.length, 'operation')} under ${countOf(faults.length, 'fault')}`
 }
 
@@ -65,18 +65,18 @@ function headerOf(report: ChaosReport, { gaps }: PageData): Markup {
       Millrace ${version} in ${environment}, ${started} UTC, for ${stopwatchText(readUs / 1_000)}.
       ${longest > 0 ? `The longest time without a successful write was ${longest.toFixed(1)} s.` : ''}
     </p>
-    <p class="soft">Seed ${seed}. The same faults again: <code>${commandOf(report)}</code></p>
+    <p class="soft">Seed ${seed}. To replay the faults: <code>${commandOf(report)}</code></p>
   </header>`
 }
 
-/** The command that causes the same faults. What they do depends on the time, too. */
+/** The command that injects the same faults. Their effect also depends on timing. */
 function commandOf({ seed, environment, healedUs, schedule, faults }: ChaosReport): string {
   const lasted = healedUs / (60 * S)
   const { minutes = lasted < 1 ? lasted.toFixed(1) : Math.floor(lasted), nodes = 0 } = schedule ?? {}
   const kinds = schedule?.kinds ?? [...new Set(faults.map(({ kind }) => kind))]
   const own = `--bootstrap HOST:PORT${nodes === 0 ? '' : ' --containers NAMES'}`
   const where = environment === 'own' ? own : `--in ${environment}${nodes === 0 ? '' : ` --nodes ${nodes}`}`
-  // Without containers the user has caused the faults.
+  // Without containers the user has injected the faults.
   const which = kinds.length === 0 || (environment === 'own' && nodes === 0) ? '' : ` --faults ${kinds.join()}`
   return `millrace chaos --seed ${seed} --minutes ${minutes} ${where}${which}`
 }
@@ -104,13 +104,14 @@ function timelineOf({ succeeded }: PageData): Markup {
   return html`<section id="run">
     <div class="head">
       <h2>Operations per second</h2>
-      ${succeeded.map(({ kind }, at) => key(`kind-${at}`, kind))} ${key('bad', 'failed')} ${key('unsure', 'no answer')}
+      ${succeeded.map(({ kind }, at) => key(`kind-${at}`, kind))} ${key('bad', 'failed')}
+      ${key('unsure', 'no response')}
       <button id="whole" hidden>Whole run</button>
     </div>
     <div id="timeline"><noscript>The timeline needs JavaScript.</noscript></div>
     <p class="soft">
       Above: the faults, red where no majority of the nodes was left. Shaded: no write succeeded for two seconds or
-      more. Draw over a part to enlarge it.
+      more. Drag across a range to zoom in.
     </p>
   </section>`
 }
@@ -168,7 +169,7 @@ function faultsOf({ faults, skipped }: ChaosReport): Markup {
         </tbody>
       </table>
     </div>
-    ${skipped.map(({ kind, reason }) => html`<p class="soft">${kind} was left out: ${reason}.</p>`)}
+    ${skipped.map(({ kind, reason }) => html`<p class="soft">${kind} was skipped: ${reason}.</p>`)}
   </section>`
 }
 

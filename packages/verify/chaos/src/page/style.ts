@@ -1,4 +1,4 @@
-/** The look of the page, on screens in light and dark, and on paper. The classes of the timeline are set by `timeline.ts`. */
+/** The style sheet of the page, for light mode, dark mode and print. The classes of the timeline are set by `timeline.ts`. */
 export const STYLE = `
 :root {
   color-scheme: light dark;

@@ -3,7 +3,7 @@ import type { PageDocument, PageElement } from './browser.ts'
 import type { PageData } from './page-data.ts'
 
 /**
- * Draws the timeline in the browser. The page contains the source of this class, so it may use nothing from outside of itself.
+ * Draws the timeline in the browser. The page embeds the source of this class, so it must be self-contained.
  */
 export class Timeline {
   private readonly document: PageDocument
@@ -49,13 +49,13 @@ export class Timeline {
     this.drawAxis(svg, top)
     this.drawCounts(svg, top)
     this.drawBars(svg)
-    if (data.healed > this.from && data.healed < this.to) this.drawLine(svg, data.healed, 'healed', 'faults ended')
+    if (data.healed > this.from && data.healed < this.to) this.drawLine(svg, data.healed, 'healed', 'faults healed')
     for (const mark of this.marks) if (mark >= this.from && mark <= this.to) this.drawLine(svg, mark, 'mark', '')
     this.root.replaceChildren(svg)
     this.document.getElementById('whole').hidden = this.from === 0 && this.to === data.seconds
   }
 
-  /** Drawing over a part of the timeline with the pointer shows that part. */
+  /** Dragging across the timeline zooms in on that range. */
   private selectByPointer(): void {
     const { root } = this
     let start: number | null = null
@@ -120,7 +120,7 @@ export class Timeline {
     }
   }
 
-  /** One column has at least three pixels. Where it stands for several seconds, it shows their mean. */
+  /** One column has at least three pixels. Where it spans several seconds, it shows their mean. */
   private drawCounts(svg: PageElement, top: number): void {
     const { data, chartHeight, lostHeight } = this
     const first = Math.floor(this.from)

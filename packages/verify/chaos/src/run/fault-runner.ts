@@ -12,7 +12,7 @@ export interface FaultRunnerParts {
   readonly progress: () => number
   /** Resolves when all replicas are in sync, or when the signal is aborted. */
   readonly inSync: (signal: AbortSignal) => Promise<unknown>
-  /** Called when a fault could not be caused or ended as planned, for example because a node did not start among other faults. */
+  /** Called when a fault could not be injected or healed as planned, for example because a node did not start among other faults. */
   readonly onProblem: (message: string) => void
   /** Aborted when the faults have to end. */
   readonly signal: AbortSignal
@@ -24,9 +24,9 @@ interface ActiveFault {
   readonly startedUs: number
   readonly progress: number
   detail: string
-  /** The nodes that do not work because of it. */
+  /** The nodes that it takes down. */
   down: readonly number[]
-  /** Whether a majority has worked since the start. */
+  /** Whether a majority has been available since the start. */
   majority: boolean
 }
 
@@ -36,10 +36,10 @@ interface Effect {
   readonly end: (node: ChaosNode) => Promise<void>
 }
 
-/** The nodes that these faults hit work on. */
+/** These faults leave their nodes available. */
 const HARMLESS: ReadonlySet<FaultKind> = new Set(['clock-jump', 'rolling-restart'])
 
-/** Causes the faults of a schedule, and keeps a record of them. */
+/** Injects the faults of a schedule, and keeps a record of them. */
 export class FaultRunner {
   readonly records: FaultRecord[] = []
   private readonly parts: FaultRunnerParts
@@ -54,7 +54,7 @@ export class FaultRunner {
     return [...this.active].map(({ fault: { kind }, detail }) => ({ kind, detail }))
   }
 
-  /** Causes the faults of a mix at their times. Resolves when all have ended and its time is over, or soon after the signal is aborted. */
+  /** Injects the faults of a mix at their times. Resolves when all have ended and its time is over, or soon after the signal is aborted. */
   async run({ faults, lengthMs }: Pick<Mix, 'faults' | 'lengthMs'>): Promise<void> {
     const { signal } = this.parts
     const all = faults.map(async (fault) => {
@@ -117,7 +117,7 @@ export class FaultRunner {
       active.detail += `: ${(await node.damage(this.parts.random)).join(', ') || 'no file could be damaged'}`
   }
 
-  /** Restarts one node after the other, each when the replicas of the one before are in sync again. */
+  /** Performs a rolling restart: each node waits until the replicas of the previous one are in sync again. */
   private async restart(active: ActiveFault): Promise<void> {
     const { signal, inSync } = this.parts
     for (const id of active.fault.nodes) {
@@ -133,7 +133,7 @@ export class FaultRunner {
 
   private async disturbLinks({ forMs, network }: PlannedFault): Promise<void> {
     const { environment } = this.parts
-    // Faults of the network that are active together share its state.
+    // Concurrent network faults share the network state.
     const apply = (but?: PlannedFault['network']): Promise<void> =>
       environment.links(joined(this.networks.filter((one) => one !== but)))
     try {
@@ -165,7 +165,7 @@ export class FaultRunner {
   }
 }
 
-/** Says for people what a fault hits. */
+/** Describes the targets of a fault. */
 function detailOf({ nodes, network = {}, byMs }: PlannedFault): string {
   const { cut = [], delayMs, loss } = network
   const hit = nodes.length === 1 ? `node ${nodes[0]}` : `nodes ${nodes.join(', ')}`

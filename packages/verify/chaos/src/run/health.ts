@@ -3,7 +3,7 @@ import { type Client, type ClientConfig, createClient } from '@millrace/client'
 
 const LOOK_EVERY_MS = 250
 const CALL_MS = 5_000
-/** A broker that was cut off or paused still reports the state from before for a moment. */
+/** A broker that was partitioned or paused briefly reports stale state. */
 const STEADY_MS = 2_000
 
 export interface HealthOptions {
@@ -33,13 +33,13 @@ export class Health implements AsyncDisposable {
     this.prefix = prefix
   }
 
-  /** Resolves with null when all brokers run and all replicas are in sync. When the signal is aborted before, it resolves with what is missing. */
+  /** Resolves with null when all brokers run and all replicas are in sync. If the signal is aborted first, it resolves with the problem. */
   async whole(signal: AbortSignal): Promise<string | null> {
     for (let sinceMs: number | null = null; ;) {
       const missing = await this.missing().catch((error: Error) => error.message)
       sinceMs = missing === null ? (sinceMs ?? performance.now()) : null
       if (sinceMs !== null && performance.now() - sinceMs >= STEADY_MS) return null
-      if (signal.aborted) return missing ?? 'the replicas have been in sync for a moment only'
+      if (signal.aborted) return missing ?? 'the replicas have not been in sync long enough'
       await sleep(LOOK_EVERY_MS, undefined, { signal }).catch(() => undefined)
     }
   }

@@ -7,7 +7,7 @@ export type NetworkState = Parameters<Environment['links']>[0]
 /** The kinds of faults that interrupt or disturb links. */
 export type NetworkKind = Extract<FaultKind, `cut-${string}` | `${string}-links`>
 
-/** Draws the state of the network for a fault of this kind. */
+/** Picks a random network state for a fault of this kind. */
 export function drawNetwork(kind: NetworkKind, nodes: readonly number[], draw: Draw): NetworkState {
   switch (kind) {
     case 'cut-one-way':
@@ -25,7 +25,7 @@ export function drawNetwork(kind: NetworkKind, nodes: readonly number[], draw: D
   }
 }
 
-/** Joins the states of all faults that are active. */
+/** Merges the states of all faults that are active. */
 export function joined(states: readonly NetworkState[]): NetworkState {
   const cut = new Map(states.flatMap(({ cut: links = [] }) => links).map((link) => [`${link.from}>${link.to}`, link]))
   const delayMs = Math.max(0, ...states.map((state) => state.delayMs ?? 0))
@@ -33,7 +33,7 @@ export function joined(states: readonly NetworkState[]): NetworkState {
   return { ...(cut.size > 0 && { cut: [...cut.values()] }), ...(delayMs > 0 && { delayMs }), ...(loss > 0 && { loss }) }
 }
 
-/** Whether more than half of all nodes work and reach each other in both directions. */
+/** Whether more than half of all nodes are up and reach each other in both directions. */
 export function hasMajority(nodes: readonly number[], down: ReadonlySet<number>, cut: readonly Link[] = []): boolean {
   const isCut = new Set(cut.map(({ from, to }) => `${from}>${to}`))
   const reach = (one: number, other: number): boolean => !isCut.has(`${one}>${other}`) && !isCut.has(`${other}>${one}`)
@@ -58,7 +58,7 @@ export function shuffled<T>(from: readonly T[], draw: Draw): T[] {
   return from.map(() => rest.splice(draw.between(0, rest.length - 1), 1)[0] as T)
 }
 
-/** Nothing that some nodes send arrives at the others, or they get nothing. */
+/** A one-way partition: some nodes either cannot send to the others, or cannot receive from them. */
 function cutOneWay(nodes: readonly number[], draw: Draw): readonly Link[] {
   const some = minority(nodes, draw)
   const links = isolate(some, nodes).filter(({ from }) => some.includes(from))

@@ -6,7 +6,7 @@ import type { ChaosNode, Environment, FaultKind } from '../types.ts'
 
 const runProgram = promisify(execFile)
 
-const NOT_OWN = 'this needs machines that the harness has set up itself'
+const NOT_OWN = 'this requires nodes that millrace chaos has started itself'
 const FOR_CONTAINERS: ReadonlySet<FaultKind> = new Set(['kill', 'pause', 'rolling-restart'])
 
 export interface OwnClusterOptions {
@@ -14,12 +14,12 @@ export interface OwnClusterOptions {
   readonly bootstrap: readonly string[]
   /** The names of Docker containers, one for each node, that are killed, paused and restarted. */
   readonly containers?: readonly string[]
-  /** How clients encrypt their connections and log in. */
+  /** The TLS and SASL options of the clients. */
   readonly connection?: ClientConfig
 }
 
 /**
- * A cluster that runs already and stays. Without `containers` its operator causes the faults. Rejects with `MillraceError` if a container does not run.
+ * An existing cluster, which is left running. Without `containers` its operator injects the faults. Rejects with `MillraceError` if a container is not running.
  */
 export async function ownCluster({
   bootstrap,
@@ -96,7 +96,7 @@ class ContainerNode implements ChaosNode {
       const { stderr = '', message } = error as { readonly stderr?: string; readonly message: string }
       throw new MillraceError('REQUEST_REFUSED', `docker ${args[0]} ${this.name} failed: ${stderr.trim() || message}`, {
         cause: error,
-        fix: 'Check the names with "docker ps", and that you may use Docker.',
+        fix: 'Check the names with "docker ps", and that you have permission to use Docker.',
       })
     }
   }

@@ -8,7 +8,7 @@ import type { ChaosReport } from '../types.ts'
 
 /** The files of a report. */
 export interface ReportFiles {
-  /** The page for people. */
+  /** The HTML report. */
   readonly page: string
   /** The report as JSON, without the history. */
   readonly json: string
@@ -16,7 +16,7 @@ export interface ReportFiles {
   readonly history: string
 }
 
-/** Writes `report.html`, `report.json` and `history.jsonl` into a folder. Resolves with the paths. */
+/** Writes `report.html`, `report.json` and `history.jsonl` into a directory. Resolves with the paths. */
 export async function writeReport(report: ChaosReport, folder: string): Promise<ReportFiles> {
   mkdirSync(folder, { recursive: true })
   const files = {

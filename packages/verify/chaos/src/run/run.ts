@@ -16,11 +16,11 @@ export interface ChaosOptions {
   readonly minutes: number
   /** The schedule of the faults depends on it. */
   readonly seed: number
-  /** Default: all that the environment can cause. */
+  /** Default: all that the environment supports. */
   readonly kinds?: readonly FaultKind[]
   /** Faults that replace those of the seed. */
   readonly mixes?: Iterable<Mix>
-  /** Ends the faults when the clients have seen a violation. Only for short runs: it checks the whole history again and again. */
+  /** Ends the faults when the clients have seen a violation. Only for short runs: it checks the whole history repeatedly. */
   readonly untilViolation?: boolean
   readonly clients?: Pick<WorkloadOptions, 'prefix' | 'deletesAll' | 'onTrouble'>
   /** The version of Millrace, for the report. */
@@ -31,7 +31,7 @@ export interface ChaosOptions {
   readonly onProgress?: (progress: ChaosProgress) => void
 }
 
-/** How a run stands. */
+/** The progress of a run. */
 export interface ChaosProgress {
   readonly phase: 'starting' | 'faults' | 'healing' | 'reading' | 'checking'
   readonly elapsedMs: number
@@ -42,16 +42,16 @@ export interface ChaosProgress {
 }
 
 const START_MS = 120_000
-/** After the end of all faults the cluster must be whole, and everything must be read, within this time. */
+/** After all faults are healed, the cluster must recover, and everything must be read, within this time. */
 const RECOVERY_MS = 60_000
-const RECOVERED = `${RECOVERY_MS / 1_000} s after the end of all faults`
-/** Reading gets this time also when the cluster was not whole in time, so that the report says what is lost. */
+const RECOVERED = `${RECOVERY_MS / 1_000} s after all faults were healed`
+/** The minimum time for the final read, even if the cluster did not recover in time, so that the report shows what is lost. */
 const MIN_READ_MS = 20_000
-/** Faults begin when the clients have done so much. */
+/** Faults begin when the clients have completed this many operations. */
 const FIRST_OPERATIONS = 100
 
 /**
- * Runs clients against a cluster while faults happen, then ends all faults, reads everything and checks it. Rejects with `MillraceError` if the cluster does
+ * Runs clients against a cluster while it injects faults, then heals all faults, reads everything and checks it. Rejects with `MillraceError` if the cluster does
  * not start.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
@@ -63,7 +63,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   }
 }
 
-/** Aborted when the time for the recovery is over, or together with the other signal. */
+/** Aborted when the recovery timeout expires, or together with the other signal. */
 function soon(signal: AbortSignal): AbortSignal {
   return AbortSignal.any([signal, AbortSignal.timeout(RECOVERY_MS)])
 }
@@ -168,7 +168,7 @@ class ChaosRun {
     clearTimeout(timer)
   }
 
-  /** Ends all faults, and waits until the cluster is whole again. */
+  /** Heals all faults, and waits until the cluster has recovered. */
   private async heal(): Promise<Verdict> {
     const { environment } = this.options
     const late = AbortSignal.timeout(RECOVERY_MS)
@@ -177,7 +177,7 @@ class ChaosRun {
     const starts = await Promise.allSettled(stopped.map((node) => node.start()))
     const failures = starts.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []))
     const missing = failures[0] ?? (await this.health.whole(late))
-    return missing === null ? [] : [violation('not-whole', `${RECOVERED} the cluster is not whole: ${missing}`)]
+    return missing === null ? [] : [violation('not-whole', `${RECOVERED} the cluster has not recovered: ${missing}`)]
   }
 
   /** Lets the clients finish, and reads everything as new clients. */

@@ -21,7 +21,7 @@ export interface Mix {
   readonly lengthMs: number
   /**
    * Whether all replicas must be in sync before it starts. Otherwise a fault that destroys files could hit the only replica with an acknowledged record, and
-   * a cluster without two of its three voters would be blamed for standing still.
+   * a cluster without two of its three voters would be blamed for making no progress.
    */
   readonly needsSync: boolean
   /** In the order of their starts. */
@@ -31,7 +31,7 @@ export interface Mix {
 export interface ScheduleOptions {
   readonly seed: number
   readonly nodes: readonly number[]
-  /** The kinds of faults that the environment can cause. */
+  /** The kinds of faults that the environment supports. */
   readonly kinds: readonly FaultKind[]
 }
 
@@ -40,7 +40,7 @@ const S = 1_000
 const LENGTH = [25 * S, 33 * S] as const
 /** The time between the starts of two faults. */
 const EVERY = [5 * S, 10 * S] as const
-/** One of so many mixes has no faults. */
+/** One in this many mixes has no faults. */
 const QUIET_OF = 4
 
 /** How long a fault lasts. */
@@ -66,13 +66,13 @@ const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
 const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', 'wiped-node', 'power-cut'])
 /** They occur once in a mix, and only together with mild ones. */
 const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, 'hanging-disk', 'rolling-restart'])
-/** All nodes work on. */
+/** All nodes stay available. */
 const MILD: ReadonlySet<FaultKind> = new Set(['slow-links', 'lossy-links', 'clock-jump'])
-/** So many pairs are made of 100 kinds. */
+/** The number of pairs per 100 kinds. */
 const PAIRS_PERCENT = 40
 
 /**
- * The schedule of faults of a run, without an end. It depends only on the options. In each round of about eight minutes every kind occurs, some alone and some
+ * The endless fault schedule of a run. It depends only on the options. In each round of about eight minutes every kind occurs, some alone and some
  * mixed, and a quarter of the mixes is quiet.
  */
 export function* schedule(options: ScheduleOptions): Generator<Mix, never> {
@@ -96,7 +96,7 @@ function round({ kinds, nodes }: ScheduleOptions, draw: Draw): readonly Omit<Mix
   return shuffled(mixes, draw)
 }
 
-/** Puts most kinds into pairs, where they go together. */
+/** Puts most kinds into pairs, where they are compatible. */
 function paired(kinds: readonly FaultKind[], draw: Draw): readonly (readonly FaultKind[])[] {
   const rest = [...kinds]
   const all: (readonly FaultKind[])[] = []
@@ -114,7 +114,7 @@ function goTogether(one: FaultKind, other: FaultKind): boolean {
   return MILD.has(one) || MILD.has(other) || !(DEMANDING.has(one) || DEMANDING.has(other))
 }
 
-/** Faults of these kinds, one every few seconds. No kind is active twice at a time, and only one fault harms files. */
+/** Faults of these kinds, one every few seconds. No kind is active twice at a time, and only one fault damages files. */
 function mixOf(kinds: readonly FaultKind[], nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
   const faults: PlannedFault[] = []
   const length = draw.between(...LENGTH)
@@ -146,15 +146,15 @@ function faultOf(kind: FaultKind, { fromMs, nodes, busy }: Place, draw: Draw): P
   if (isOfLinks(kind)) return { ...fault, nodes: [], network: drawNetwork(kind, nodes, draw) }
   if (kind === 'rolling-restart') return { ...fault, nodes: shuffled(nodes, draw) }
   const idle = nodes.filter((node) => !busy.includes(node))
-  // A rolling restart has all nodes, and clocks may jump meanwhile.
+  // A rolling restart involves all nodes, and clocks may jump meanwhile.
   const victim = [draw.pick(idle.length > 0 ? idle : nodes)]
   if (kind !== 'clock-jump') return { ...fault, nodes: victim }
   return { ...fault, nodes: victim, byMs: draw.between(1, 600) * S * draw.pick([1, -1]) }
 }
 
 /**
- * All responsibility passes to nodes that know little: a minority is paused while clients write, the power of another node fails, and the rest is paused when
- * the minority resumes and that node starts. What was acknowledged meanwhile must be there.
+ * Hands the quorum to nodes that lag behind: a minority is paused while clients write, another node loses power, and the rest is paused when
+ * the minority resumes and that node starts. What was acknowledged meanwhile must survive.
  */
 function handOver(nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
   const order = shuffled(nodes, draw)

@@ -27,7 +27,7 @@ export function summaryOf({ faults, history }: Pick<ChaosReport, 'faults' | 'his
   }))
 }
 
-/** The longest distance between two acknowledgements in this time, in microseconds. */
+/** The longest gap between two acknowledgements in this time, in microseconds. */
 function longestStop(
   ends: Float64Array,
   { startedUs, endedUs }: { readonly startedUs: number; readonly endedUs: number },

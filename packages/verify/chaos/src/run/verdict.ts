@@ -1,9 +1,9 @@
 import { checkHistory, checkLedger, Violation } from '@millrace/history-checker'
 import type { ChaosReport, FaultRecord, Workload } from '../types.ts'
 
-/** While a majority works, so many operations must succeed during a fault. */
+/** The minimum number of operations that must succeed during a fault while a majority is available. */
 export const MIN_OPERATIONS = 100
-/** Only faults that last this long count: after a failure the clients need a few seconds until they have found the new leaders. */
+/** Only faults that last this long are checked: after a failure the clients need a few seconds until they have found the new leaders. */
 export const FAIR_US = 15_000_000
 
 export type Verdict = ChaosReport['violations']
@@ -14,7 +14,7 @@ export function violation(invariant: string, detail: string): Violation {
 }
 
 /**
- * Checks what the clients were told. If not everything could be read at the end, a record that was not read need not be lost, so only what clients saw during
+ * Checks the responses to the clients. If not everything could be read at the end, a record that was not read need not be lost, so only what clients saw during
  * the run is compared.
  */
 export function checkClients({ history, ledger }: Workload, isComplete: boolean): Verdict {
@@ -22,7 +22,7 @@ export function checkClients({ history, ledger }: Workload, isComplete: boolean)
   return [...checkHistory(seen), ...(isComplete ? checkLedger(ledger) : [])]
 }
 
-/** Checks that the clients went on during each fault that leaves a majority. */
+/** Checks that the clients made progress during each fault that leaves a majority. */
 export function checkProgress(faults: readonly FaultRecord[]): Verdict {
   return faults
     .filter(({ majority, startedUs, endedUs }) => majority && endedUs - startedUs >= FAIR_US)
@@ -32,7 +32,7 @@ export function checkProgress(faults: readonly FaultRecord[]): Verdict {
       const when = `from ${from} to ${to} s`
       return violation(
         'no-progress',
-        `only ${succeeded} operations succeeded during ${kind} (${detail}), ${when}, although a majority worked`,
+        `only ${succeeded} operations succeeded during ${kind} (${detail}), ${when}, although a majority was available`,
       )
     })
 }

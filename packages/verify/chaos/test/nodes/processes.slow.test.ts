@@ -78,7 +78,7 @@ describe('a node that is a plain process', () => {
 
   it('refuses a folder with the nodes of an earlier run', async () => {
     const again = createEnvironment({ kind: 'processes', nodes: 1, folder, program: PROGRAM })
-    await expect(again).rejects.toThrow('has the files of an earlier run')
+    await expect(again).rejects.toThrow('contains the files of an earlier run')
   })
 
   it('leaves its log when the environment is closed with keep', async () => {

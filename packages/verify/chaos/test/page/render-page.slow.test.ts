@@ -60,7 +60,7 @@ describe('the page of a chaos run', () => {
     const good = { ...bad, violations: [] }
     expect(verdict(bad)).toBe('1 violation in 1 operation under 1 fault.')
     expect(verdict(good)).toBe('No violation in 1 operation under 1 fault.')
-    expect(verdict({ ...good, history: [] })).toBe('No operation succeeded, so this run shows nothing.')
+    expect(verdict({ ...good, history: [] })).toBe('No operation succeeded, so this run is inconclusive.')
   })
 
   it('has the command for the same faults', () => {

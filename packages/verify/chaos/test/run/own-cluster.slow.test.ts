@@ -47,7 +47,7 @@ test('the containers of a running cluster are killed, paused and restarted, and 
     null,
     null,
   ])
-  expect(cluster.cannot('wiped-node')).toMatch('machines that the harness has set up itself')
+  expect(cluster.cannot('wiped-node')).toMatch('nodes that millrace chaos has started itself')
 })
 
 test('a container that does not exist or does not run is refused', async () => {

@@ -15,7 +15,7 @@ function sent(atUs: number): Operation {
   return { ...operation, invokedUs: atUs, endedUs: atUs + 1, values: [{ value: `w1:${atUs}`, offset: atUs / S }] }
 }
 
-describe('clients that stand still', () => {
+describe('clients that stall', () => {
   test('violate a rule if a majority of the nodes works, and the fault lasts long enough', () => {
     const faults = [
       fault({ succeeded: 99, kind: 'pause' }),
@@ -26,7 +26,7 @@ describe('clients that stand still', () => {
     expect(checkProgress(faults).map(({ invariant, message }) => [invariant, message])).toEqual([
       [
         'no-progress',
-        'no-progress: only 99 operations succeeded during pause (node 1), from 0.0 to 20.0 s, although a majority worked',
+        'no-progress: only 99 operations succeeded during pause (node 1), from 0.0 to 20.0 s, although a majority was available',
       ],
     ])
   })

@@ -90,7 +90,7 @@ export class DurableRaft implements RaftMirror {
     return this.rotten !== null && this.rotten >= from && this.rotten <= to
   }
 
-  /** Damages the log, so that the next start finds it unreadable. `vote` says what is left of the hard state. */
+  /** Damages the log, so that the next start finds it unreadable. `vote` specifies what remains of the hard state. */
   spoil(reason: string, vote: 'kept' | 'old' | 'lost'): void {
     let { hardState } = this
     if (vote !== 'kept') hardState = vote === 'old' ? this.former : null

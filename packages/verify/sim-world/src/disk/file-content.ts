@@ -2,7 +2,7 @@ import type { Random } from '@millrace/base'
 
 /** The size of a page in the page cache. */
 export const PAGE_BYTES = 4096
-/** A disk writes at least so many bytes atomically. */
+/** A disk writes at least this many bytes atomically. */
 const SMALLEST_SECTOR = 512
 
 /**
@@ -61,8 +61,8 @@ type Image = (Page | undefined)[]
 const ZEROS = new Uint8Array(PAGE_BYTES)
 
 /**
- * The content of a file as programs see it (`cached`), and as it is on disk (`durable`). A page differs between the two if it is dirty. It also differs
- * after a failed write or bit rot: then it counts as clean, programs read the right content until a power cut, and no sync repairs it.
+ * The content of a file as processes see it (`cached`), and as it is on disk (`durable`). A page differs between the two if it is dirty. It also differs
+ * after a failed write or bit rot: then it is marked clean, processes read the right content until a power cut, and no sync repairs it.
  */
 export class FileContent {
   /** Identifies the file in the digest, because its name may change. */
@@ -132,7 +132,7 @@ export class FileContent {
     return readImage(this.cached, Math.min(this.size, at + into.length), at, into)
   }
 
-  /** Copies the file as programs see it. The copy is durable. */
+  /** Copies the file as processes see it. The copy is durable. */
   copied(id: number): FileContent {
     const copy = new FileContent(id)
     for (const page of this.cached) if (page !== undefined) page.shared = true
@@ -166,7 +166,7 @@ export class FileContent {
   /** The sync succeeded. */
   promote(capture: Capture): void {
     this.dismiss(capture)
-    // A sync that was called later has ended earlier. It covered everything of this one.
+    // A sync that was called later has completed earlier, and covered everything that this one covers.
     if (capture.order < this.promoted) return
     this.promoted = capture.order
     if (capture.order >= this.sized) {
@@ -176,7 +176,7 @@ export class FileContent {
     capture.indexes.forEach((index, at) => this.promotePage(index, capture.pages[at] as Page))
   }
 
-  /** The sync failed. As on Linux its pages count as clean, although a random part of them was not written. */
+  /** The sync failed. As on Linux its pages are marked clean, although a random part of them was not written. */
   lose(capture: Capture, random: Random, survivesPercent: number): void {
     this.dismiss(capture)
     const stale = capture.order < this.promoted
@@ -243,7 +243,7 @@ export class FileContent {
     const index = (at - inPage) / PAGE_BYTES
     const old = this.durable[index]
     const rotten = (old?.rotten ?? 0) | touchedSectors(inPage, inPage + bytes)
-    // The page keeps its version, so that a sync under way replaces the damaged page.
+    // The page keeps its version, so that a sync in progress replaces the damaged page.
     const page = new Page(old === undefined ? new Uint8Array(PAGE_BYTES) : old.bytes.slice(), old?.version ?? 0, rotten)
     change(page.bytes.subarray(inPage, inPage + bytes))
     page.shared = true
@@ -300,7 +300,7 @@ export class FileContent {
     return low + random.below(this.size - low + 1)
   }
 
-  /** Each sector of a dirty page gets its old durable content, its present content, or that of a sync under way. */
+  /** Each sector of a dirty page gets its old durable content, its current content, or that of a sync in progress. */
   private tearPage(index: number, random: Random, rules: CutRules): void {
     const old = this.durable[index]
     const bytes = old === undefined ? new Uint8Array(PAGE_BYTES) : old.bytes.slice()

@@ -11,32 +11,32 @@ export interface MachineParts extends FaultyDiskParts {
   readonly capacityBytes: number
   readonly system: System
   readonly ignoresCase: boolean
-  /** The folders in which disks are mounted; null if nodes cannot see that. */
+  /** The mount points of disks; null if nodes cannot see them. */
   readonly mounts: Set<string> | null
   /** The machine's wall clock, for file times. */
   readonly wallMs: () => number
 }
 
-/** A call whose effect may be complete, partial or absent if the process dies before the answer. */
+/** A call whose effect may be complete, partial or absent if the process dies before it completes. */
 interface InFlight {
   readonly life: Life
   /** Called if the process dies: decides how much of the call takes effect. */
   readonly abandon: (random: Random) => void
 }
 
-/** What a call does when it ends, and when its process dies before. */
+/** What a call does when it completes, and if its process dies first. */
 export interface Call<T> {
   readonly work: () => T
   readonly abandon: InFlight['abandon']
 }
 
-/** The process that makes a call, and the path that it is for; null if it is answered without the disk. */
+/** The process that makes a call, and the path that it is for; null if it completes without disk I/O. */
 export interface Caller {
   readonly life: Life
   readonly path: string | null
 }
 
-/** A full disk has room again after at most this time. */
+/** A full disk has free space again after at most this time. */
 const FULL_MAX_US = 20_000_000
 
 /** The storage of one machine for all its processes: file names and space. */
@@ -54,7 +54,7 @@ export class Machine extends FaultyDisk {
   private readonly parts: MachineParts
   private readonly inFlight = new Set<InFlight>()
   private readonly watched = new Set<Life>()
-  /** Lets the calls that hang go on. */
+  /** Resumes the hanging calls. */
   private hanging: (() => void)[] = []
   private fullUntilUs = 0
   private roomWhenFull = 0
@@ -82,25 +82,25 @@ export class Machine extends FaultyDisk {
     return this.parts.wallMs()
   }
 
-  /** Does `work` and answers after a random delay, so that a later call may complete before an earlier one. */
+  /** Does `work` and calls back after a random delay, so that a later call may complete before an earlier one. */
   answer<T>(caller: Caller, done: Done<T>, work: () => T): void {
     const extraUs = this.ailmentOf(caller.path)?.extraUs ?? 0
     if (extraUs === Infinity) this.hanging.push(() => this.answer(caller, done, work))
     else this.schedule.post(this.delayUs() + extraUs, caller.life, () => completeWith(done, work))
   }
 
-  /** Replaces the ailment of the disk. Calls that hang start again. */
+  /** Replaces the persistent fault of the disk. Calls that hang start again. */
   ail(ailment: Ailment | null): void {
     this.ailment = ailment
     for (const again of this.hanging.splice(0)) again()
   }
 
-  /** Like `answer`, for calls that may take effect even if the process dies before the answer. */
+  /** Like `answer`, for calls that may take effect even if the process dies before they complete. */
   begin<T>(caller: Caller, done: Done<T>, call: Call<T>): void {
     this.answer(caller, done, this.underWay(caller.life, call))
   }
 
-  /** Returns what ends the call. Until then the death of the process abandons it. */
+  /** Returns a function that completes the call. Until then the death of the process abandons it. */
   private underWay<T>(life: Life, call: Call<T>): () => T {
     this.watch(life)
     const inFlight = { life, abandon: call.abandon }
@@ -125,7 +125,7 @@ export class Machine extends FaultyDisk {
     return this.parts.system
   }
 
-  /** Throws EBUSY if the system refuses to rename because the file at `to`, or one in the folder `from`, is open. */
+  /** Throws EBUSY if the system rejects the rename because the file at `to`, or one in the directory `from`, is open. */
   checkNotOpen(from: string, to: string): void {
     if (this.handles.size === 0) return
     const [moved, replaced] = [this.names.find(from), this.names.find(to)]
@@ -163,7 +163,7 @@ export class Machine extends FaultyDisk {
     if (this.fate.below(100) < this.rates.survivesPercent) content.writeBackOne(this.fate)
   }
 
-  /** Decides the effect of the unanswered calls of a process when it ends. */
+  /** Decides the effect of the pending calls of a process when it exits. */
   watch(life: Life): void {
     if (this.watched.has(life)) return
     this.watched.add(life)
@@ -207,7 +207,7 @@ export class Machine extends FaultyDisk {
     }
   }
 
-  /** Replaces the disk with this folder by another one, or by an empty one. After a power cut the folder may be missing. */
+  /** Replaces the disk with this directory by another one, or by an empty one. After a power cut the directory may be missing. */
   replaceFolder(path: string, by: Folder | null): void {
     const { names } = this
     if (names.find(path) !== undefined)

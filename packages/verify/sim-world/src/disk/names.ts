@@ -7,30 +7,30 @@ import { FileContent } from './file-content.ts'
 const splitPaths = new Map<string, readonly string[]>()
 const MAX_SPLIT_PATHS = 10_000
 
-/** A folder with its names as programs see them, and as they are on disk. */
+/** A directory with its entries as processes see them, and as they are on disk. */
 export class Folder {
   entries = new Map<string, Entry>()
   durable = new Map<string, Entry>()
   modifiedMs = 0
-  /** The Raft store in this folder. */
+  /** The Raft store in this directory. */
   raft: DurableRaft | null = null
 }
 
 export type Entry = Folder | FileContent
 
-/** Where a name is, or can be created. */
+/** The location of a directory entry, existing or not. */
 export interface Place {
   readonly folder: Folder
   readonly name: string
 }
 
-/** An atomic change of names. A power cut may undo it until one of its folders is synced. */
+/** An atomic change of directory entries. A power cut may undo it until one of its directories is synced. */
 type NameChange =
   | { readonly kind: 'link'; readonly at: Place; readonly entry: Entry }
   | { readonly kind: 'unlink'; readonly at: Place }
   | { readonly kind: 'rename'; readonly from: Place; readonly at: Place; readonly entry: Entry }
 
-/** The folders and file names of a disk. A power cut undoes a random part of the changes whose folder was not synced. */
+/** The directories and file names of a disk. A power cut undoes a random part of the changes whose directory was not synced. */
 export class Names {
   readonly root = new Folder()
   private pending: NameChange[] = []
@@ -41,7 +41,7 @@ export class Names {
     this.ignoresCase = ignoresCase
   }
 
-  /** Finds the place of a path, whether it exists or not. Throws ENOENT if its folder does not exist. */
+  /** Resolves a path, whether it exists or not. Throws ENOENT if its directory does not exist. */
   place(path: string): Place {
     const names = split(path)
     const name = names.at(-1)
@@ -82,7 +82,7 @@ export class Names {
     }
   }
 
-  /** Renames a file or folder, and returns what it replaced. */
+  /** Renames a file or directory, and returns what it replaced. */
   rename(fromPath: string, toPath: string, nowMs: number): Entry | undefined {
     if (isWithin(split(fromPath), split(toPath))) throw new IoError('EIO', fromPath, 'a folder cannot move into itself')
     const from = this.place(fromPath)
@@ -97,7 +97,7 @@ export class Names {
   }
 
   /**
-   * Removes a file, or a folder after everything in it, one name after the other. If the process died in the middle, only the first `limit` names are
+   * Removes a file, or a directory after everything in it, one name after the other. If the process died in the middle, only the first `limit` names are
    * removed.
    */
   remove(path: string, nowMs: number, limit = Number.POSITIVE_INFINITY): FileContent[] {
@@ -123,7 +123,7 @@ export class Names {
     return entries.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  /** Makes all changes in this folder durable. */
+  /** Makes all changes in this directory durable. */
   sync(folder: Folder): void {
     if (this.pending.length === 0) return
     const rest: NameChange[] = []
@@ -147,7 +147,7 @@ export class Names {
     this.pending = []
   }
 
-  /** Copies a folder as programs see it. Everything in the copy is durable. */
+  /** Copies a directory as processes see it. Everything in the copy is durable. */
   copied(folder = this.root): Folder {
     const copy = new Folder()
     copy.modifiedMs = folder.modifiedMs
@@ -165,7 +165,7 @@ export class Names {
     this.root.durable = durable
   }
 
-  /** Puts the content of a copy, which must not be used again, into an empty folder. */
+  /** Puts the content of a copy, which must not be used again, into an empty directory. */
   fill(path: string, { entries, durable }: Folder, nowMs: number): void {
     this.makeFolders(path, nowMs)
     this.sync(this.place(path).folder)
@@ -174,7 +174,7 @@ export class Names {
     folder.durable = durable
   }
 
-  /** Adds a file or a folder at once and durably, with the folders above it. Returns false if the name exists. */
+  /** Adds a file or a directory at once and durably, with the directories above it. Returns false if the name exists. */
   put(path: string, entry: Entry, nowMs: number): boolean {
     const parent = path.slice(0, path.lastIndexOf('/'))
     if (this.find(path) !== undefined) return false
@@ -205,7 +205,7 @@ export class Names {
     return found
   }
 
-  /** All folders that contain a Raft store. */
+  /** All directories that contain a Raft store. */
   raftStores(): { readonly at: Place; readonly raft: DurableRaft }[] {
     const found: { at: Place; raft: DurableRaft }[] = []
     const visit = (folder: Folder): void => {
@@ -219,7 +219,7 @@ export class Names {
     return found
   }
 
-  /** The name as the folder has it. */
+  /** The name as the directory has it. */
   private spelled({ entries }: Folder, name: string): string {
     if (!this.ignoresCase || entries.has(name)) return name
     const lower = name.toLowerCase()
@@ -250,14 +250,14 @@ export class Names {
   }
 }
 
-/** The file, or all files in the folder. */
+/** The file, or all files in the directory. */
 export function filesWithin(entry: Entry): FileContent[] {
   return entry instanceof Folder ? [...entry.entries.values()].flatMap(filesWithin) : [entry]
 }
 
 /**
- * Turns a copy of a folder into one that a program made file by file. It listed the folder at the time of an earlier copy, and a random part of the files is
- * as it was then. If a Raft store has changed meanwhile, its files may not fit together.
+ * Turns a copy of a directory into a file-by-file backup. The directory was listed at the time of an earlier copy, and a random part of the files is
+ * as it was then. If a Raft store has changed meanwhile, its files may be inconsistent.
  */
 export function mixWithEarlier(later: Folder, earlier: Folder, random: Random): void {
   for (const name of later.entries.keys()) if (!earlier.entries.has(name)) later.entries.delete(name)
@@ -273,7 +273,7 @@ export function mixWithEarlier(later: Folder, earlier: Folder, random: Random): 
   if (how === 1) later.raft.spoil('the log is not as quorum-state says', 'kept')
 }
 
-/** All names in a folder. What is in an inner folder comes before that folder. */
+/** All names in a directory. The entries of a subdirectory come before it. */
 function placesWithin(entry: Entry): Place[] {
   if (!(entry instanceof Folder)) return []
   return Array.from(entry.entries).flatMap(([name, inner]) => [...placesWithin(inner), { folder: entry, name }])
@@ -289,7 +289,7 @@ function applyDurably(change: NameChange): void {
   folder.durable.set(name, change.entry)
 }
 
-/** After a power cut programs see what is on disk. */
+/** After a power cut processes see what is on disk. */
 function revive(folder: Folder): void {
   folder.entries = new Map(folder.durable)
   for (const entry of folder.entries.values()) if (entry instanceof Folder) revive(entry)

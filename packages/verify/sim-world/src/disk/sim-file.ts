@@ -87,7 +87,7 @@ export class SimFile implements File {
     this.length = size
   }
 
-  /** Reads the buffers only when the write ends. A caller that reuses them too early therefore writes wrong data. */
+  /** Reads the buffers only when the write completes. A caller that reuses them too early therefore writes wrong data. */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const refusal = this.overwriteRefusal()
     if (refusal !== null) return this.machine.answer({ life: this.life, path: null }, done, () => throwing(refusal))
@@ -120,7 +120,7 @@ export class SimFile implements File {
       try {
         machine.check('sync', this.path)
       } catch (error) {
-        // A durable write that found no room is repeated as a whole.
+        // A durable write that ran out of space is retried as a whole.
         if (this.how !== 'overwrite' || (error as IoError).code !== 'ENOSPC') this.poison = error as IoError
         content.lose(capture, machine.fate, machine.faults.survivesPercent)
         throw error

@@ -7,15 +7,15 @@ import { DurableRaft } from './durable-raft.ts'
 import type { Caller, Machine } from './machine.ts'
 import { Folder } from './names.ts'
 
-/** On a full disk a write is repeated after this time. */
+/** On a full disk a write is retried after this time. */
 const AGAIN_US = 1_000_000
 /** The size of a write without its entries. */
 const WRITE_BYTES = 256
 
-/** The file beside the log in the folder of a store. Its content is in `DurableRaft`. A store without this file is damaged. */
+/** The file beside the log in the directory of a store. Its content is in `DurableRaft`. A store without this file is damaged. */
 const WITNESS = 'quorum-state'
 
-/** The Raft stores of a machine, for one process. Each is in a folder on the disk, and is lost with it. */
+/** The Raft stores of a machine, for one process. Each is in a directory on the disk, and is lost with it. */
 export class SimRaftStores implements RaftStoreFactory {
   private readonly machine: Machine
   private readonly life: Life
@@ -64,7 +64,7 @@ export class SimRaftStores implements RaftStoreFactory {
     names.sync(folder)
   }
 
-  /** A read error counts as damage to the log. Other errors are reported. */
+  /** A read error is treated as damage to the log. Other errors are reported. */
   private readAll(durable: DurableRaft): void {
     try {
       this.machine.check('open', durable.path)
@@ -77,15 +77,15 @@ export class SimRaftStores implements RaftStoreFactory {
 }
 
 /**
- * A Raft store that is open in one process. As in production, all changes that wait are written as one atomic batch, and after a failed batch the store
- * accepts no more changes. On a full disk the batch is repeated.
+ * A Raft store that is open in one process. As in production, all pending changes are written as one atomic batch, and after a failed batch the store
+ * accepts no more changes. On a full disk the batch is retried.
  */
 class SimRaftStore implements RaftStore {
   private readonly machine: Machine
   private readonly life: Life
   private readonly caller: Caller
   private readonly durable: DurableRaft
-  /** The extent of the log after all changes that wait. */
+  /** The extent of the log after all pending changes. */
   private readonly extent: LogExtent
   private hardState: HardState | null
   private changes: RaftWrite[] = []

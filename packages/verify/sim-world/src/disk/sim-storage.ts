@@ -21,7 +21,7 @@ import { SimDisk } from './sim-disk.ts'
 import { SimRaftStores } from './sim-raft-store.ts'
 
 const CAPACITY_BYTES = 2 ** 38
-/** The wall clock at the start, in milliseconds since 1970. */
+/** The wall clock at the start, in milliseconds since the Unix epoch. */
 const BEGIN_MS = 1_700_000_000_000
 
 export interface SimStorageOptions {
@@ -34,11 +34,11 @@ export interface SimStorageOptions {
   readonly faultBudget: FaultBudget
   /** The size of the disk. The default is 256 GiB. */
   readonly capacityBytes?: number
-  /** The folders in which disks are mounted, so that nodes can see whether one is missing. The default is that they cannot. */
+  /** The mount points of disks, so that nodes can see whether one is missing. The default is that they cannot. */
   readonly mounts?: readonly string[]
-  /** Whose rules the disk plays. The default is Linux. */
+  /** The operating system whose file system semantics the disk simulates. The default is Linux. */
   readonly system?: System['name']
-  /** Whether names that differ only in case are the same. The default is what is usual on the system. */
+  /** Whether file names are case-insensitive. The default is that of the operating system. */
   readonly ignoresCase?: boolean
   /** The machine's wall clock, for file times. The default is the virtual time. */
   readonly wallMs?: () => number

@@ -18,16 +18,16 @@ interface FileAt {
   readonly content: FileContent
 }
 
-/** Of so many damages one hits the Raft store. */
+/** One in this many corruptions hits the Raft store. */
 const RAFT_SHARE = 5
-/** Of so many others one hits a log segment. Most files are small ones beside the segments. */
+/** One in this many of the others hits a log segment. Most files are small ones beside the segments. */
 const SEGMENT_SHARE = 2
 /** Half of the flipped bits are in this last part of a file, because nodes read it at every start, and the rest rarely. */
 const END_BYTES = 2_048
-/** The largest write that is torn. */
+/** The maximum size of a torn write. */
 const TORN_BYTES = 32_768
 
-/** Damages the durable data of a machine, and knows which damage is still there. */
+/** Damages the durable data of a machine, and tracks which damage remains. */
 export class Damager {
   private readonly machine: Machine
   private readonly random: Random

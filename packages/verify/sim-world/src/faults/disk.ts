@@ -1,7 +1,7 @@
 import { IoError, type IoErrorCode, type Random } from '@millrace/base'
 import type { Ailment, DiskFaults, FaultBudget, Schedule } from '../interfaces.ts'
 
-/** The message of every error in a broken folder. */
+/** The message of every error in a broken directory. */
 export const DISK_FAILED = 'the disk has failed'
 
 /** The kinds of calls that have separate fault rates. */
@@ -89,7 +89,7 @@ export abstract class FaultyDisk {
   }
 }
 
-/** A node gives up a replica that it cannot read. So a failed read costs a copy of the data, like bit rot. */
+/** A node discards a replica that it cannot read. So a failed read costs a copy of the data, like bit rot. */
 function costsCopy(operation: Operation): boolean {
   return operation === 'read' || operation === 'open'
 }

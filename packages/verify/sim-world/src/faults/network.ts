@@ -12,22 +12,22 @@ const LOOPBACK: NetworkFaults = {
   retransmitMeanUs: 0,
   deliverAfterBreakPercent: 100,
 }
-/** The longest time between two retransmissions of a packet. */
+/** The maximum time between two retransmissions of a packet. */
 const LONGEST_BACKOFF_US = 3_000_000
 
 /** The direction from one host to another. */
 export class Link {
   readonly from: string
   readonly to: string
-  /** When the link was cut; null if it is not. */
+  /** When the link was partitioned; null if it is not. */
   cutSinceUs: number | null = null
   clogUntilUs = 0
   readonly random: Random
   private readonly schedule: Schedule
   private readonly faultsOfNetwork: () => NetworkFaults
-  /** The longest time after the end of a cut until lost packets are sent again. */
+  /** The maximum time after a partition heals until lost packets are retransmitted. */
   private backoffUs = 0
-  /** Packets that belong to no stream and wait for the end of the cut. */
+  /** Packets that belong to no stream and wait for the partition to heal. */
   private parked: { readonly life: Life; readonly run: () => void }[] = []
 
   constructor(from: string, to: string, parts: { schedule: Schedule; random: Random; faults: () => NetworkFaults }) {
@@ -42,12 +42,12 @@ export class Link {
     return this.faultsOfNetwork()
   }
 
-  /** The link is cut. */
+  /** The link is partitioned. */
   get holds(): boolean {
     return this.cutSinceUs !== null
   }
 
-  /** The link is cut or clogged. */
+  /** The link is partitioned or clogged. */
   get isSilent(): boolean {
     return this.cutSinceUs !== null || this.clogUntilUs > this.schedule.nowUs
   }
@@ -83,7 +83,7 @@ export class Link {
     if (this.from !== this.to) this.cutSinceUs ??= this.schedule.nowUs
   }
 
-  /** Ends the cut. Returns false if there was none. Lost packets are sent again with a delay that grows with the length of the cut, as TCP's backoff does. */
+  /** Heals the partition. Returns false if there was none. Lost packets are retransmitted after a delay that grows with its duration, like TCP's backoff. */
   heal(): boolean {
     const { cutSinceUs } = this
     if (cutSinceUs === null) return false
@@ -93,7 +93,7 @@ export class Link {
     return true
   }
 
-  /** When a packet that was lost during the cut is sent again. */
+  /** When a packet that was lost during the partition is retransmitted. */
   resendUs(): number {
     return this.delayUs() + this.random.below(this.backoffUs + 1)
   }

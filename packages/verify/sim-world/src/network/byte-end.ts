@@ -41,7 +41,7 @@ abstract class ByteEnd implements ByteStream, ConnectionEnd {
     this.remote = remote
   }
 
-  /** After a close the end still reads what arrives, and drops it. */
+  /** After a close this end still reads what arrives, and drops it. */
   get ready(): boolean {
     return this.over || !this.paused
   }

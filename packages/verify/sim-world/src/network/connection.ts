@@ -18,7 +18,7 @@ export interface ConnectionEnd extends PipeEnd {
 /** What a connection needs from the network. */
 export interface Wires {
   readonly schedule: Schedule
-  /** The owner of events that belong to no process, such as packets on their way. */
+  /** The owner of events that belong to no process, such as packets in flight. */
   readonly wire: Life
   readonly slab: Slab
   link(from: string, to: string): Link
@@ -47,7 +47,7 @@ interface Side {
   timedOut: boolean
 }
 
-/** Host names that mean the own machine. */
+/** Host names that refer to the local machine. */
 export const OWN_NAMES: readonly string[] = ['localhost', '127.0.0.1', '0.0.0.0', '::', '::1']
 const GONE: StreamEnd = { why: 'broken', detail: 'the connection to the other side is gone' }
 const BROKEN: StreamEnd = { why: 'broken', detail: 'the connection broke' }
@@ -69,7 +69,7 @@ export class Connection {
   private readonly name: string
   private readonly wires: Wires
   private broken = false
-  /** One machine was restarted and does not know the connection any more. It answers the next packet with a reset. */
+  /** One machine was restarted and does not know the connection any more. It responds to the next packet with a reset. */
   private resets = false
   private silentS = 0
   private readonly keepaliveS: number
@@ -121,7 +121,7 @@ export class Connection {
     this.letGo(this.near.end === end ? this.near : this.far, GONE)
   }
 
-  /** Breaks the connection for both ends. The first part of the data that is on its way may still arrive. */
+  /** Breaks the connection for both ends. The first part of the data that is in flight may still arrive. */
   break(): void {
     if (this.broken) return
     this.broken = true

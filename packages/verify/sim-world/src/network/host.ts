@@ -20,10 +20,10 @@ export type Answer = (listening: Listening, connection: Connection, out: Pipe) =
 /** A machine on the network, with its ports. */
 export class Host {
   readonly name: string
-  /** False while the machine has no power. It answers nothing then, not even with a refusal. */
+  /** False while the machine has no power. It does not respond then, not even with a reset. */
   on = true
   readonly ports = new Map<number, Listening>()
-  /** Connection attempts that were made while the machine had no power. They are repeated when it has power again. */
+  /** Connection attempts that were made while the machine had no power. They are retried when it has power again. */
   readonly dialling: (() => void)[] = []
   private nextPort = 50_000
 

@@ -1,4 +1,4 @@
-/** How a stream ended. The receiver is told after it has received everything that was sent before. */
+/** How a stream ended. The receiver is notified after it has received everything that was sent before. */
 export interface StreamEnd {
   readonly why: 'remote' | 'broken' | 'refused'
   readonly detail: string

@@ -4,16 +4,16 @@ import { endParcel, NOTHING, split } from './parcel.ts'
 import type { StreamEnd, Parcel } from './parcel.ts'
 import type { Slab } from './slab.ts'
 
-/** How many unacknowledged bytes may be on their way: the send buffer and the receive buffer of two kernels. */
+/** How many unacknowledged bytes may be in flight: the send buffer and the receive buffer of two kernels. */
 const WINDOW_BYTES = 256 * 1024
 /** The largest chunk that a socket delivers. */
 const CHUNK_BYTES = 64 * 1024
-/** Of so many chunks one is split, or joined with the next. */
+/** One in this many chunks is split, or merged with the next. */
 const ONE_IN_IS_CUT = 8
 const ONE_IN_IS_JOINED = 2
 /** The rest of a split chunk arrives within this time. */
 const CUT_US = 300
-/** Of so many writes one is copied only after the call has returned, within `WAIT_US`. */
+/** One in this many writes is copied only after the call has returned, within `WAIT_US`. */
 const ONE_IN_WAITS = 8
 const WAIT_US = 100
 
@@ -39,13 +39,13 @@ export interface PipeParts {
   readonly slab: Slab
   /** A byte stream: chunks may be split and joined. Otherwise each message arrives as it was sent. */
   readonly chunked: boolean
-  /** Called when a message is lost and not sent again. */
+  /** Called when a message is lost and not retransmitted. */
   readonly lost: () => void
   /** Called when data is sent and the receiving socket does not exist any more. */
   readonly unheard: () => void
 }
 
-/** One direction of a stream. It delivers in order, with delays and flow control, and nothing while the link is cut. */
+/** One direction of a stream. It delivers in order, with delays and flow control, and nothing while the link is partitioned. */
 export class Pipe {
   /** Bytes that wait in the sending process until the window has room. */
   queuedBytes = 0
@@ -57,7 +57,7 @@ export class Pipe {
   /** Data that was sent and not delivered yet. There is an event at the arrival time of each parcel, unless the receiver was not ready then. */
   private way: Parcel[] = []
   private unackedBytes = 0
-  /** Received bytes whose acknowledgement waits for the end of a cut. */
+  /** Received bytes whose acknowledgement waits for a partition to heal. */
   private owedBytes = 0
   private lastUs = 0
   private open = false
@@ -107,14 +107,14 @@ export class Pipe {
     if (this.queue.length > 0) this.hangUp(farewell)
   }
 
-  /** Stops sending. Data that is on its way still arrives. */
+  /** Stops sending. Data in flight still arrives. */
   silence(): void {
     for (const parcel of this.queue.splice(0)) this.wrote(parcel)
     this.queuedBytes = 0
     this.open = false
   }
 
-  /** The connection broke. The first part of the data that is on its way may still arrive. */
+  /** The connection broke. The first part of the data in flight may still arrive. */
   snap(farewell: StreamEnd, survivesPercent: number): void {
     const { random } = this.parts.link
     const kept = this.way.findIndex(() => random.below(100) >= survivesPercent)
@@ -122,13 +122,13 @@ export class Pipe {
     this.hangUp(farewell)
   }
 
-  /** The receiving socket was closed: data on its way is dropped. */
+  /** The receiving socket was closed: data in flight is dropped. */
   discard(): void {
     this.deaf = true
     this.way = []
   }
 
-  /** The receiver is ready again, or the cut has ended. Everything that was due arrives now. */
+  /** The receiver is ready again, or the partition has healed. Everything that was due arrives now. */
   release(delayUs: number): void {
     const atUs = this.parts.schedule.nowUs + delayUs
     for (const parcel of this.way) {
@@ -139,7 +139,7 @@ export class Pipe {
     this.lastUs = Math.max(this.lastUs, atUs)
   }
 
-  /** Sends the acknowledgements that waited for the end of a cut. */
+  /** Sends the acknowledgements that waited for a partition to heal. */
   acknowledge(): void {
     const owed = this.owedBytes
     this.owedBytes = 0
@@ -228,7 +228,7 @@ export class Pipe {
     return 1 + random.below(random.below(2) === 0 ? Math.min(8, length - 1) : length - 1)
   }
 
-  /** Joins a parcel with those behind it that have arrived, too. */
+  /** Merges a parcel with those behind it that have arrived, too. */
   private join(parcel: Parcel): void {
     const { schedule, link, slab } = this.parts
     while (parcel.bytes.length > 0) {

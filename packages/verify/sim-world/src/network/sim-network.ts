@@ -124,7 +124,7 @@ export class SimNetwork implements Network, Wires, Sockets {
 
   dial(process: Process, dial: Dial): void {
     const connection = new Connection(`s${++this.dials}`, this, process, dial)
-    // A process may end in the middle of an event. Code that runs in the rest of that event must not send anything.
+    // A process may exit in the middle of an event. Code that runs in the rest of that event must not send anything.
     if (process.life.over) return
     this.connections.add(connection)
     connection.begin()

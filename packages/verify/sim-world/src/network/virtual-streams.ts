@@ -8,7 +8,7 @@ export class ClientEnd {
   writes = 0
   closedByServer = false
   paused = false
-  /** While true, `write` tells the server that the send buffer is full. */
+  /** While true, `write` signals to the server that the send buffer is full. */
   stalled = false
   handler: ByteHandler | null = null
   private held: Uint8Array[] = []

@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib'
 
 /** For fewer bytes a loop is faster than a call of zlib. */
 const LOOP_BYTES = 48
-/** How many texts are kept with their hashes. */
+/** The number of strings whose hashes are cached. */
 const KNOWN_WORDS = 1024
 
 /** A fast rolling hash of 64 bits. It is not cryptographic. */
@@ -28,7 +28,7 @@ export class Digest {
     this.word(this.halves[1] as number)
   }
 
-  /** Adds a text. */
+  /** Adds a string. */
   text(text: string): void {
     let hash = this.words.get(text)
     if (hash === undefined) {
@@ -53,7 +53,7 @@ export class Digest {
   }
 }
 
-/** FNV-1a over the characters of a text. */
+/** FNV-1a over the characters of a string. */
 export function hashOf(text: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)

@@ -2,22 +2,22 @@ import { guarded } from './guard.ts'
 import type { Guard } from './guard.ts'
 import type { SimSchedule } from './schedule.ts'
 
-/** After so many events the event loop of the real process runs once. */
+/** Yields to the real event loop after this many events. */
 const EVENTS_PER_BREATH = 20_000
 
-/** When `drive` ends: at the first of these conditions. */
+/** When `drive` stops: at the first of these conditions. */
 export interface DriveOptions {
   /** A virtual time. */
   readonly untilUs?: number
-  /** Ends the drive if it returns true. Called before every event. */
+  /** Stops the drive if it returns true. Called before every event. */
   readonly until?: () => boolean
-  /** Called after every event with its microtasks. An exception ends the drive. */
+  /** Called after every event with its microtasks. An exception stops the drive. */
   readonly afterEvent?: () => void
-  /** The largest number of events to run. */
+  /** The maximum number of events to run. */
   readonly maxEvents?: number
 }
 
-/** Why `drive` ended; `idle` means that no event was left. */
+/** Why `drive` stopped; `idle` means that no event was left. */
 export type DriveEnd = 'until' | 'time' | 'events' | 'idle'
 
 /**

@@ -47,7 +47,7 @@ export async function guarded<T>(run: (guard: Guard) => Promise<T>): Promise<T> 
 }
 
 /**
- * Lets functions that give real time, randomness or I/O throw while simulated code runs. It also counts promises, so that `drive` waits for microtasks
+ * Makes functions that give real time, randomness or I/O throw while simulated code runs. It also counts promises, so that `drive` waits for microtasks
  * only if there are any.
  */
 export class Guard {
@@ -84,7 +84,7 @@ export class Guard {
     this.unhook = null
   }
 
-  /** Resolves when no microtask is left, before the event loop goes on. */
+  /** Resolves when no microtask is left, before the event loop continues. */
   microtasks(): Promise<void> {
     return new Promise((resolve) => this.nextTick(resolve))
   }

@@ -5,7 +5,7 @@ import { Digest, hashOf, mixed } from './digest.ts'
 import { SimEvent, EventQueue } from './event-queue.ts'
 import { LifeEnded, type LifeKeeper, SimLife, UncaughtError } from './life.ts'
 
-/** A callback at the end of a turn may register another one. After so many rounds the rest waits for the next turn, as in production. */
+/** A callback at the end of a turn may register another one. After this many rounds the rest waits for the next turn, as in production. */
 const ROUNDS_PER_TURN = 16
 /** How long the callbacks at the end of a turn may be delayed. */
 const LONG_TURN_US = 2000

@@ -3,7 +3,7 @@ import { inflateNow } from '@millrace/runtime'
 import { compress } from '@millrace/records'
 import type { Life, Schedule } from '../interfaces.ts'
 
-/** Compresses and decompresses with the real codecs. The answer comes later, as from a worker thread. */
+/** Compresses and decompresses with the real codecs. The result comes later, as from a worker thread. */
 export class SimCompute implements Compute {
   private readonly schedule: Schedule
   private readonly life: Life
@@ -15,7 +15,7 @@ export class SimCompute implements Compute {
     this.random = random
   }
 
-  /** Reads the bytes only when the answer is due. A caller that reuses the buffer too early therefore gets a wrong result. */
+  /** Reads the bytes only when the result is due. A caller that reuses the buffer too early therefore gets a wrong result. */
   inflate(codec: Codec, bytes: Uint8Array, limit: number, done: Done<Uint8Array>): void {
     this.schedule.post(5 + this.random.below(200) + bytes.length / 50, this.life, () =>
       inflateNow(codec, bytes, limit, done),

@@ -65,7 +65,7 @@ export class VirtualMachine {
     return simWorld({ ...process, schedule, network, life, clock, storage })
   }
 
-  /** Ends the process. After a power cut only a part of what was not synced is left. */
+  /** Kills the process. After a power cut only a part of what was not synced is left. */
   kill(power = false): void {
     if (this.life === null) return
     this.parts.schedule.end(this.life)
@@ -74,7 +74,7 @@ export class VirtualMachine {
     else this.storage.killed()
   }
 
-  /** Stops the process for this time, and everything that is due waits. */
+  /** Pauses the process for this time. Events that become due wait. */
   stall(us: number): void {
     const { schedule } = this.parts
     const { life } = this

@@ -76,7 +76,7 @@ export class VirtualTime implements Clock, Timers {
     }
     if (this.depth > 0) return
     for (let round = 0; this.endOfTurnCallbacks.length > 0; round++) {
-      if (round > MAX_ROUNDS) throw new Error('callbacks at the end of the turn register new ones without end')
+      if (round > MAX_ROUNDS) throw new Error('callbacks at the end of the turn register new ones endlessly')
       const callbacks = this.endOfTurnCallbacks
       this.endOfTurnCallbacks = []
       for (const callback of callbacks) callback()
@@ -91,13 +91,13 @@ export class VirtualTime implements Clock, Timers {
     this.schedule.pass(untilUs)
   }
 
-  /** Goes on to the next event and runs it. Returns false if there is none. */
+  /** Advances to the next event and runs it. Returns false if there is none. */
   step(): boolean {
     this.turn()
     return this.runNext(Number.POSITIVE_INFINITY)
   }
 
-  /** Time passes while the process is stopped: nothing runs. */
+  /** Time passes while the process is paused: nothing runs. */
   sleep(ms: number): void {
     this.schedule.pass(this.nowUs + ms * 1000)
   }

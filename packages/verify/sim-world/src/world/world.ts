@@ -17,11 +17,11 @@ export interface SimWorldParts {
   readonly storage: SimStorage
   readonly network: Network
   readonly log: Logger
-  /** Called when the node gives up because of a fatal error. The process ends when this returns. */
+  /** Called when the node stops because of a fatal error. The process exits when this returns. */
   readonly fatal?: (code: FatalCode, cause: unknown) => void
 }
 
-/** The outside world of one process. Once the process has ended, none of its pending calls completes. */
+/** The outside world of one process. Once the process has exited, none of its pending calls completes. */
 export function simWorld(parts: SimWorldParts): World {
   const { schedule, life, host, storage, network, random, log } = parts
   const clock = parts.clock.ofProcess()

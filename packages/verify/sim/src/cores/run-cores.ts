@@ -36,7 +36,7 @@ export const CORES: Readonly<Record<string, Core>> = {
   replication: (seed, trace) => runGroup({ ...kindOf(seed), seed, ...(trace && { trace }) }).events,
 }
 
-/** Stops a kind of state machine after so many failures. */
+/** Stops a kind of state machine after this many failures. */
 const MANY_FAILURES = 10
 
 /** The flush mode, and whether unclean elections are allowed, depend on the seed. */

@@ -46,7 +46,7 @@ export class ClusterInvariants implements Invariants {
   private readonly raft: RaftChecks
   private readonly metadata: MetadataChecks
   private readonly topics: TopicLives
-  /** Also those of deleted topics, because brokers that do not know of the deletion yet go on with them, and may even create their replicas. */
+  /** Also those of deleted topics, because brokers that do not know of the deletion yet keep serving them, and may even create their replicas. */
   private readonly partitions = new Map<string, PartitionModel>()
   private readonly rules: PartitionRules
   private readonly nodes = new Map<number, NodeWatch>()
@@ -226,7 +226,7 @@ export class ClusterInvariants implements Invariants {
           model === null || model.hasMarkerOf(ended),
           'CompleteHasMarkers',
           () =>
-            `the transaction of ${ended.transactionalId} (producer ${ended.producerId}, epoch ${ended.producerEpoch}) counts as complete, but its marker in ${topic}-${partition} is not committed`,
+            `the transaction of ${ended.transactionalId} (producer ${ended.producerId}, epoch ${ended.producerEpoch}) is marked complete, but its marker in ${topic}-${partition} is not committed`,
         )
       }
   }
@@ -324,7 +324,7 @@ export class ClusterInvariants implements Invariants {
     else model.decided(now, old)
   }
 
-  // Answers to clients.
+  // Responses to clients.
 
   acked(topic: string, partition: number, end: number): void {
     const model = this.named(topic, partition)
@@ -384,7 +384,7 @@ export class ClusterInvariants implements Invariants {
   }
 }
 
-/** A read cannot tell a failed disk from a bad sector, so it may quarantine a log before a write takes the directory offline. */
+/** A read cannot distinguish a failed disk from a bad sector, so it may quarantine a log before a write takes the directory offline. */
 function metFailedDisk(reason: string | null): boolean {
   return reason?.includes(DISK_FAILED) === true
 }

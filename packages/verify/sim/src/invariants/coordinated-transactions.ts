@@ -3,7 +3,7 @@ import { decodeTransactionRecord, type TransactionPartitions, TransactionStatus 
 
 const { PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort } = TransactionStatus
 
-/** A transaction whose end was decided. Its markers have this producer epoch. */
+/** A transaction whose outcome was decided. Its markers have this producer epoch. */
 export interface EndedTransaction {
   readonly transactionalId: string
   readonly producerId: number
@@ -11,7 +11,7 @@ export interface EndedTransaction {
   readonly partitions: TransactionPartitions
 }
 
-/** The ends of transactions, as a log of `__transaction_state` has them. */
+/** The outcomes of transactions, as recorded in a `__transaction_state` log. */
 export class CoordinatedTransactions {
   /** The transactions whose markers are being written, by transactional id. */
   private readonly ending = new Map<string, EndedTransaction>()

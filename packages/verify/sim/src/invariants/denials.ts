@@ -4,9 +4,9 @@ import { partitionText } from './metadata-checks.ts'
 import type { PartitionModel } from './partition-model.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
-/** An answer by which a broker says that it lacks the records before an offset. Clients skip or repeat records after it, or stop. */
+/** A response by which a broker reports that it lacks the records before an offset. Clients then skip or duplicate records, or stop. */
 export interface Denial extends Place {
-  /** OFFSET_OUT_OF_RANGE for a fetch, or OUT_OF_ORDER_SEQUENCE_NUMBER for the oldest open batch of a producer. */
+  /** OFFSET_OUT_OF_RANGE for a fetch, or OUT_OF_ORDER_SEQUENCE_NUMBER for the oldest in-flight batch of a producer. */
   readonly kind: 'out-of-range' | 'out-of-order'
   /** The fetch offset, or the end of the producer's last acknowledged batch. */
   readonly offset: number
@@ -15,7 +15,7 @@ export interface Denial extends Place {
   readonly invokedUs: number
 }
 
-/** What held for a replica from a time on. */
+/** The state of a replica from a given time on. */
 interface Moment {
   readonly atUs: number
   /** The epoch in which it led; -1 if it did not. */
@@ -24,7 +24,7 @@ interface Moment {
 }
 
 /**
- * Decides whether a broker may deny records of a partition. It may if they were deleted, lost in an unclean election or not committed yet, or if it is a
+ * Decides whether a broker may report records as missing. It may if they were deleted, lost in an unclean election or not committed yet, or if it is a
  * leader that was replaced or whose disk is damaged. A follower that lacks committed records must send the client to the leader.
  */
 export class Denials {
@@ -62,7 +62,7 @@ export class Denials {
     return kind === 'out-of-range' ? offset < start : start > 0 && offset <= start
   }
 
-  /** Looks at all moments between the request and its answer. */
+  /** Looks at all moments between the request and its response. */
   private mayLack({ offset, broker, invokedUs }: Denial): boolean {
     const { state, mirrors } = this.model
     const moments = this.moments.get(broker) ?? []

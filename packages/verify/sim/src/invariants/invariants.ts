@@ -17,7 +17,7 @@ export interface InvariantsOptions extends Files {
   readonly compacted?: readonly string[]
   /** The virtual time. The default is always 0. */
   readonly nowUs?: () => number
-  /** Called when a partition goes on under a leader that has lost committed records to disk damage, because no other replica was known to have them. */
+  /** Called when a partition continues under a leader that has lost committed records to disk damage, because no other replica was known to have them. */
   readonly damageCost?: (partition: string) => void
   /** Called after an unclean election that the topic allows, whenever a replica runs that may still have lost records. */
   readonly allowedLoss?: (partition: string) => void
@@ -46,13 +46,13 @@ export interface Invariants {
   acked(topic: string, partition: number, end: number): void
   /** A consumer has read the record at `offset`. */
   read(topic: string, partition: number, offset: number): void
-  /** A broker has told a client that it lacks records. */
+  /** A broker has reported to a client that it lacks records. */
   denied(denial: Denial): void
   /** Whether a partition without ISR and ELR may wait for an operator: no record was ever committed, or all replicas that they had have lost data. */
   needsOperator(topicId: string, partition: number): boolean
   /** The offset up to which a node has compacted the first partition of a topic; 0 if it has no replica. */
   cleanedEnd(node: number, topic: string): number
-  /** Says which replica has an open transaction, or returns null if none has. */
+  /** Describes which replica has an open transaction, or returns null if none has. */
   openTransaction(): string | null
   /** Call it when nothing has happened for some time. Checks that the in-sync replicas are equal. */
   quiet(): void

@@ -3,9 +3,9 @@ import { Violation } from '@millrace/history-checker'
 import type { Life, SimSchedule } from '@millrace/sim-world'
 import { withSmallStack } from './small-stack.ts'
 
-/** The parts of a process are measured after every so many of its events. */
+/** The components of a process are measured once per this many of its events. */
 const EVENTS_PER_LOOK = 101
-/** A part may keep this many times its limit: arrays grow by doubling, and are shortened when half of them is unused. */
+/** A component may retain this many times its limit: arrays grow by doubling, and are shortened when half of them is unused. */
 const TOLERANCE = 2
 
 interface Watched {
@@ -13,7 +13,7 @@ interface Watched {
   events: number
 }
 
-/** Checks that nodes keep within their limits: the memory that each part retains, and the stack if the plan has a small one. */
+/** Checks that nodes keep within their limits: the memory that each component retains, and the stack if the plan has a small one. */
 export class LimitChecks {
   private readonly schedule: SimSchedule
   private readonly broken: (violation: Violation) => void
@@ -26,7 +26,7 @@ export class LimitChecks {
     this.stackFrames = stackFrames
   }
 
-  /** Until the result is disposed, each new part belongs to the process whose event creates it. */
+  /** Until the result is disposed, each new component belongs to the process whose event creates it. */
   watch(): Disposable {
     return watchRetained((name, retained) => this.running?.parts.push({ name, retained }))
   }
@@ -52,7 +52,7 @@ export class LimitChecks {
   }
 }
 
-/** Says what a part retains if that is too much, else returns null. */
+/** Describes what a component retains if that is too much, else returns null. */
 export function excessOf({ views, limitBytes, spareBuffers }: Retained): string | null {
   const sizes = Array.from(new Set(views.map(({ buffer }) => buffer)), ({ byteLength }) => byteLength)
   const counted = sizes.sort((a, b) => b - a).slice(spareBuffers)

@@ -20,7 +20,7 @@ interface LoggedMarker {
   readonly offset: number
 }
 
-/** The open and aborted transactions of a log, as its batches have them. */
+/** The open and aborted transactions of a log, according to its batches. */
 export class LoggedTransactions {
   private readonly open = new Map<number, number>()
   private readonly aborted: string[] = []

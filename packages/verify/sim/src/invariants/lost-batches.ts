@@ -31,8 +31,8 @@ export function lostToCrash({ mirror, name }: ReplicaWatch, before: BatchList, a
 }
 
 /**
- * A new leader lacks the committed batch `at`. If an intact replica has it, the topic must allow unclean elections. A restored copy has no excuse, and nor
- * has the election of an operator, who waits until all brokers run.
+ * A new leader lacks the committed batch `at`. If an intact replica has it, the topic must allow unclean elections. A restored copy is not exempt, and nor
+ * is an election by an operator, who waits until all brokers run.
  */
 export function checkNoBetterCopy(model: PartitionModel, at: number, rules: PartitionRules): void {
   const { name, state, committed, mirrors } = model

@@ -26,7 +26,7 @@ interface Change {
 export class MetadataChecks {
   readonly image = createImage()
   readonly counts = { decisions: 0, images: 0 }
-  /** Names of deleted topics. An answer to a client may refer to a deleted topic or to a new one with the same name. */
+  /** Names of deleted topics. A response to a client may refer to a deleted topic or to a new one with the same name. */
   readonly reused = new Set<string>()
   private committed = 0
   private readonly changes: Change[] = []
@@ -125,7 +125,7 @@ export class MetadataChecks {
       leader === -1 || hasRoom(leader) || !isr.some(hasRoom),
       'LeaderHasRoom',
       () =>
-        `broker ${leader} leads although its disk is full and another in-sync replica has room: ${nameOf({ ...partition, leader, isr, replicas, directories })}`,
+        `broker ${leader} leads although its disk is full and another in-sync replica has free space: ${nameOf({ ...partition, leader, isr, replicas, directories })}`,
     )
   }
 

@@ -189,7 +189,7 @@ export class PartitionModel {
       )
   }
 
-  /** Whether the committed log has the marker of this transaction, or a later one of its producer. After a loss or damage it counts as there. */
+  /** Whether the committed log has the marker of this transaction, or a later one of its producer. After a loss or damage it is assumed to exist. */
   hasMarkerOf({ producerId, producerEpoch }: EndedTransaction): boolean {
     if (this.uncleanEpoch >= 0) return true
     for (const mirror of this.mirrors.values()) {
@@ -208,7 +208,7 @@ export class PartitionModel {
 
   // Leaders and followers.
 
-  /** Checks a leader. All answers to producers and consumers depend on it. */
+  /** Checks a leader. All responses to producers and consumers depend on it. */
   led(watch: ReplicaWatch): void {
     const { machine } = watch.replica
     const { leaderEpoch: epoch, highWatermark } = machine
@@ -262,7 +262,7 @@ export class PartitionModel {
     return led
   }
 
-  /** After an accepted loss a leader may know that more records were committed. They count as committed again. */
+  /** After an accepted loss a leader may know that more records were committed. They are treated as committed again. */
   private adopt({ mirror, highWatermark }: ReplicaWatch, epoch: number): void {
     for (let at = mirror.list.above(this.committed.end); at < mirror.list.length; at++) {
       if ((mirror.list.nexts[at] as number) > highWatermark) return

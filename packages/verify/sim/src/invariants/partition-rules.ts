@@ -13,7 +13,7 @@ export interface PartitionRules {
   brokerEpoch(id: number): number | undefined
   /** Whether the broker's replica is in a full log directory. */
   isFull(partition: PartitionImage, id: number): boolean
-  /** Called when a partition goes on under a leader that has lost committed records to disk damage. */
+  /** Called when a partition continues under a leader that has lost committed records to disk damage. */
   damageCost(partition: string): void
   readonly counts: PartitionCounts
 }
@@ -71,7 +71,7 @@ export function hasRetention(image: ClusterImage, topic: string): boolean {
   return ['retention.ms', 'retention.bytes'].some((name) => (settings.get(name) ?? '-1') !== '-1')
 }
 
-/** Whether unclean leader elections are enabled for a topic; null if neither the topic nor the cluster default says so. */
+/** Whether unclean leader elections are enabled for a topic; null if neither the topic nor the cluster default sets it. */
 export function allowsUncleanElection(image: ClusterImage, topic: string): boolean | null {
   const name = 'unclean.leader.election.enable'
   const set =

@@ -12,7 +12,7 @@ interface Promised {
 
 /**
  * What followers have acknowledged to which leader. A leader counts only acknowledgements of its own epoch (KIP-320), it waits for every replica in the
- * ISR (KIP-497), and a replica enters the ISR only with acknowledgements under its present broker epoch (KIP-903).
+ * ISR (KIP-497), and a replica enters the ISR only with acknowledgements under its current broker epoch (KIP-903).
  */
 export class Promises {
   private readonly name: string

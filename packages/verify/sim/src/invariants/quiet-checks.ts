@@ -11,10 +11,9 @@ const COUNT_AT = 6
 const HEADER_BYTES = 10
 const ENTRY_BYTES = 46
 
-/** Checks that all in-sync replicas are equal, and that their epoch tables are right. Call it when nothing happens any more. */
+/** Checks that all in-sync replicas are equal, and that their leader epoch caches are correct. Call it when the cluster is idle. */
 export function checkQuiet(model: PartitionModel, limited: boolean): void {
-  for (const id of model.state.isr)
-    model.mustHold(id, ALL, () => `nothing happens any more; ${partitionText(model.state)}`)
+  for (const id of model.state.isr) model.mustHold(id, ALL, () => `the cluster is idle; ${partitionText(model.state)}`)
   const leader = [...model.watches].find(({ leads }) => leads === model.state.leaderEpoch)
   for (const watch of model.watches) {
     if (!model.state.isr.includes(watch.mirror.node) || watch.mirror.damaged) continue
@@ -23,14 +22,14 @@ export function checkQuiet(model: PartitionModel, limited: boolean): void {
       leader === undefined || logStart >= leader.replica.machine.logStart || limited,
       'QuietIsEqual',
       () =>
-        `nothing happens any more, but the log start of ${watch.name} is ${logStart} and that of its leader is ${leader?.replica.machine.logStart}`,
+        `the cluster is idle, but the log start of ${watch.name} is ${logStart} and that of its leader is ${leader?.replica.machine.logStart}`,
     )
     // Coordinators write whenever the session of a member expires.
     demand(
       highWatermark === Math.max(model.end, watch.mirror.logStart) || model.state.topic === OFFSETS_TOPIC,
       'QuietIsEqual',
       () =>
-        `nothing happens any more, but the high watermark of ${watch.name} is ${highWatermark} and ${model.end} is committed`,
+        `the cluster is idle, but the high watermark of ${watch.name} is ${highWatermark} and ${model.end} is committed`,
     )
     epochTable(watch)
     if (!limited) sameTransactions(watch)
@@ -46,7 +45,7 @@ function sameProducers(watch: ReplicaWatch, leader: ReplicaWatch): void {
     known === leaders,
     'ProducersFollowLog',
     () =>
-      `nothing happens any more, but the producer state of ${watch.name} is ${known} and that of its leader ${leader.name} is ${leaders}`,
+      `the cluster is idle, but the producer state of ${watch.name} is ${known} and that of its leader ${leader.name} is ${leaders}`,
   )
 }
 
@@ -73,7 +72,7 @@ function epochTable({ replica, mirror, name }: ReplicaWatch): void {
     demand(
       told === list.epochs[at],
       'EpochTableIsTrue',
-      () => `the epoch table of ${name} says epoch ${told} for offset ${base}, where it has ${batchText(list, at)}`,
+      () => `the epoch table of ${name} has epoch ${told} for offset ${base}, where it has ${batchText(list, at)}`,
     )
   }
 }

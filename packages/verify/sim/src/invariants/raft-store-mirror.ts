@@ -51,7 +51,7 @@ export class RaftStoreMirror {
     this.lastIndex = restartAt - 1
   }
 
-  /** A write is durable. Writes are answered in order. */
+  /** A write is durable. Writes complete in order. */
   answered({ hardState, truncateFrom, restartAt, append }: Omit<RaftWrite, 'token'>): void {
     if (hardState !== undefined) this.hardState = hardState
     if (truncateFrom !== undefined) this.durableLast = Math.min(this.durableLast, truncateFrom - 1)
@@ -70,7 +70,7 @@ export function keyOfVoter({ id, directoryId }: VoterId): string {
   return `${id}/${directoryId}`
 }
 
-/** Whether a text begins with the key of a voter that this node is or was. */
+/** Whether a string begins with the key of a voter that this node is or was. */
 export function isVoterOf(node: number, text: string): boolean {
   return text.startsWith(`${node}/`)
 }

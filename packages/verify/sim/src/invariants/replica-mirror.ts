@@ -13,7 +13,7 @@ import { BatchList, batchText } from './batch-list.ts'
 import { CoordinatedTransactions } from './coordinated-transactions.ts'
 import { LoggedTransactions } from './logged-transactions.ts'
 
-/** Reads a file of a node as programs see it. Returns the number of bytes, or -1 if there is no such file. */
+/** Reads a file of a node as processes see it. Returns the number of bytes, or -1 if there is no such file. */
 export type Peek = (node: number, path: string, at: number, into: Uint8Array) => number
 
 /** Access to the files of nodes. */
@@ -29,7 +29,7 @@ export interface Files {
 export class ReplicaMirror {
   readonly node: number
   list = new BatchList()
-  /** What the batches in `list` say about transactions. */
+  /** The transactions according to the batches in `list`. */
   transactions = new LoggedTransactions()
   /** The decisions in a log of `__transaction_state`; null for other topics. */
   coordinated: CoordinatedTransactions | null = null
@@ -97,7 +97,7 @@ export class ReplicaMirror {
 
   /**
    * Reads the new part of the log. If the log was truncated, replaced or reopened, it reads everything again and returns the former content, otherwise
-   * null. `problem` says what is wrong with the files.
+   * null. `problem` describes what is wrong with the files.
    */
   follow(log: ReplicaInspection['log']): BatchList | null {
     const how = this.next(log)
@@ -149,7 +149,7 @@ export class ReplicaMirror {
       }
       const found = this.readSegment(segment.logPath, segment.size, at === segments.length - 1 ? delayed : [], check)
       problem ??= found
-      // An unreadable part is skipped. What is written after it counts again.
+      // An unreadable part is skipped. What is written after it is checked again.
       this.position = segment.size
     }
     const { end } = this.list
@@ -190,7 +190,7 @@ export class ReplicaMirror {
     return wrong
   }
 
-  /** Says what the log has instead of a committed batch; null if it has that batch, or no longer needs it. */
+  /** Describes what the log has instead of a committed batch; null if it has that batch, or no longer needs it. */
   missing(committed: BatchList, at: number): string | null {
     const base = committed.bases[at] as number
     const held = this.list.find(base)

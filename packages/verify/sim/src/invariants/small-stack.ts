@@ -1,14 +1,14 @@
 import type { Disk, World } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
 
-/** A look at the stack is expensive, so only every so many calls of the clock and timers have one. A prime, so that no pattern escapes. */
+/** Capturing the stack is expensive, so only one in this many clock and timer calls is sampled. A prime, so that no periodic pattern escapes. */
 const CALLS_PER_LOOK = 17
 const FRAMES_SHOWN = 12
 
 /**
  * Gives a node a small stack: `broken` is called if it opens a file or uses its clock or timers with more than `mostFrames` calls on the stack. So a recursion
  * over a list shows with dozens of items instead of thousands. A real stack of few bytes would not do, because the size of a frame depends
- * on what the compiler has optimized so far, and the seed would not repeat the overflow.
+ * on what the compiler has optimized so far, and the seed would not reproduce the overflow.
  */
 export function withSmallStack(world: World, mostFrames: number, broken: (violation: Violation) => void): World {
   const { clock, timers, disk } = world

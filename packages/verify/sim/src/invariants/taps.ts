@@ -50,7 +50,7 @@ function tapStore(store: RaftStore, tap: RaftStoreTap): RaftStore {
   }
 }
 
-/** Is called for each sent frame. `to` is null until the accepting node has answered with its hello. */
+/** Is called for each sent frame. `to` is null until the accepting node has responded with its hello. */
 export type SentFrame = (from: Hello, to: Hello | null, frame: Uint8Array) => void
 
 /** Wraps peers, so that `sent` sees all frames on streams with this purpose. */

@@ -3,7 +3,7 @@ import type { TopicLife } from '@millrace/history-checker'
 import { decodeBatch, type RecordValue } from '@millrace/metadata'
 import { demand } from './demand.ts'
 
-/** The place of a group or a transactional id depends on the number of partitions of these topics. */
+/** The coordinator of a group or a transactional id depends on the number of partitions of these topics. */
 const HASHED: readonly string[] = [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC]
 
 /** Clients give this setting another value in each request that creates a topic. It has no effect on brokers. */

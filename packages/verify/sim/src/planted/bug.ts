@@ -18,12 +18,12 @@ export interface PlantedBug {
   readonly with?: string
 }
 
-/** Lets the search for a rare bug run with one scenario only, or with those of its plans whose description has a text. */
+/** Restricts the search for a rare bug to one scenario, or to those of its plans whose description contains a string. */
 export function rare(where: ScenarioName | readonly [ScenarioName, text: string], bug: PlantedBug): PlantedBug {
   return typeof where === 'string' ? { ...bug, scenario: where } : { ...bug, scenario: where[0], with: where[1] }
 }
 
-/** Creates a bug from patches. Each has the file below `packages/`, the present text and the new text. */
+/** Creates a bug from patches. Each has the file below `packages/`, the current text and the new text. */
 export function bug(
   name: string,
   ...patches: readonly (readonly [file: string, find: string, replace: string])[]

@@ -35,7 +35,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
 /** All planted bugs. */
 export const PLANTED_BUGS: readonly PlantedBug[] = [...BUG_GROUPS.values()].flat()
 
-/** Bugs in the access to the machine. The simulator has a machine of its own, so only real nodes can have them. */
+/** Bugs in the runtime's I/O layer. The simulator replaces that layer, so only real nodes can have them. */
 export const HOST_BUGS: readonly PlantedBug[] = [
   bug('records are acknowledged before they are synced', [
     'cluster/runtime/src/disk/node-disk.ts',

@@ -15,10 +15,10 @@ const USAGE = `Plants one bug after the other into the product, by patching its 
 
   --group G   only the bugs of one group: ${[...BUG_GROUPS.keys()].join(', ')}
   --first N   the first seed (default: 1)
-  --seeds N   the largest number of seeds for each bug (default: 1000)
+  --seeds N   the maximum number of seeds for each bug (default: 1000)
   --jobs N    number of processes (default: 2)
   --shard N/M only the Nth of M equal parts of the bugs
-  --bail      ends at the first bug that is not found
+  --bail      stops at the first bug that is not found
   --json      prints one line of JSON for each bug, and one for the summary
 `
 

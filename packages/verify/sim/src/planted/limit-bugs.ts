@@ -1,6 +1,6 @@
 import { bug, type PlantedBug } from './bug.ts'
 
-/** Lets the search run only the plans in which this limit is small. */
+/** Restricts the search to the plans in which this limit is small. */
 const withSmall = (limit: string, planted: PlantedBug): PlantedBug => ({ ...planted, with: limit })
 
 /** Bugs that show only when a limit is reached. */

@@ -1,6 +1,6 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-/** Bugs in the copies of topics of another cluster. */
+/** Bugs in the migration of topics from another cluster. */
 export const MIGRATION_BUGS: readonly PlantedBug[] = [
   bug('copied batches keep their producers', [
     'services/migration/src/copy/take-batches.ts',

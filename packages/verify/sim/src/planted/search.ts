@@ -34,7 +34,7 @@ export interface SearchOptions {
 /** `progress` is called after each of these numbers of seeds. */
 const WORD_SEEDS = 50
 
-/** Returns the bugs with `only` in their names. Throws if a patch does not apply to the present source. */
+/** Returns the bugs with `only` in their names. Throws if a patch does not apply to the current source. */
 export function applicableBugs(only: string, among = PLANTED_BUGS): readonly PlantedBug[] {
   const bugs = among.filter(({ name }) => name.includes(only))
   const problems = bugs.flatMap((bug) => problemsOf(bug))

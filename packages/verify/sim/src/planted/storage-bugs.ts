@@ -1,6 +1,6 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-/** Bugs in the way of appends that skip the journal. */
+/** Bugs in the path of appends that skip the journal. */
 const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
   bug('a large append is not synced', [
     'cluster/storage/src/log/append-sync.ts',

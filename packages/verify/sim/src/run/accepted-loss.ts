@@ -3,7 +3,7 @@ import { OFFSETS_TOPIC } from '@millrace/base'
 import type { FaultBudget } from '@millrace/sim-world'
 import type { Plan } from './plan.ts'
 
-/** The losses of a run that are no fault. There are some in topics that allow unclean elections, and in page-cache mode, where no log is trusted after its process has died. */
+/** The acceptable data losses of a run: with unclean elections, and in page-cache mode, where no log is trusted after its process has died. */
 export class AcceptedLosses {
   readonly inPageCache: boolean
   /** When a leader was elected that may lack records, by `topic-partition`. */
@@ -16,7 +16,7 @@ export class AcceptedLosses {
   }
 
   /**
-   * A partition goes on under a leader that may lack records: an operator has elected it, or it was the last one before all processes died, and its disk was
+   * A partition continues under a leader that may lack records: an operator has elected it, or it was the last one before all processes died, and its disk was
    * damaged meanwhile.
    */
   accept(partition: string): void {
@@ -76,7 +76,7 @@ function ofItsTime(claim: Operation, offsetsLostUs: readonly number[]): Operatio
 }
 
 /**
- * An acknowledged batch may be missing now, or be at another offset. A refused batch must still be missing. Sequence numbers are not checked across the
+ * An acknowledged batch may be missing now, or be at another offset. A rejected batch must still be missing. Sequence numbers are not checked across the
  * loss, because a log that has lost all batches of a producer accepts any next number.
  */
 function forgotten(send: Operation): Operation {

@@ -10,13 +10,13 @@ interface Lasting extends At {
   readonly forUs: number
 }
 
-/** What operators do on ordinary days. The manual allows all of it, as long as the other nodes keep their disks. */
+/** Routine operations. The manual allows all of them, as long as the other nodes keep their disks. */
 export type OperatorAct =
   | (Lasting & {
       /** A disk is not mounted: a log directory is empty at the next start. After `forUs` the node starts again with the disk. */
       readonly kind: 'unmount'
       readonly node: number
-      /** Which of `log.dirs`; counted again from the first after the last. */
+      /** An index into `log.dirs`, modulo its length. */
       readonly folder: number
     })
   | (Lasting & {
@@ -30,7 +30,7 @@ export type OperatorAct =
       readonly kind: 'new-address'
       readonly nodes: readonly number[]
     })
-  /** A further folder is named first in `log.dirs`. */
+  /** A new directory is prepended to `log.dirs`. */
   | (Lasting & { readonly kind: 'new-folder'; readonly node: number })
   /** A controller is removed from the voters, and added again later. */
   | (Lasting & { readonly kind: 'remove-vote'; readonly node: number })
@@ -168,7 +168,7 @@ export function tellAct(act: Act): string {
     case 'new-address':
       return `${act.nodes.map(hostOf).join(', ')} ${act.nodes.length > 1 ? 'get other addresses; all nodes are' : 'gets another address; it is'} down${lasting}`
     case 'new-folder':
-      return `${hostOf(act.node)} gets a further folder, first in log.dirs; it is down${lasting}`
+      return `${hostOf(act.node)} gets a new directory, first in log.dirs; it is down${lasting}`
     case 'remove-vote':
       return `${hostOf(act.node)} is removed from the voters${lasting}`
     case 'remove-broker':

@@ -11,7 +11,7 @@ export interface Background {
   readonly lives: readonly TopicLife[]
 }
 
-/** Checks everything that clients were told in a run, and throws the first violation. */
+/** Checks all responses to clients in a run, and throws the first violation. */
 export function checkAnswers({ history, ledger, recurring }: Workload, { losses, isDamaged, lives }: Background): void {
   const [first] = checkHistory(withoutDamage(withoutAcceptedLoss(history, losses), isDamaged))
   if (first !== undefined) throw first

@@ -4,7 +4,7 @@ import type { NodeEnd, SimNode } from './sim-node.ts'
 
 /** How long it takes to restart a process that stopped itself. */
 const SUPERVISOR_US = 1_000_000
-/** After so many failed starts in a row the operator replaces the disk. */
+/** After this many consecutive failed starts the operator replaces the disk. */
 const PATIENCE = 4
 
 export interface ClusterParts {
@@ -14,7 +14,7 @@ export interface ClusterParts {
 }
 
 /**
- * The machines of a run. It starts processes again that stopped themselves. If several faults keep a node down or paused, the node comes back when the
+ * The machines of a run. It restarts processes that stopped themselves. If several faults keep a node down or paused, the node comes back when the
  * last of them ends.
  */
 export class Cluster {
@@ -96,7 +96,7 @@ export class Cluster {
     })
   }
 
-  /** Restarts a process that has ended. If a node refuses its data again and again, the operator empties its disk, provided that the other nodes have everything. */
+  /** Restarts an exited process. If a node repeatedly refuses to start, the operator wipes its disk, provided that the other nodes have all data. */
   ended(node: SimNode, end: NodeEnd): void {
     this.asleepUntilUs.delete(node.id)
     const refused = refusedStart(end) ? (this.refused.get(node.id) ?? 0) + 1 : 0
@@ -111,7 +111,7 @@ export class Cluster {
     this.downUntilUs.clear()
     for (const node of this.nodes) {
       this.wake(node)
-      // A broker whose clock is an hour late rightly refuses records with the present time.
+      // A broker whose clock is an hour behind correctly rejects records with current timestamps.
       node.machine.clock.setRight()
       this.asleepUntilUs.delete(node.id)
       if (!lost.includes(node.id)) {
@@ -123,13 +123,13 @@ export class Cluster {
     }
   }
 
-  /** Starts a lost node again. */
+  /** Restarts a lost node. */
   bringBack(id: number): void {
     this.downUntilUs.delete(id)
     this.startIn(id, 0)
   }
 
-  /** Empties the disk of a node whose process has ended. */
+  /** Wipes the disk of a node whose process has exited. */
   wipe(node: SimNode): void {
     node.machine.storage.wipe()
   }

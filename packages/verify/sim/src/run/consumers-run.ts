@@ -25,9 +25,9 @@ import type { Story } from './story.ts'
 const S = 1_000_000
 /** After the steps a stalled member may have to time out, and then a transaction and a rebalance. */
 const CATCH_UP_US = 45 * S
-/** Beside an obstacle a record is handled within this time: a session, a rebalance, and some requests that time out. */
+/** Despite an obstacle on other partitions, a record is handled within this time: a session, a rebalance, and some requests that time out. */
 const PROGRESS_US = 20 * S
-/** What an obstacle holds up, from the second partition on. The records are many times the small values of `prefetchBytes`. */
+/** The backlog that an obstacle blocks, from the second partition on. The records are many times the small values of `prefetchBytes`. */
 const OBSTRUCTED = {
   busy: { partitions: Number.POSITIVE_INFINITY, records: 300 },
   retried: { partitions: 2, records: 120 },
@@ -45,8 +45,8 @@ export interface ConsumersParts {
 }
 
 /**
- * Runs a group of random consumer programs. First they misbehave and fail, as the steps of the plan say, and then they must catch up. Next an obstacle holds
- * up some partitions, and the others must go on. A node may be faulty all that time. In the end everything is handled and committed.
+ * Runs a group of random consumer programs. First they misbehave and fail, following the steps of the plan, and then they must catch up. Next an obstacle holds
+ * up some partitions, and the others must make progress. A node may be faulty all that time. In the end everything is handled and committed.
  */
 export class ConsumersRun {
   /** How often rare situations arose. */
@@ -143,7 +143,7 @@ export class ConsumersRun {
     }
   }
 
-  /** Starts the process of a member, and another one whenever it has ended. */
+  /** Starts the process of a member, and another one whenever it exits. */
   private start(at: number, delayUs: number): void {
     const { plan, bench, judge } = this.parts
     const own = plan.members[at] as MemberPlan
@@ -262,7 +262,7 @@ export class ConsumersRun {
     const results: T[] = []
     const failed = (error: unknown): void => judge.broken(asViolation(error))
     judge.after(0, () => void this.writer.inTurn(work).then((result) => results.push(result), failed))
-    await judge.waitUntil('liveness', () => (results.length > 0 ? null : 'the writer does not come to an end'))
+    await judge.waitUntil('liveness', () => (results.length > 0 ? null : 'the writer does not finish'))
     return results[0] as T
   }
 

@@ -7,7 +7,7 @@ import type { SimNode } from './sim-node.ts'
 /** Longer than any operation takes. Operations that are older than this need not be searched. */
 const LONG_US = 120_000_000
 
-/** The active controller, if there is one. A former controller that was paused may still believe that it is active, so the one with the highest term counts. */
+/** The active controller, if there is one. A former controller that was paused may still believe that it is active, so the one with the highest term is chosen. */
 export function activeController(nodes: readonly SimNode[]): Controller | null {
   let newest: Controller | null = null
   for (const { running } of nodes) {
@@ -18,7 +18,7 @@ export function activeController(nodes: readonly SimNode[]): Controller | null {
 }
 
 /**
- * Says why the cluster has not recovered yet, or returns null if it has: every running node serves, has the newest metadata and is not fenced, and every
+ * Describes why the cluster has not recovered yet, or returns null if it has: every running node serves, has the newest metadata and is not fenced, and every
  * partition has a leader and all its running replicas in sync. A partition whose last in-sync replicas are on lost nodes may have no leader.
  */
 export function unsettled(nodes: readonly SimNode[], lost: readonly number[]): string | null {
@@ -80,7 +80,7 @@ export interface Demand {
   readonly sinceUs: number
 }
 
-/** Says which partition has not acknowledged a produce with acks=all since then, or returns null if all have. */
+/** Describes which partition has not acknowledged a produce with acks=all since then, or returns null if all have. */
 export function unproductive(
   nodes: readonly SimNode[],
   lost: readonly number[],
@@ -108,7 +108,7 @@ export function unproductive(
   return null
 }
 
-/** Whether the partition refuses writes because fewer than `min.insync.replicas` are in sync. */
+/** Whether the partition rejects writes because fewer than `min.insync.replicas` are in sync. */
 function tooFew(image: ClusterImage, { topic, isr }: PartitionImage): boolean {
   const minimum = image.configs({ kind: 'topic', name: topic }).get('min.insync.replicas')
   return minimum !== undefined && isr.length < Number(minimum)

@@ -20,7 +20,7 @@ export function isAimed(damage: string): damage is AimedDamage {
   return damage in AIMS
 }
 
-/** Damages all files of one kind, and says which; null if there are none. */
+/** Damages all files of one kind, and describes them; null if there are none. */
 export function damageAimed(storage: SimStorage, damage: AimedDamage): string | null {
   const { files, how } = AIMS[damage]
   const paths = storage.files.filter((path) => files.test(path))
@@ -35,7 +35,7 @@ export function withDamagedFiles(plan: Plan): Plan {
   const crashUs = draw.between(9 * S, 10 * S)
   const atStart = ['shortened-segments', 'torn-segments', 'garbled-checkpoint', 'garbled-snapshots'] as const
   const acts: Act[] = [
-    // Again and again, because the node frees its reserve, and a full disk may have room for small writes.
+    // Repeatedly, because the node frees its reserve, and a full disk may have room for small writes.
     ...[2, 2.5, 3, 3.5, 4].map((at): Act => ({ kind: 'disk-full', atUs: at * S, forUs: S / 2 - 1, node })),
     // After a restart the first records are no longer in memory.
     { kind: 'stop', atUs: 5 * S, forUs: S / 5, node },

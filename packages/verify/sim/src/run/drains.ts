@@ -9,7 +9,7 @@ const SET = 0
 const DELETE = 1
 const CORDON = 'cordoned.log.dirs'
 
-/** Empties brokers, stops them and unregisters them, as `millrace cluster drain --remove` does with its user. */
+/** Drains brokers, stops them and unregisters them, as `millrace cluster drain --remove` does with its user. */
 export class Drains {
   private readonly cluster: Cluster
   private readonly leaving = new Set<number>()

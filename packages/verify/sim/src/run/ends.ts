@@ -3,15 +3,15 @@ import { IoError, MillraceError } from '@millrace/base'
 import { UncaughtError } from '@millrace/sim-world'
 import type { NodeEnd } from './sim-node.ts'
 
-/** Describes how a process ended. */
+/** Describes how a process exited. */
 export function tellEnd(end: NodeEnd): string {
   if (end.how === 'fatal') return `stopped itself: ${end.code}: ${messageOf(end.cause)}`
   return end.how === 'refused' ? `could not start: ${messageOf(end.cause)}` : end.how
 }
 
 /**
- * Returns a violation if the process must not have ended like this: because of a broken invariant, or because of a disk error although no fault was
- * injected. `touched` says whether a fault was injected into the node's disk.
+ * Returns a violation if the process must not have exited like this: because of a broken invariant, or because of a disk error although no fault was
+ * injected. `touched` indicates whether a fault was injected into the node's disk.
  */
 export function forbiddenEnd(end: NodeEnd, touched: boolean): Violation | null {
   if (end.how !== 'fatal' && end.how !== 'refused') return null
@@ -23,7 +23,7 @@ export function forbiddenEnd(end: NodeEnd, touched: boolean): Violation | null {
   return new Violation(end.how === 'fatal' ? end.code : 'start-refused', stackOf(end.cause))
 }
 
-/** Converts an error that ended `drive` into a violation. Other errors are bugs of the simulator, and are thrown again. */
+/** Converts an error that stopped `drive` into a violation. Other errors are bugs of the simulator, and are rethrown. */
 export function asViolation(error: unknown): Violation {
   if (error instanceof Violation) return error
   if (error instanceof UncaughtError) return new Violation('uncaught', error.message)
@@ -35,7 +35,7 @@ export function refusedStart(end: NodeEnd): boolean {
   return end.how === 'refused' || (end.how === 'fatal' && isOfContent(end.cause))
 }
 
-/** Whether the process ended because its disk did not answer in time. */
+/** Whether the process exited because its disk did not respond in time. */
 export function gaveUpOnDisk(end: NodeEnd): boolean {
   return 'cause' in end && end.cause instanceof IoError && end.cause.message.startsWith('the disk does not respond')
 }

@@ -11,7 +11,7 @@ export interface FaultSequenceOptions {
   readonly toUs: number
   /** Kinds that this run does not have. */
   readonly without: readonly ActKind[]
-  /** The only scenario of this run, again and again. */
+  /** The only scenario of this run, run repeatedly. */
   readonly scenario?: ScenarioName | undefined
 }
 

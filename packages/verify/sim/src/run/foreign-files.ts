@@ -9,9 +9,9 @@ import type { Story } from './story.ts'
 export interface ForeignFile {
   readonly atUs: number
   readonly node: number
-  /** The path in the log directory. `*` stands for the name of a partition's folder. */
+  /** The path in the log directory. `*` stands for the name of a partition's directory. */
   readonly name: string
-  /** Whether it is a copy of that folder. Otherwise it is a small file. */
+  /** Whether it is a copy of that directory. Otherwise it is a small file. */
   readonly isCopy: boolean
 }
 

@@ -8,8 +8,8 @@ interface Origin {
 
 /**
  * Adapts the history for the checkers if disks were damaged. A batch with a wrong CRC is damage that the client has noticed, and not a value. A disk may
- * also have written a batch into the log of another partition, which no client can notice. The rest of that answer does not count as read, and the next
- * poll of the client starts at a new position. A coordinator may have read such a batch, too, so the answers to groups are not checked.
+ * also have written a batch into the log of another partition, which no client can notice. The rest of that response is treated as unread, and the next
+ * poll of the client starts at a new position. A coordinator may have read such a batch, too, so the responses to groups are not checked.
  */
 export function withoutDamage(history: readonly Operation[], damageWasDone: boolean): readonly Operation[] {
   if (!damageWasDone) return history
@@ -40,7 +40,7 @@ function originsOf(history: readonly Operation[]): ReadonlyMap<string, Origin> {
   return origins
 }
 
-/** Whether the offset is unknown because the producer got no answer. */
+/** Whether the offset is unknown because the producer got no response. */
 function isMisplaced(origin: Origin, log: string, offset: number): boolean {
   return origin.log !== log && (origin.offset === offset || origin.offset === -1)
 }

@@ -6,7 +6,7 @@ import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { EXPIRING_TOPIC } from './lasting-programs.ts'
 
 /**
- * Notes where the logs of these nodes end now. The returned function says which node has not yet deleted, compacted or put into a snapshot what it had
+ * Records the current log end offsets of these nodes. The returned function reports which node has not yet deleted, compacted or put into a snapshot what it had
  * then, or returns null.
  */
 export function watchHousekeeping(nodes: readonly SimNode[]): () => string | null {

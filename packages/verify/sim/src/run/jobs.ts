@@ -30,10 +30,10 @@ const YOUNG_GENERATION = ['--min-semi-space-size=64', '--max-semi-space-size=64'
 
 /** On a busy machine a worker with a low priority can get no processor time for minutes. */
 const WORKER: WorkerKind = { script: new URL('worker.ts', import.meta.url), hangMs: 900_000 }
-/** Some planted bugs let a run go on for ever, so a search must not wait long. */
+/** Some planted bugs let a run continue forever, so a search must not wait long. */
 const PLANTED_CPU_MS = 60_000
 
-/** Runs seeds in `jobs` worker processes, and calls `done` with each report. Ends when `next` returns null. */
+/** Runs seeds in `jobs` worker processes, and calls `done` with each report. Stops when `next` returns null. */
 export async function runJobs(
   { jobs, scenario }: RunKind & { readonly jobs: number },
   next: () => number | null,
@@ -84,7 +84,7 @@ type Answer = { readonly alive: true; readonly report: RunReport } | { readonly 
 
 /**
  * Runs a seed in the worker. While events run, the worker sends the processor time that it has used every few seconds. A slow worker on a busy machine
- * therefore does not count as hanging.
+ * therefore is not treated as hanging.
  */
 function ask(child: ChildProcess, job: Job, { hangMs, mostCpuMs = Infinity }: WorkerKind): Promise<Answer> {
   return new Promise((resolve) => {
@@ -93,7 +93,7 @@ function ask(child: ChildProcess, job: Job, { hangMs, mostCpuMs = Infinity }: Wo
       child.removeAllListeners()
       resolve(value)
     }
-    const hangs = (): void => answer({ alive: false, why: `the run did not end within ${hangMs / 1000} s` })
+    const hangs = (): void => answer({ alive: false, why: `the run did not finish within ${hangMs / 1000} s` })
     const timer = setTimeout(hangs, hangMs)
     let firstCpuMs: number | null = null
     child.on('message', (message) => {
@@ -108,7 +108,7 @@ function ask(child: ChildProcess, job: Job, { hangMs, mostCpuMs = Infinity }: Wo
   })
 }
 
-/** The report of a run that hung or whose process died. It counts as a failure. */
+/** The report of a run that hung or whose process died. It is treated as a failure. */
 export function deadReport(seed: number, why: string): RunReport {
   return {
     seed,

@@ -8,10 +8,10 @@ const S = 1_000_000
 const SETTLE_US = 90 * S
 /** How often that is checked. */
 export const LOOK_US = 100_000
-/** A run with more events than this does not end by itself. */
+/** A run with more events than this is assumed never to terminate. */
 const MAX_EVENTS = 4_000_000
 
-/** Lets the time of a run go on until something has happened, and keeps the first violation, which ends the run. */
+/** Advances the run until a condition holds, and keeps the first violation, which stops the run. */
 export class Judge {
   violation: ViolationReport | null = null
   private readonly schedule: SimSchedule
@@ -33,7 +33,7 @@ export class Judge {
     }
   }
 
-  /** An unhandled rejection, which would end a real process. `LifeEnded` comes from a process that has already stopped itself. */
+  /** An unhandled rejection, which would terminate a real process. `LifeEnded` comes from a process that has already stopped itself. */
   rejected(reason: unknown): void {
     if (!(reason instanceof LifeEnded)) this.broken(new Violation('unhandled-rejection', stackOf(reason)))
   }
@@ -52,10 +52,11 @@ export class Judge {
       afterEvent: () => this.afterEvent(),
     })
     if (this.violation !== null) throw new Violation(this.violation.invariant, this.violation.detail)
-    if (schedule.events >= MAX_EVENTS) throw new Violation('storm', `the run has not ended after ${MAX_EVENTS} events`)
+    if (schedule.events >= MAX_EVENTS)
+      throw new Violation('storm', `the run has not finished after ${MAX_EVENTS} events`)
   }
 
-  /** `why` says what is missing, or returns null. */
+  /** `why` describes what is missing, or returns null. */
   async waitUntil(invariant: string, why: () => string | null, limitUs = SETTLE_US): Promise<void> {
     const deadline = this.schedule.nowUs + limitUs
     for (let reason = why(); reason !== null; reason = why()) {
@@ -69,6 +70,6 @@ export class Judge {
   async until(invariant: string, begin: (done: () => void) => void, limitUs = SETTLE_US): Promise<void> {
     let over = false
     this.after(0, () => begin(() => (over = true)))
-    await this.waitUntil(invariant, () => (over ? null : 'it has not ended'), limitUs)
+    await this.waitUntil(invariant, () => (over ? null : 'it has not completed'), limitUs)
   }
 }

@@ -25,7 +25,7 @@ export class LastingFault {
   /** The nodes that the fault does not touch. */
   readonly healthy: readonly SimNode[]
   private readonly parts: FaultParts
-  /** The nodes from which a cut separates the victim. */
+  /** The nodes from which a network partition separates the victim. */
   private readonly beyond: readonly SimNode[]
   private isOver = false
 

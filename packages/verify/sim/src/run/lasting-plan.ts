@@ -36,13 +36,13 @@ export interface LastingPlan {
   readonly isBusy: boolean
   /** Whether new clients have the faulty node first in their bootstrap list. Otherwise they do not know it. */
   readonly isKnown: boolean
-  /** Whether the repair includes a restart. Otherwise the node must notice that it is well. */
+  /** Whether the repair includes a restart. Otherwise the node must notice that the fault is gone. */
   readonly restarts: boolean
-  /** Whether a cut from all nodes leaves out the active controller, which then takes the broker for healthy. */
+  /** Whether a partition from all nodes spares the link to the active controller, which then considers the broker healthy. */
   readonly sparesController: boolean
 }
 
-/** Seeds take these in turn. */
+/** Seeds cycle through these. */
 const CASES: readonly Pick<LastingPlan, 'kind' | 'isActive'>[] = [
   ...OF_NODE.flatMap((kind) => [true, false].map((isActive) => ({ kind, isActive }))),
   ...OF_LOGS.map((kind) => ({ kind, isActive: false })),
@@ -56,7 +56,7 @@ const CUTS_FROM_ALL: readonly LastingKind[] = ['cut-from-nodes', 'hears-no-node'
 /** The topic whose records are all checked. Each partition has three replicas and needs two, so one faulty node leaves enough. */
 export const ORDERS = { name: 'orders', partitions: 6, replicas: 3, minInSync: 2 } as const
 
-/** Every second cut of a broker from all nodes leaves it the controller. Such a plan needs controllers that are not brokers. */
+/** Every second isolation of a broker spares its link to the controller. Such a plan needs controllers that are not brokers. */
 export function isControllerSpared(seed: number): boolean {
   const { kind, isActive } = CASES[seed % CASES.length] as LastingPlan
   return CUTS_FROM_ALL.includes(kind) && !isActive && Math.floor(seed / CASES.length) % 2 === 1
@@ -85,7 +85,7 @@ export function withLastingFault(plan: Plan): Plan {
     'log.cleaner.backoff.ms': '2000',
     'metadata.log.max.record.bytes.between.snapshots': '1000',
     'leader.imbalance.check.interval.seconds': '3',
-    // A rebalance takes some writes of the coordinator, whose disk may crawl.
+    // A rebalance takes some writes of the coordinator, whose disk may be very slow.
     'group.consumer.session.timeout.ms': '5000',
     'offsets.topic.num.partitions': '3',
     'transaction.state.log.num.partitions': '3',

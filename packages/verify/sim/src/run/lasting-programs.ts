@@ -15,7 +15,7 @@ const PARTITIONS = Array.from({ length: ORDERS.partitions }, (_, at) => at)
 const CLIENT = { requestTimeoutMs: 4_000 }
 const PRODUCER = { ...CLIENT, deliveryTimeoutMs: 10_000 }
 const PAUSE_MS = 1_000
-/** A new program gives up after this time, and starts again. */
+/** The timeout after which a new application restarts. */
 const ATTEMPT_MS = 30_000
 /** The time between two records of the steady load. */
 export const STEADY_MS = 100
@@ -48,7 +48,7 @@ export class LastingPrograms {
     this.keyed = parts.brokers.map((_, at) => at)
   }
 
-  /** Says what has not been achieved, or returns null. */
+  /** Describes what has not been achieved, or returns null. */
   get missing(): string | null {
     if (this.open.size === 0) return null
     const errors = [...this.open].filter(([, error]) => error !== '').map(([goal, error]) => `${goal}: ${error}`)
@@ -69,7 +69,7 @@ export class LastingPrograms {
     })
   }
 
-  /** Starts the program that goes on until `stop`. */
+  /** Starts the program that runs until `stop`. */
   startOld(bootstrap: readonly SimNode[], { isBusy }: { readonly isBusy: boolean }): void {
     const process = this.newProcess('old', bootstrap)
     const forEver = async (pauseMs: number, work: () => Promise<unknown>): Promise<never> => {
@@ -149,7 +149,7 @@ export class LastingPrograms {
     ])
   }
 
-  /** Writes without waiting for the answers. */
+  /** Writes without waiting for the responses. */
   private load(process: ClientProcess, producer: Producer): void {
     process.every(STEADY_MS, () => void this.put(producer, 'load', 'x').catch(() => undefined))
   }
@@ -182,7 +182,7 @@ export class LastingPrograms {
     workload.begun(operation)
     sent.offset = (await producer.send({ ...place, value: sent.value })).offset
     operation.endedUs = bench.schedule.nowUs
-    // A broker that recognises a repeated batch need not know its offset any more.
+    // A broker that detects a duplicate batch need not know its offset any more.
     if (sent.offset >= 0) operation.outcome = 'ok'
     workload.ended(operation)
     return sent.value
@@ -218,14 +218,14 @@ export class LastingPrograms {
     await producer.transaction((open) => open.send({ topic: EXPIRING_TOPIC, value: 'in a transaction' }))
   }
 
-  /** Repeats the work until it succeeds, each time with a new client. So nothing that a client remembers can be the cause of a failure. */
+  /** Retries the work until it succeeds, each time with a new client. So nothing that a client caches can be the cause of a failure. */
   private attempt(goal: string, bootstrap: readonly SimNode[], work: (client: Client) => Promise<unknown>): void {
     const process = this.newProcess(`new-${this.processes.length}`, bootstrap)
     this.open.set(goal, '')
     void process.run(async () => {
       while (this.open.has(goal)) {
         const client = process.client(CLIENT)
-        const late = process.sleep(ATTEMPT_MS).then(() => Promise.reject(new Error(`no end within ${ATTEMPT_MS} ms`)))
+        const late = process.sleep(ATTEMPT_MS).then(() => Promise.reject(new Error(`timed out after ${ATTEMPT_MS} ms`)))
         await Promise.race([work(client), late]).then(
           () => this.achieved(goal),
           (error: unknown) => this.failed(goal, error),

@@ -12,7 +12,7 @@ import { type LastingPlan, ORDERS, tellLasting } from './lasting-plan.ts'
 import { LastingPrograms, STEADY_MS } from './lasting-programs.ts'
 
 const S = 1_000_000
-/** The limit for each step. It is six times the longest timeout of the nodes. */
+/** The timeout for each step. It is six times the longest timeout of the nodes. */
 const BOUND_US = 60 * S
 /** The fault has had its effect after this time, so what succeeds later is not luck. */
 const ONSET_US = 2 * S
@@ -27,7 +27,7 @@ export interface LastingParts {
 }
 
 /**
- * Makes one node faulty, and leaves it so. The others must serve clients, go on with retention, compaction and snapshots, and then serve clients again,
+ * Makes one node faulty, and leaves it so. The others must serve clients, continue retention, compaction and snapshots, and then serve clients again,
  * because the cluster may have given work back to the faulty node. Only then is the node repaired. It must take its partitions back, and have their records.
  */
 export class LastingRun {
@@ -100,7 +100,7 @@ export class LastingRun {
     return nodes.find(({ running }) => active !== null && running?.controller === active)
   }
 
-  /** Says why the cluster is not whole, or which broker does not lead the partitions that prefer it. */
+  /** Describes why the cluster has not recovered, or which preferred leader does not lead. */
   private unbalanced(): string | null {
     const { nodes } = this.parts.cluster
     const topics = [...(activeController(nodes)?.image.topics.values() ?? [])]

@@ -3,11 +3,11 @@ import type { ClusterImage } from '@millrace/metadata'
 import { hostOf } from './act.ts'
 import type { Machine, SimNode } from './sim-node.ts'
 
-/** Kafka's file with the topic id in the folder of a partition. */
+/** Kafka's file with the topic id in the directory of a partition. */
 const METADATA = 'partition.metadata'
 const METADATA_BYTES = 200
 
-/** Says which node has the folder of a partition that is not its own any more, or returns null. What a node has moved aside does not count. */
+/** Describes which node has the directory of a partition that is not its own any more, or returns null. What a node has moved aside is ignored. */
 export function leftoverFolder(nodes: readonly SimNode[], image: ClusterImage): string | null {
   for (const { id, machine } of nodes)
     for (const directory of machine.config.logDirs)
@@ -15,7 +15,7 @@ export function leftoverFolder(nodes: readonly SimNode[], image: ClusterImage): 
         const [, partition] = /-(\d+)(?:\+[0-9a-f]+)?$/.exec(name) ?? []
         const isDeleted = name.endsWith('-delete')
         if (partition === undefined && !isDeleted) continue
-        // A crash during a creation can leave an empty folder, and a node cannot prove that it has made it.
+        // A crash during a creation can leave an empty directory, and a node cannot prove that it has made it.
         if (!isDeleted && machine.storage.isEmpty(`${directory}/${name}`)) continue
         const topicId = topicIdIn(machine, `${directory}/${name}`)
         const owner = topicId === null || isDeleted ? null : image.partition(topicId, Number(partition))

@@ -18,17 +18,17 @@ export interface ManyOptions extends RunKind {
   readonly with?: string | undefined
   /** Whether each rare code path must be taken in some seed. */
   readonly probes?: boolean
-  /** So many seeds run twice, and must give the same digest. The default is 0. */
+  /** This many seeds run twice, and must give the same digest. The default is 0. */
   readonly repeat?: number
 }
 
 /** If nothing was acknowledged in more than this percentage of the runs, the simulation tests too little. */
 const IDLE_PERCENT = 20
 
-/** So many plans in a row may lack the wanted text. */
+/** The maximum number of consecutive plans that may lack the wanted text. */
 const MAX_SKIPPED = 2_000
 
-/** Stops after so many failures. */
+/** Stops after this many failures. */
 const MANY_FAILURES = 25
 
 /** Runs seeds and prints the results. Returns true if no invariant was violated. */
@@ -81,7 +81,7 @@ export function seedAfter(last: number, { with: text, scenario }: Pick<ManyOptio
   throw new Error(`none of ${MAX_SKIPPED} plans has "${text}"; --seed N shows how a plan is described`)
 }
 
-/** The command that runs a seed again and tells its story. */
+/** The command that replays a seed and prints its trace. */
 function repeatCommand(seed: number, scenario?: string): string {
   return `npm run sim -- --seed ${seed}${scenario === undefined ? '' : ` --scenario ${scenario}`}`
 }

@@ -20,7 +20,7 @@ export interface MembershipParts {
 }
 
 /**
- * Which nodes shall be voters and brokers. An operator asks for it again and again until it is so, with the requests of `millrace quorum` and
+ * Which nodes should be voters and brokers. An operator retries until they are, with the requests of `millrace quorum` and
  * `millrace cluster drain --remove`.
  */
 export class Membership {
@@ -46,7 +46,7 @@ export class Membership {
     return this.parts.cluster.nodes.every(({ id, machine }) => !machine.config.controller || this.sure.has(id))
   }
 
-  /** Removes the vote of a controller. Returns false if the others could not go on without it. */
+  /** Removes the vote of a controller. Returns false if the others could not continue without it. */
   removeVote(id: number): boolean {
     const others = this.voters.filter((voter) => voter !== id)
     const damaged = this.parts.damagedNodes().filter((voter) => others.includes(voter)).length

@@ -2,7 +2,7 @@ import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { drawName } from './names.ts'
 
-/** The ways in which a move can lose records. Each of the last four may come with the other three. */
+/** The ways in which a migration can lose records. Each of the last four may come with the other three. */
 const TRAPS = [
   'source is replaced',
   'producers have the same ids',
@@ -29,7 +29,7 @@ const IN_TURN: readonly Trap[] = [...TRAPS, ...HABITS]
 /** Leaves room for a prefix. */
 const LONGEST_NAME = 120
 
-/** What the move of a seed is about. */
+/** What the migration of a seed tests. */
 export interface MovePlan {
   readonly trap: Trap
   readonly source: string
@@ -56,13 +56,13 @@ export function isHabit(trap: Trap): trap is Habit {
   return HABITS.some((habit) => habit === trap)
 }
 
-/** The topics of a move whose replicas compact their logs, so that these differ. */
+/** The topics of a migration whose replicas compact their logs, so that these differ. */
 export function compactedTopicsOf({ seed, isMoving }: Run): readonly string[] {
   const { source, copy, isCompacted } = movePlanOf(seed)
   return isMoving === true && isCompacted ? [source, copy] : []
 }
 
-/** A move under a quota takes longer after the last fault than other clients may. */
+/** A migration under a quota takes longer after the last fault than other clients may. */
 export function clientsEndUs({ isMoving }: Run): number | undefined {
   return isMoving === true ? 500_000_000 : undefined
 }

@@ -2,7 +2,7 @@ import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import type { Plan } from './plan.ts'
 
-/** The names of a node's own files and folders, without their numbers. */
+/** The names of a node's own files and directories, without their numbers. */
 export const OWN_NAMES: readonly string[] = [
   'journal',
   'journal-life',
@@ -22,7 +22,7 @@ export const OWN_NAMES: readonly string[] = [
   'damaged',
 ]
 
-/** The endings by which a node knows what a file or folder is. */
+/** The suffixes by which a node recognises what a file or directory is. */
 const ENDINGS = [
   '-0',
   '-delete',
@@ -35,7 +35,7 @@ const ENDINGS = [
 ]
 const LONGEST_NAME = 249
 
-/** Gives the topics of a plan names that a node may take for something else. Half of these plans have disks that ignore case. */
+/** Gives the topics of a plan names that a node may mistake for something else. Half of these plans have case-insensitive disks. */
 export function withDrawnNames(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`names/${plan.seed}`))
   const names: string[] = []
@@ -47,15 +47,15 @@ export function withDrawnNames(plan: Plan): Plan {
   return { ...plan, clients: { ...plan.clients, topics }, ...(draw.chance(50) ? { ignoresCase: true } : {}) }
 }
 
-/** Whether two topics of a plan have names that its disks take for the same. */
+/** Whether two topics of a plan have names that collide on its disks. */
 export function hasCaseTwins({ ignoresCase, clients: { topics } }: Plan): boolean {
   return ignoresCase === true && new Set(topics.map(({ name }) => name.toLowerCase())).size < topics.length
 }
 
-/** A name that a node may take for something else, or for `before`. */
+/** A name that a node may mistake for something else, or for `before`. */
 export function drawName(draw: Draw, before = 'journal'): string {
   const names = {
-    // Its files have numbers, as the folders of partitions have.
+    // Its files have numbers, as the directories of partitions have.
     journal: 'journal',
     own: draw.pick(OWN_NAMES),
     ending: (before + draw.pick(ENDINGS)).slice(-LONGEST_NAME),

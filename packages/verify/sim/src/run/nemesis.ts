@@ -9,7 +9,7 @@ import { CALM_DISK, CALM_NETWORK, type Plan } from './plan.ts'
 import { gaveUpOnDisk } from './ends.ts'
 import type { NodeEnd } from './sim-node.ts'
 
-/** A clock that is corrected slowly moves in so many steps. */
+/** The number of steps in which a clock is slewed. */
 const CLOCK_STEPS = 50
 
 export interface NemesisParts {
@@ -65,7 +65,7 @@ export class Nemesis {
     this.directories.restartIncomplete()
   }
 
-  /** Whether an injected fault of this node's disk can have ended its process like this. */
+  /** Whether an injected fault of this node's disk can have terminated its process like this. */
   mayHaveFailed(id: number, end: NodeEnd): boolean {
     const { disk } = this.parts.plan
     const errorsPer100k = disk.readErrorPer100k + disk.writeErrorPer100k + disk.syncErrorPer100k + disk.fullPer100k
@@ -80,7 +80,7 @@ export class Nemesis {
     schedule.note(did ? act.kind : 'in vain')
     if (!did) return
     const isMissed = act.kind === 'unmount' && plan.mounts !== undefined
-    // The files of the journal may not fit together in a backup that was made file by file.
+    // The files of the journal may be inconsistent in a backup that was made file by file.
     const isMixed = act.kind === 'restore' && act.copyUs !== undefined
     if ((OF_THE_DISK.includes(act.kind) || isMissed || isMixed) && 'node' in act) this.touched.add(act.node)
     this.done.set(act.kind, (this.done.get(act.kind) ?? 0) + 1)

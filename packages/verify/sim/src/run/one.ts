@@ -83,7 +83,7 @@ function describeReport(report: RunReport): string {
     ...report.story.map(printLine),
     '',
     `${report.events} events in ${(report.virtualUs / 1e6).toFixed(1)} virtual and ${(report.realMs / 1000).toFixed(1)} real seconds, digest ${report.digest}`,
-    `sends: ${counts.acked} acknowledged, ${counts.failed} failed, ${counts.unknown} without an answer; ${counts.valuesRead} values read; ${counts.incarnations} process starts`,
+    `sends: ${counts.acked} acknowledged, ${counts.failed} failed, ${counts.unknown} without a response; ${counts.valuesRead} values read; ${counts.incarnations} process starts`,
     `faults: ${JSON.stringify(report.faults)}`,
     outcome,
   ].join('\n')

@@ -19,7 +19,7 @@ export interface OperationsParts {
   readonly isFounded: () => boolean
 }
 
-/** What operators do on ordinary days. They keep to the manual: most controllers and enough replicas keep their disks. */
+/** Routine operations. Operators follow the manual: most controllers and enough replicas keep their disks. */
 export class Operations {
   readonly membership: Membership
   private readonly parts: OperationsParts
@@ -59,12 +59,12 @@ export class Operations {
     }
   }
 
-  /** To be called before a fault, because a second node cannot know that its id is in use while the first one does not answer. */
+  /** To be called before a fault, because a second node cannot know that its id is in use while the first one does not respond. */
   beforeFault(): void {
     this.parts.seconds.end()
   }
 
-  /** Makes everything whole again when the faults have ended. */
+  /** Restores everything when the faults have ended. */
   end(): void {
     this.parts.seconds.end()
     for (const id of this.missing.keys()) this.mount(id)
@@ -73,7 +73,7 @@ export class Operations {
   }
 
   /**
-   * Returns whether the disk of a node may be empty at its next start. If its file names only itself, it hears of its cluster only from the other
+   * Returns whether the disk of a node may be empty at its next start. If its file names only itself, it learns of its cluster only from the other
    * controllers. So they must run, and the operator waits for the node before anything else happens.
    */
   mayEmpty(id: number): boolean {
@@ -107,7 +107,7 @@ export class Operations {
     return true
   }
 
-  /** If another disk is damaged now, the node keeps the new folder: the others may need what is in it. */
+  /** If another disk is damaged now, the node keeps the new directory: the others may need what is in it. */
   private mount(id: number): void {
     const { cluster, faultBudget } = this.parts
     const mount = this.missing.get(id)

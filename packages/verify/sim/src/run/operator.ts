@@ -8,7 +8,7 @@ const ELECT_AFTER_US = 10_000_000
 /** What the operator needs. */
 export interface OperatorParts {
   readonly nodes: readonly SimNode[]
-  /** Whether no better replica than the present ones can come back. */
+  /** Whether no better replica than the current ones can come back. */
   mayForce(partition: PartitionImage): boolean
   /** Elects any replica as leader, whatever data it has. */
   elect(topic: string, partition: number): void

@@ -63,18 +63,18 @@ export interface Plan {
   readonly clients: ClientsPlan
   readonly network: NetworkFaults
   readonly disk: DiskFaults
-  /** The folders in which all nodes see that a disk is mounted. Absent if they cannot see it. */
+  /** The mount points that all nodes see. Absent if they cannot see them. */
   readonly mounts?: readonly string[]
-  /** Whether the disks take names that differ only in case for the same. Absent if they do not. */
+  /** Whether the disks are case-insensitive. Absent if they are not. */
   readonly ignoresCase?: true
-  /** The operating system whose rules the disks play. Absent for Linux. */
+  /** The operating system whose file system semantics the disks simulate. Absent for Linux. */
   readonly system?: 'macos' | 'windows'
   /** What other programs put into log directories. Absent in plans without that. */
   readonly foreign?: readonly ForeignFile[]
   /** When the faults end. */
   readonly horizonUs: number
   readonly acts: readonly Act[]
-  /** The cluster copies a topic of its own, and goes on with the copy. Absent in plans without that. */
+  /** The cluster migrates one of its own topics, and cuts over to the copy. Absent in plans without that. */
   readonly isMoving?: true
   /** Programs cause work that the listener holds back. Absent in plans without them. */
   readonly holdsBack?: true
@@ -88,7 +88,7 @@ export interface Plan {
   readonly lost: readonly number[]
 }
 
-/** For operations: a second node with a used id is refused only as long as the first one answers. */
+/** For operations: a second node with a used id is rejected only as long as the first one responds. */
 const LOSSLESS = { breakPer10k: 0, retransmitPer10k: 0 }
 /** For operations: if a node stops itself or does not start, no error of its disk must excuse it. */
 const FAULTLESS = { slowPer100k: 0, readErrorPer100k: 0, writeErrorPer100k: 0, syncErrorPer100k: 0, fullPer100k: 0 }
@@ -154,7 +154,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   migration: { one: 5, three: 90, five: 0, split: 5 },
 }
 
-/** Creates the random plan of a seed. With a scenario its faults are only that one, again and again. */
+/** Creates the random plan of a seed. With a scenario its faults are only that one, repeated. */
 export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
   if (scenario === 'mixed') return drawPlan(seed, scenarioOfMixed(seed))
   return withSmallLimits(varied(drawBasicPlan(seed, scenario), scenario))
@@ -206,7 +206,7 @@ function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
           ...drawOperations(random, shape),
         ]),
   ])
-  // Retention by time believes the clock of its broker, as in Kafka, and would delete records that must still be there in the end.
+  // Time-based retention trusts the clock of its broker, as in Kafka, and would delete records that must still be there in the end.
   const retention = hasGoodClocks({ acts }) ? {} : { 'log.retention.ms': '-1' }
   const founders = scenario === 'operations' ? drawFounders(new Draw(random.fork('founders')), nodes) : {}
   const seesMounts = acts.some(({ kind }) => kind === 'unmount') && new Draw(random.fork('mounts')).chance(50)
@@ -251,7 +251,7 @@ function drawFailedDirectories(
   )
 }
 
-/** Some clusters are operated while anything fails. A second node with a used id is left out, because it is refused only as long as the first one answers. */
+/** Some clusters are operated while anything fails. A second node with a used id is left out, because it is rejected only as long as the first one responds. */
 function drawOperations(random: SeededRandom, shape: FaultSequenceOptions): readonly Act[] {
   const draw = new Draw(random.fork('operations'))
   if (shape.scenario !== undefined || !draw.chance(OPERATED_PERCENT)) return []
@@ -374,7 +374,7 @@ function drawRecurring(draw: Draw): Pick<ClientsPlan, 'recurring'> {
   return draw.chance(RECURRING_PERCENT) ? { recurring: draw.between(1, 2) } : {}
 }
 
-/** Transactions that nobody ends must time out within a run. */
+/** Abandoned transactions must time out within a run. */
 function transactionProperties(nodes: readonly NodePlan[]): Readonly<Record<string, string>> {
   const { replicas, minInSync } = defaultReplication(nodes)
   return {

@@ -36,7 +36,7 @@ export function withPrograms(plan: Plan): Plan {
       ...plan.properties,
       'flush.mode': 'fsync',
       'log.cleaner.enable': 'false',
-      // Brokers refuse some batches, which the client then divides.
+      // Brokers reject some batches, which the client then splits.
       'message.max.bytes': draw.pick(['1048588', '1048588', '4000']),
     },
     clients: {
@@ -97,7 +97,7 @@ export function withMove(plan: Plan): Plan {
     ...plan,
     ...(losesElection(plan.seed) ? uncleanElection(brokersOf(plan)) : {}),
     isMoving: true,
-    // With a small budget no answer has room for the settings of two topics.
+    // With a small budget no response has room for the settings of two topics.
     limits: { responseBudgetBytes: LIMIT_TABLE.responseBudgetBytes.value },
     properties: {
       ...plan.properties,
@@ -112,7 +112,7 @@ export function withMove(plan: Plan): Plan {
   }
 }
 
-/** Whether the source of this seed's move loses records in an election, which needs three brokers. */
+/** Whether the source of this seed's migration loses records in an election, which needs three brokers. */
 export function losesElection(seed: number): boolean {
   return movePlanOf(seed).trap === 'source loses an election'
 }
@@ -121,7 +121,7 @@ export function brokersOf({ nodes }: Plan): readonly number[] {
   return nodes.filter(({ broker }) => broker).map(({ id }) => id)
 }
 
-/** The second broker is away for so long that the first one goes on alone, and comes back when that one has just died. */
+/** The second broker is away for so long that the first one continues alone, and comes back when that one has just died. */
 function uncleanElection([first = 0, second = 0]: readonly number[]): Pick<Plan, 'acts' | 'horizonUs' | 'lost'> {
   const acts = [
     { kind: 'kill', nodes: [second], atUs: 10 * S, forUs: 16 * S },

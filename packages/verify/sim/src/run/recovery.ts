@@ -5,7 +5,7 @@ import { activeController } from './convergence.ts'
 import type { Cluster } from './cluster.ts'
 import type { SimNode } from './sim-node.ts'
 
-/** Watches damaged nodes, and tells the fault budget when one has all committed data again. */
+/** Watches damaged nodes, and notifies the fault budget when one has all committed data again. */
 export class Recovery {
   private readonly cluster: Cluster
   private readonly faultBudget: FaultBudget

@@ -59,7 +59,7 @@ function firstController(draw: Draw): Pick<Plan, 'acts' | 'founders'> {
   return { founders: [1], acts: [alone, restart(1, 1), { ...restore(draw, 1), ageUs: RESTORE_US - S }] }
 }
 
-/** A node that stops in order raises its directory stamps. Only then can the controller tell that a backup is older. */
+/** A node that shuts down cleanly increments its directory stamps. Only then can the controller detect that a backup is older. */
 function restart(node: number, turn: number): Act {
   return { kind: 'stop', atUs: 5 * S + turn * 1_500_000, forUs: S / 5, node }
 }

@@ -37,7 +37,7 @@ function powerCutOfAll(draw: Draw, nodes: readonly number[], atUs: number): Act[
   return draw.chance(50) ? [once] : [once, { ...once, atUs: atUs + once.forUs + draw.between(0, 2 * S) }]
 }
 
-/** One node is paused while records are written. Then another one loses its power, the rest is paused, and the first two must go on alone. This lost data in NATS. */
+/** One node is paused while records are written. Then another one loses its power, the rest is paused, and the first two must continue alone. This lost data in NATS. */
 function pausesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
   const first = draw.pick(nodes)
   const others = nodes.filter((node) => node !== first)
@@ -64,7 +64,7 @@ function oneWayPartitions(draw: Draw, nodes: readonly number[], atUs: number): A
   ]
 }
 
-/** A node dies again and again, mostly during its recovery. */
+/** A node crashes repeatedly, mostly during its recovery. */
 function crashLoop(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
   const node = draw.pick(nodes)
   const kind = draw.pick(['kill', 'power-cut'] as const)
@@ -145,7 +145,7 @@ function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
 }
 
 /**
- * Ordinary days of operators (`operations.ts`), while nodes fail now and then. The first controller, whose file was the first, is chosen often. Its disk may
+ * Routine operations (`operations.ts`), while nodes fail now and then. The first controller, whose file was the first, is chosen often. Its disk may
  * be replaced right after the cluster was created.
  */
 function operations(draw: Draw, nodes: readonly number[], atUs: number): Act[] {

@@ -27,7 +27,7 @@ export interface SecondNodesParts extends Surroundings {
 
 /**
  * Runs a second node with the id of another one. That one keeps its vote and its registration as long as it runs: only then can the second one know that
- * the id is in use. So the second one ends when anything happens to the first.
+ * the id is in use. So the second one stops when anything happens to the first.
  */
 export class SecondNodes implements NodeWatcher {
   private readonly parts: SecondNodesParts
@@ -73,7 +73,7 @@ export class SecondNodes implements NodeWatcher {
     second?.end({ how: 'killed' })
   }
 
-  /** The process of a node has ended. */
+  /** The process of a node has exited. */
   firstEnded(node: number): void {
     if (this.second?.id === node) this.end()
   }

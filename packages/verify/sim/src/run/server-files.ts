@@ -49,7 +49,7 @@ export class ServerFiles implements FileChanges {
     this.configs.clear()
   }
 
-  /** Names a further folder first. Returns false if there is one already. */
+  /** Prepends a directory to `log.dirs`. Returns false if there is one already. */
   addFolder(id: number): boolean {
     if (this.folders.has(id)) return false
     this.folders.set(id, ['/first', ...this.configOf(id).logDirs].join())

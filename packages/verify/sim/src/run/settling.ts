@@ -19,7 +19,7 @@ interface SettlingParts {
   readonly nowUs: () => number
 }
 
-/** What has to happen after the last fault: the cluster recovers, and all clients get on. */
+/** What has to happen after the last fault: the cluster recovers, and all clients make progress. */
 export class Settling {
   private readonly parts: SettlingParts
 
@@ -46,7 +46,7 @@ export class Settling {
       await judge.waitUntil('transaction-liveness', () => ledger.lagging(sinceUs), TRANSACTIONS_END_US)
   }
 
-  /** Says which partition of a topic that was created again cannot be written, or returns null if all can. */
+  /** Describes which partition of a topic that was created again cannot be written, or returns null if all can. */
   private unvisited(
     { names, history }: NonNullable<Workload['recurring']>,
     lost: readonly number[],

@@ -30,7 +30,7 @@ export interface Surroundings {
   readonly network: Network
 }
 
-/** How a process ended. */
+/** How a process exited. */
 export type NodeEnd =
   | { readonly how: 'killed' | 'power-cut' | 'stopped' }
   /** The node called `World.fatal`. */

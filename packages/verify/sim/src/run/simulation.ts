@@ -47,7 +47,7 @@ import { Story } from './story.ts'
 const S = 1_000_000
 /** After the last write all replicas are equal within this time. */
 const QUIET_US = 3 * S
-/** Then no folder of a deleted partition is left after this time. */
+/** Then no directory of a deleted partition is left after this time. */
 const FOLDERS_GO_US = 10 * S
 
 /** One run of a plan: creates the cluster, runs all phases, and returns the report. */
@@ -230,7 +230,7 @@ export class Simulation implements NodeWatcher {
     return this.faultBudget.damagedNodes.every((id) => lost.includes(id)) ? lost : []
   }
 
-  /** Compares the answers to clients with the state of the nodes at once. */
+  /** Compares the responses to clients with the state of the nodes at once. */
   private clientTold({ kind, outcome, acks, topic, partition, values }: Operation): void {
     if (outcome !== 'ok') return
     const last = values.at(-1)?.offset ?? -1

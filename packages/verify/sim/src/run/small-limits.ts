@@ -6,7 +6,7 @@ import type { Plan } from './plan.ts'
 export type SmallLimits = LimitValues & {
   /** `queued.max.request.bytes`. */
   readonly requestBudgetBytes?: number
-  /** The most calls on the stack of a node. */
+  /** The maximum stack depth of a node. */
   readonly stackFrames?: number
 }
 
@@ -58,7 +58,7 @@ function largestOf(name: string): number {
   return /Bytes(PerLog)?$/.test(name) ? 65_536 : 8
 }
 
-/** Each order of magnitude is equally likely, and so is the least value itself. */
+/** Each order of magnitude is equally likely, and so is the minimum value itself. */
 function drawSmall(draw: Draw, min: number, max: number): number {
   const bounds = [min]
   for (let bound = Math.max(2 * min, 1); bound <= max; bound *= 2) bounds.push(bound)

@@ -1,6 +1,6 @@
 import type { Operation } from '@millrace/history-checker'
 
-/** One line of the story of a run. */
+/** One line of the trace of a run. */
 export interface StoryLine {
   readonly atUs: number
   /** A node, a client, the operator or the nemesis. */
@@ -8,7 +8,7 @@ export interface StoryLine {
   readonly text: string
 }
 
-/** The last things that happened in a run: faults, process starts and ends, and log lines. */
+/** The last things that happened in a run: faults, process starts and exits, and log lines. */
 export class Story {
   private readonly lines: StoryLine[] = []
   private readonly limit: number

@@ -47,7 +47,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   }),
 }
 
-/** The seeds of the scenario `mixed` take these in turn; undefined is a random plan. Their number is odd, so that all lasting faults get their turn. */
+/** The seeds of the scenario `mixed` cycle through these; undefined is a random plan. Their number is odd, so that all lasting faults get their turn. */
 const MIXED: readonly (ScenarioName | undefined)[] = [
   ...Array.from({ length: 9 }, () => undefined),
   'large-appends',
@@ -75,7 +75,7 @@ export function varied(plan: Plan, scenario?: ScenarioName): Plan {
 
 /**
  * Topics are created one after the other, before the faults begin. Disks are so slow that producers know a leader before it has its log, and links so slow
- * that they send several batches until the first answer arrives.
+ * that they send several batches until the first response arrives.
  */
 function withNewTopics(plan: Plan): Plan {
   const first = plan.clients.topics[0] as TopicPlan
@@ -104,7 +104,7 @@ function withLargeAppends(plan: Plan): Plan {
   }
 }
 
-/** The disks play the rules of another system, which ignores case. Nodes sync, so that the power can be cut. */
+/** The disks simulate another operating system, which is case-insensitive. Nodes sync, so that the power can be cut. */
 function onSystem(plan: Plan, system: NonNullable<Plan['system']>): Plan {
   const properties = { ...plan.properties, 'flush.mode': 'fsync' }
   return { ...withDrawnNames(until(plan, 25 * S)), properties, system, ignoresCase: true }

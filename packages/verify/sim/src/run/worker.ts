@@ -18,7 +18,7 @@ setInterval(() => {
   tell((user + system) / 1000)
 }, 5_000).unref()
 
-/** The command line may end while this process still runs a seed. */
+/** The command line may exit while this process still runs a seed. */
 function tell(message: object | number): void {
   process.send?.(message, undefined, undefined, (error) => error !== null && process.exit(1))
 }

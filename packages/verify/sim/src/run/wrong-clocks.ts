@@ -17,7 +17,7 @@ export function drawLargeError(draw: Draw): number {
   return draw.pick([-1, 1]) * draw.pick([1, 8, 30, 400, 4_000]) * DAY_MS
 }
 
-/** Corrects a wrong clock soon, at once or slowly. A broker whose clock is late refuses new records until then. */
+/** Corrects a wrong clock soon, at once or slowly. A broker whose clock is behind rejects new records until then. */
 export function drawCorrection(draw: Draw, { node, byMs, atUs }: Omit<ClockJump, 'kind'>): ClockJump {
   const correction = { kind: 'clock-jump', node, byMs: -byMs, atUs: atUs + draw.between(S / 10, 8 * S) } as const
   return draw.chance(60) ? correction : { ...correction, forUs: draw.between(S, 5 * S) }

@@ -3,13 +3,13 @@ import type { Client } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
 import type { SimulatedCluster, SimulatedProcess } from './user-workload.ts'
 
-/** The bytes a second that two consumers may read together. */
+/** The bytes per second that two consumers may read together. */
 const RATE = 10_000
-/** A backlog of so many seconds of that rate is more than a quota saves up. */
+/** A backlog of this many seconds of that rate is more than a quota accumulates. */
 const BACKLOG_SECONDS = 15
 const CATCH_UP_MS = 70_000
 
-/** Programs whose requests the listener must hold back. Nothing fails meanwhile, so all of them must be carried out in the end. */
+/** Programs whose requests the listener must hold back. Nothing fails meanwhile, so all of them must be executed in the end. */
 export function heldBackWork(seed: number): (cluster: SimulatedCluster) => Promise<void> {
   const draw = new Draw(new SeededRandom(`held-back/${seed}`))
   return async (cluster) => {
@@ -36,7 +36,7 @@ async function closeAfterSending(cluster: SimulatedCluster, draw: Draw): Promise
       compression,
       batchBytes: 400_000,
     })
-    // Only large batches are decompressed beside the event loop.
+    // Only large batches are decompressed off the event loop.
     const value = 'x'.repeat(draw.pick([1_000, 100_000, 100_000]))
     await Promise.all(Array.from({ length: count }, () => producer.send({ topic: 'unanswered', value })))
     await client.close()

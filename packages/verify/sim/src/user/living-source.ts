@@ -8,7 +8,7 @@ const COMPACTED = { ...SHORT_SEGMENTS, 'cleanup.policy': 'compact,delete', 'min.
 /** Long enough for the brokers to use a new setting, and for a round of retention and compaction. */
 const ROUND_MS = 3_000
 
-/** Moves a topic whose source has this habit, and perhaps others. Leaders change on both sides, and consumers of both must see the same. */
+/** Migrates a topic whose source has this behaviour, and perhaps others. Leaders change on both sides, and consumers of both must see the same. */
 export async function moveLivingSource(move: Move, habit: Habit, brokers: readonly number[]): Promise<void> {
   const { cluster, draw } = move
   const story = new Story(move, brokers)
@@ -23,7 +23,7 @@ export async function moveLivingSource(move: Move, habit: Habit, brokers: readon
     await move.write(move.source, draw.between(10, 30))
     await move.mover.sleep(500)
   }
-  // Without a low quota the first answer would have the whole log.
+  // Without a low quota the first response would have the whole log.
   await story.throttle(move.isCompacted || isThrottled ? draw.pick([20, 60]) : null)
   await story.copyInSteps()
   await story.throttle(isThrottled ? draw.pick([300, 1_000]) : null)
@@ -52,7 +52,7 @@ class Story {
     this.brokers = brokers
   }
 
-  /** The speed limit stops the copy after a few answers, each time at another place of the source. */
+  /** The throttle stops the copy after a few responses, each time at another offset of the source. */
   async copyInSteps(): Promise<void> {
     const { move } = this
     const { draw, mover } = move
@@ -115,7 +115,7 @@ class Story {
     }
   }
 
-  /** A copy may keep a key whose tombstone it has missed, but not in silence, whoever leads it by then. */
+  /** A copy may keep a key whose tombstone it has missed, but not silently, whoever leads it by then. */
   async expireTombstones(): Promise<void> {
     const { move } = this
     const { cluster, draw, mover, source, copy } = move
@@ -174,7 +174,7 @@ class Story {
     const clusters = { source: client, target: client }
     const results = verifyMove(clusters, await movedTopics(client), { sleep: (ms) => mover.sleep(ms) })
     for await (const { partition, difference } of results)
-      if (difference !== null) broken(`verify says of partition ${partition}: ${difference}`)
+      if (difference !== null) broken(`verify reports for partition ${partition}: ${difference}`)
   }
 
   /** The quota is for each client: the brokers' readers of the source, the commands, and the consumers of both sides. */
@@ -224,7 +224,7 @@ class Story {
     await change().catch(() => undefined)
   }
 
-  /** Lets the copy get all that the source has, and nothing more until the speed limit is lifted. */
+  /** Lets the copy get all that the source has, and nothing more until the throttle is lifted. */
   private async holdCopy(): Promise<void> {
     const { move } = this
     await move.caughtUp()

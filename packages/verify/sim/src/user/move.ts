@@ -8,10 +8,10 @@ import type { SimulatedCluster, SimulatedProcess } from './user-workload.ts'
 const PARTITIONS = 2
 const KEYS = 3
 const PAUSE_MS = 200
-/** Long enough for the next look at the groups. */
+/** Long enough for the next poll of the groups. */
 export const LOOKED_MS = 12_000
 
-/** The steps of a program that moves a topic. Each is repeated until it succeeds. */
+/** The steps of an application that migrates a topic. Each is retried until it succeeds. */
 export class Move {
   readonly draw: Draw
   readonly mover: SimulatedProcess
@@ -20,11 +20,11 @@ export class Move {
   readonly source: string
   readonly copy: string
   readonly isCompacted: boolean
-  /** It writes to both topics with the same producer id, as one does that moves without a restart. */
+  /** It writes to both topics with the same producer id, like a producer that cuts over without a restart. */
   readonly producer
   private readonly transactional
   private readonly prefix: string
-  /** What the producer was told about its records in the copy: by partition and offset. */
+  /** The acknowledged records of the producer in the copy, by partition and offset. */
   private readonly acked = new Map<string, string>()
   /** The values of transactions that their program has aborted. */
   private readonly aborted = new Set<unknown>()
@@ -74,7 +74,7 @@ export class Move {
   }
 
   private async send(topic: string, records: readonly ProducerRecord[]): Promise<void> {
-    // What is refused may be in the log all the same.
+    // A failed send may still be in the log.
     const results = await Promise.allSettled(records.map((record) => this.producer.send(record)))
     for (const [at, result] of results.entries())
       if (result.status === 'fulfilled' && topic === this.copy)
@@ -109,7 +109,7 @@ export class Move {
     })
   }
 
-  /** Repeats the command until nothing is missing. `forgotten` is a program that still writes to the source at first, or with `isWritten` to the copy. */
+  /** Retries the command until nothing is missing. `forgotten` is a program that still writes to the source at first, or with `isWritten` to the copy. */
   async promote(quietMs: number, forgotten: Promise<void> | null, { isWritten = false } = {}): Promise<void> {
     const { client, mover } = this
     await this.until('the copy is promoted', async () => {
@@ -155,7 +155,7 @@ export class Move {
     )
     await this.mover.sleep(2_000)
     if (!(await same(this.endsOf(copy, 'last-stable'), this.endsOf(copy))))
-      broken('read_committed consumers of the copy stand still')
+      broken('read_committed consumers of the copy make no progress')
     const [theirs, ours] = [await this.read(source, true), await this.read(copy, true)]
     for (const place of new Set([...theirs.keys(), ...ours.keys()]))
       if (theirs.get(place) !== ours.get(place))

@@ -8,7 +8,7 @@ export async function moveConsumer(move: Move): Promise<void> {
   await commit(move, { group, topic: move.source, offset: 1_000_000 })
   const copied = await copiedOffset(move, group)
   const [, end = 0] = await move.endsOf(move.copy)
-  if (copied > end) broken(`the group would go on at ${copied} in a copy that ends at ${end}`)
+  if (copied > end) broken(`the group would resume at ${copied} in a copy that ends at ${end}`)
   await commit(move, { group, topic: move.copy, offset: 1 })
   await expectKept(move, group)
 }
@@ -33,7 +33,7 @@ export async function moveMember(move: Move): Promise<void> {
   await move.repeat('the group has an offset of its own', () =>
     client.admin.groups.alterOffsets(group, [{ topic: move.copy, partition: 1 - PARTITION, offset: 0 }]),
   )
-  // A look at the source that began before the member joined must not find the next commit.
+  // A poll of the source that began before the member joined must not find the next commit.
   await move.cluster.healed
   await mover.sleep(LOOKED_MS)
   await expectKept(move, group)
@@ -44,7 +44,7 @@ async function expectKept(move: Move, group: string): Promise<void> {
   await commit(move, { group, topic: move.source, offset: 0 })
   await move.mover.sleep(LOOKED_MS)
   const now = await copiedOffset(move, group)
-  if (now !== own) broken(`group ${group} has gone on to ${own} in the copy, but is at ${now} again`)
+  if (now !== own) broken(`group ${group} has advanced to ${own} in the copy, but is at ${now} again`)
 }
 
 async function commit(

@@ -58,7 +58,7 @@ async function begin(move: Move): Promise<void> {
   if (draw.chance(40)) await move.write(move.source, draw.between(1, 40))
 }
 
-/** The source has another copy, which is further. The speed limit lets both go on in the same moment. */
+/** The source has another copy, which is further ahead. The throttle lets both resume at the same moment. */
 async function beginSecond(move: Move): Promise<void> {
   await move.write(move.source, 30, 0)
   await move.limitSpeed('1')
@@ -93,7 +93,7 @@ async function finish(move: Move, trap: Trap): Promise<void> {
   await move.check()
 }
 
-/** The speed limit holds the copy back, and the source may delete what was not copied yet. */
+/** The throttle holds the copy back, and the source may delete what was not copied yet. */
 async function fallBehind(move: Move): Promise<void> {
   const { draw, mover } = move
   await move.limitSpeed('200')
@@ -165,7 +165,7 @@ async function loseElection(move: Move, [first = 0, second = 0, third = 0]: read
   for (const [place, value] of copy) {
     const lost = lostAt.get(partitionOf(place))
     if (source.get(place) !== value) lostAt.set(partitionOf(place), lost ?? place)
-    else if (lost !== undefined) broken(`the source has lost ${lost}, but the copy goes on with ${value} at ${place}`)
+    else if (lost !== undefined) broken(`the source has lost ${lost}, but the copy continues with ${value} at ${place}`)
   }
   // A second unclean election can bring back what the first one has lost.
   for (const [place, value] of acknowledged)
@@ -175,7 +175,7 @@ async function loseElection(move: Move, [first = 0, second = 0, third = 0]: read
 }
 
 /**
- * One partition of the source is longer than its copy again at once, the other one only in the end. The speed limit hides the moment in which both are shorter.
+ * One partition of the source is longer than its copy again at once, the other one only in the end. The throttle hides the moment in which both are shorter.
  * Returns the place and value of each acknowledged record.
  */
 async function writeThroughElection(move: Move): Promise<readonly (readonly [string, string])[]> {

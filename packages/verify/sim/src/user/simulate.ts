@@ -32,7 +32,7 @@ export function simulate({
   return new Simulation({ ...plan, properties: { ...plan.properties, ...properties } }, workload).run(60)
 }
 
-/** Finds the first seed whose plan has so many nodes with both roles, because its faults must fit the nodes. */
+/** Finds the first seed whose plan has this many nodes with both roles, because its faults must fit the nodes. */
 function planFor(seed: number, nodes: number, faults: boolean): Plan {
   for (let from = seed * 1_000; ; from++) {
     // Small limits are made for the small records of the simulator's own clients.

@@ -17,7 +17,7 @@ export interface TopicOptions {
   readonly minInSync: number
 }
 
-/** The client in a user's workload. Each call is repeated until it succeeds. */
+/** The client in a user's workload. Each call is retried until it succeeds. */
 export class UserClient {
   private readonly client: SimClient
 
@@ -95,7 +95,7 @@ export class UserClient {
       values: [{ value, offset: -1 }],
       acks: -1,
       copies: 0,
-      // A repeated call may use another connection, so the order of calls is not guaranteed.
+      // A retried call may use another connection, so the order of calls is not guaranteed.
       connection: -1,
       timestampMs: this.client.nowMs,
     }
@@ -114,7 +114,7 @@ export class UserClient {
     return this.client.view.find(topic, partition)?.leader ?? null
   }
 
-  /** Asks one broker, or any if `broker` is -1. Resolves with null if there is no connection or no answer. */
+  /** Asks one broker, or any if `broker` is -1. Resolves with null if there is no connection or no response. */
   private ask<Q, R>(api: Api<Q, R>, broker: number | null, request: Q, floor = 0): Promise<R | null> {
     const { view, connections } = this.client
     const address = broker === -1 ? view.anyAddress() : broker === null ? null : view.addressOf(broker)

@@ -15,7 +15,7 @@ export type SimulatedProcess = Pick<
   'name' | 'client' | 'run' | 'sleep' | 'kill' | 'disconnect' | 'after' | 'random' | 'left'
 >
 
-/** The simulated cluster for a user's workload. All times are virtual. Every call is repeated until it succeeds. */
+/** The simulated cluster for a user's workload. All times are virtual. Every call is retried until it succeeds. */
 export interface SimulatedCluster {
   createTopic(name: string, options?: Partial<TopicOptions>): Promise<void>
   /** Sends with acks=all, and resolves with the offset when it is acknowledged. The value may be in the log twice, as with any producer that retries without idempotence. */

@@ -77,7 +77,7 @@ export class Admin implements Role {
     this.ask(connection, operation, {
       api: CreateTopicsApi,
       request: { topics: [wanted], timeoutMs: TIMEOUT_MS, validateOnly: false },
-      // A repeated request may fail because the first one was executed.
+      // A retried request may fail because the first one was executed.
       error: ({ topics }) =>
         topics[0]?.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS ? 0 : (topics[0]?.errorCode ?? -1),
       done,
@@ -132,7 +132,7 @@ export class Admin implements Role {
     })
   }
 
-  /** Deletes records up to the high watermark, or up to an offset. The request is refused if the offset is above the high watermark. */
+  /** Deletes records up to the high watermark, or up to an offset. The request is rejected if the offset is above the high watermark. */
   private deleteRecords(topic: PlannedTopic): void {
     const { draw, view } = this.client
     const partitions = view.partitionsOf(topic.name)
@@ -188,7 +188,7 @@ export class Admin implements Role {
     const { partition } = draw.pick(partitions)
     const place = { topic: topic.name, partition }
     if (draw.chance(10)) return this.move(connection, place, null)
-    // Most reassignments end so soon that only a cancellation right behind them finds them in progress.
+    // Most reassignments complete so soon that only a cancellation right behind them finds them in progress.
     this.move(connection, place, target, (isBegun) => {
       if (isBegun && draw.chance(40) && !this.client.crowd.quiet) this.move(connection, place, null)
     })

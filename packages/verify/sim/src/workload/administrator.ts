@@ -4,7 +4,7 @@ import type { WireConnection } from './wire.ts'
 
 /** A request of an operator. Whether it had an effect is seen in the state of the cluster. */
 export interface AdminRequest {
-  /** Sends it, and calls `ended` with or without an answer. */
+  /** Sends it, and calls `ended` with or without a response. */
   send(connection: WireConnection, ended: () => void): void
 }
 

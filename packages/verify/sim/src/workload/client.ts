@@ -20,9 +20,9 @@ export interface Crowd {
   readonly quiet: boolean
   /** Adds an operation to the history. */
   begun(operation: Operation): void
-  /** An operation has ended, and its outcome is set. It is added to the history if it is not there yet. */
+  /** An operation has completed, and its outcome is set. It is added to the history if it is not there yet. */
   ended(operation: Operation): void
-  /** A broker says that it lacks records. Absent if nobody can tell whether it may. */
+  /** A broker reports missing records. Absent if that cannot be checked. */
   readonly denied?: WorkloadOptions['denied']
 }
 
@@ -30,7 +30,7 @@ export interface Crowd {
 export interface Role {
   /** Called when a connection is ready, when the metadata has changed, and after a pause. */
   wake(): void
-  /** The client has ended. Its open operations never end. */
+  /** The client has exited. Its pending operations never complete. */
   died?(): void
 }
 

@@ -15,7 +15,7 @@ export interface PartitionView {
   epoch: number
 }
 
-/** The shortest time between two Metadata requests, and the time after which metadata is refreshed anyway. */
+/** The minimum time between two Metadata requests, and the time after which metadata is refreshed anyway. */
 const PAUSE_US = 100_000
 const EVERY_US = 3_000_000
 /** From this version on an empty list of topics does not mean all topics. */
@@ -28,7 +28,7 @@ export const INTERNAL = '__'
 /** Version 0 returns an error if replicas are offline, although the partition has a leader. */
 const LED: ReadonlySet<number> = new Set([ErrorCode.NONE, ErrorCode.REPLICA_NOT_AVAILABLE])
 
-/** The cluster metadata of a client. An answer with an older leader epoch does not replace what is known about a partition. */
+/** The cluster metadata of a client. A response with an older leader epoch does not replace what is known about a partition. */
 export class ClusterView {
   readonly partitions: PartitionView[] = []
   private readonly parts: WireParts
@@ -158,7 +158,7 @@ export class ClusterView {
       if (!topic.startsWith(INTERNAL)) this.partitions.push(fresh)
     } else if (epoch === -1 || epoch >= view.epoch) {
       view.leader = leader
-      // An epoch from an earlier answer must not be sent to the new leader.
+      // An epoch from an earlier response must not be sent to the new leader.
       view.epoch = epoch
     }
   }

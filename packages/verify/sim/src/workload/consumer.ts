@@ -28,7 +28,7 @@ interface Asked {
   readonly epoch: number
 }
 
-/** An open Fetch request. */
+/** An in-flight Fetch request. */
 interface Polling {
   readonly broker: number
   readonly invokedUs: number
@@ -70,7 +70,7 @@ export class Consumer implements Role {
   private readonly style: ReadingStyle
   private readonly lookups: Lookups
   private readonly polling = new Set<number>()
-  /** The open requests, by broker. */
+  /** The in-flight requests, by broker. */
   private readonly sessions = new Map<number, ClientFetchSession>()
   private polls = 0
 

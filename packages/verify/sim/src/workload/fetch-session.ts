@@ -15,7 +15,7 @@ const NO_SESSION = 0
 const INITIAL = 0
 const FINAL = -1
 
-/** How a request uses its session, rightly or wrongly. */
+/** How a request uses its session, correctly or not. */
 export type Step = 'goes on' | 'ends' | 'repeats' | 'skips'
 
 /** A partition in a session. */
@@ -29,7 +29,7 @@ interface Asked {
 
 /**
  * A fetch session with one broker (KIP-227). Within a session a request contains only partitions that were added, changed or removed, and a response only
- * partitions with something new. There is only one request at a time. After an error, or without an answer, the next request contains everything and starts
+ * partitions with something new. There is only one request at a time. After an error, or without a response, the next request contains everything and starts
  * a new session.
  */
 export class ClientFetchSession {
@@ -147,7 +147,7 @@ export class ClientFetchSession {
   }
 }
 
-/** A request with a wrong epoch must be refused. */
+/** A request with a wrong epoch must be rejected. */
 function checkRefused({ errorCode }: FetchResponse): void {
   if (errorCode !== ErrorCode.INVALID_FETCH_SESSION_EPOCH && errorCode !== ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
     throw new Violation('fetch-session', `a request with a wrong session epoch got the error ${errorCode}`)

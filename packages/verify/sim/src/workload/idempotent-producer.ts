@@ -19,7 +19,7 @@ import {
 } from './produce-request.ts'
 import type { WireConnection } from './wire.ts'
 
-/** The largest number of open batches for a partition. Brokers remember the last five batches of a producer. */
+/** The maximum number of in-flight batches for a partition. Brokers remember the last five batches of a producer. */
 const MAX_IN_FLIGHT = 5
 /** The percentage of producers that request a new id when they must start new sequence numbers. The others request a higher epoch. */
 const FRESH_ID_PERCENT = 25
@@ -29,14 +29,14 @@ const AGAIN_US = 200_000
 const S = 1_000_000
 
 /**
- * An idempotent producer, as in Kafka's clients. It repeats a batch without an answer with the same sequence number, also to a new leader, and the batches
+ * An idempotent producer, as in Kafka's clients. It retries an unacknowledged batch with the same sequence number, also to a new leader, and the batches
  * after it wait. If it gives up a batch, it continues with a new epoch. So every value is in the log at most once.
  */
 export class IdempotentProducer implements Role {
   private readonly client: SimClient
   private readonly style: ProduceStyle
   private readonly inFlight: number
-  /** How long a batch is repeated. */
+  /** How long a batch is retried. */
   private readonly patienceUs: number
   private readonly lanes = new Map<PartitionView, Lane>()
   /** Null until a broker has returned an id. */
@@ -169,7 +169,7 @@ export class IdempotentProducer implements Role {
     return [...this.lanes.values()].filter(({ queue }) => queue.length > 0)
   }
 
-  // Open batches.
+  // In-flight batches.
 
   private request(connection: WireConnection, batches: readonly NumberedBatch[]): void {
     const version = produceVersion(connection, this.style)
@@ -219,7 +219,7 @@ export class IdempotentProducer implements Role {
     if (NEVER.has(error))
       throw new Violation(
         'producer-refused',
-        `a batch to ${place} was refused with error ${error}, although the producer has followed the protocol`,
+        `a batch to ${place} was rejected with error ${error}, although the producer has followed the protocol`,
       )
     const isDenied = error === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && batch.inLine
     batch.outOfLine = isDenied ? batch.outOfLine + 1 : 0
@@ -228,7 +228,7 @@ export class IdempotentProducer implements Role {
       this.client.crowd.denied?.({ kind: 'out-of-order', topic, partition, offset: lane.ackedEnd, ...batch.sent })
   }
 
-  /** Repeats the batch with the same sequence number. */
+  /** Retries the batch with the same sequence number. */
   private again(batch: NumberedBatch): void {
     const { client } = this
     const { lane } = batch
@@ -239,7 +239,7 @@ export class IdempotentProducer implements Role {
     client.after(client.draw.between(20_000, 200_000), () => this.retry(lane))
   }
 
-  /** Repeats only the oldest batch. The others follow when it is acknowledged. */
+  /** Retries only the oldest batch. The others follow when it is acknowledged. */
   private retry(lane: Lane): void {
     const { client } = this
     const [head] = lane.queue
@@ -275,5 +275,5 @@ const NEVER: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_RECORD,
 ])
 
-/** A former leader may refuse the next batch as out of order. If that goes on, the batches before it are lost, and the producer starts anew (KIP-360). */
+/** A former leader may reject the next batch as out of order. If that persists, the batches before it are lost, and the producer starts anew (KIP-360). */
 const MAX_DENIALS = 20

@@ -31,7 +31,7 @@ export function excludesWrite(error: number, acks: 0 | 1 | -1, version: number):
   return REFUSED.has(error)
 }
 
-/** Errors after which the request is repeated with new metadata. */
+/** Errors after which the request is retried with new metadata. */
 export function isRetriable(error: number): boolean {
   return RETRIABLE.has(error)
 }

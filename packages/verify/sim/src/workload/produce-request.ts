@@ -128,7 +128,7 @@ export function placeValues({ operation }: Batch, { errorCode, baseOffset }: Pro
   })
 }
 
-/** Ends the operation of a batch. */
+/** Completes the operation of a batch. */
 export function endBatch(client: SimClient, { operation }: Batch, outcome: Operation['outcome']): void {
   operation.outcome = outcome
   operation.endedUs = client.nowUs

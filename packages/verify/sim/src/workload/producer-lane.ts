@@ -17,18 +17,18 @@ export interface NumberedBatch extends Batch {
   perhaps: number
   /** Whether all batches before it were acknowledged when it was sent last. */
   inLine: boolean
-  /** How often in a row it was refused as out of order although it was not. */
+  /** How often in a row it was rejected as out of order although it was not. */
   outOfLine: number
   /** To which broker it was sent last, and when. */
   sent: { readonly broker: number; readonly invokedUs: number }
 }
 
-/** The open batches of an idempotent producer for one partition. */
+/** The in-flight batches of an idempotent producer for one partition. */
 export class Lane {
   readonly view: PartitionView
   /** In the order of their sequence numbers. */
   readonly queue: NumberedBatch[] = []
-  /** A batch was given up. New batches wait until all others have ended and new sequence numbers start. */
+  /** A batch was given up. New batches wait until all others have completed and new sequence numbers start. */
   broken = false
   /** The offset after the last acknowledged batch. */
   ackedEnd = 0
@@ -42,8 +42,8 @@ export class Lane {
   }
 
   /**
-   * Whether another batch may be sent. Brokers remember only the last five batches of a producer, so the count starts at the oldest open batch. Later ones
-   * may already have ended at another leader.
+   * Whether another batch may be sent. Brokers remember only the last five batches of a producer, so the count starts at the oldest in-flight batch. Later ones
+   * may already have completed at another leader.
    */
   mayTake(most: number): boolean {
     if (this.broken || this.queue.some(({ waiting }) => waiting)) return false
@@ -51,7 +51,7 @@ export class Lane {
     return this.added - oldest < most
   }
 
-  /** The sequence number of the next batch. After a change of the producer id or epoch it starts at 0, when all earlier batches have ended. */
+  /** The sequence number of the next batch. After a change of the producer id or epoch it starts at 0, when all earlier batches have completed. */
   number(records: number, { producerId, epoch }: Pick<ProducerNumbers, 'producerId' | 'epoch'>): ProducerNumbers {
     if (this.queue.length === 0 && (producerId !== this.producerId || epoch !== this.epoch)) {
       this.producerId = producerId

@@ -21,14 +21,14 @@ import type { WireConnection } from './wire.ts'
 
 const RETRIES = 3
 
-/** An open batch. */
+/** An in-flight batch. */
 interface Sending extends Batch {
   triesLeft: number
   repeated: boolean
 }
 
 /**
- * A producer without idempotence. It sends batches of unique values. Some producers repeat a request without an answer, so that the values may be in the
+ * A producer without idempotence. It sends batches of unique values. Some producers retry a request that got no response, so that the values may be in the
  * log twice.
  */
 export class Producer implements Role {
@@ -129,7 +129,7 @@ export class Producer implements Role {
     this.unknown(batch)
   }
 
-  /** Repeats the batch, or ends the operation with an unknown result. */
+  /** Retries the batch, or completes the operation with an unknown result. */
   private unknown(batch: Sending): void {
     const { client } = this
     if (batch.triesLeft === 0 || client.crowd.quiet)

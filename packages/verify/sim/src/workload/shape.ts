@@ -17,7 +17,7 @@ export interface TopicShape {
 export interface TransactionsShape {
   /** For each producer of transfers, whether its epoch rises with each transaction (KIP-890). */
   readonly producers: readonly boolean[]
-  /** Whether each transactional id has a second instance, so that both fence each other again and again. */
+  /** Whether each transactional id has a second instance, so that both fence each other repeatedly. */
   readonly rivals: boolean
   /** Whether transfers are copied in transactions with the offsets of a group. */
   readonly copies: boolean
@@ -48,7 +48,7 @@ export interface WorkloadOptions {
   readonly calmFromUs?: number
   /** Called for each operation when it ends. */
   readonly told?: (operation: Operation) => void
-  /** Called when a broker says that it lacks records. */
+  /** Called when a broker reports that it lacks records. */
   readonly denied?: (denial: Denial) => void
   /** For runs with compaction: what the client of `COMPACTED_TOPIC` can learn of the cluster. */
   readonly compacted?: CompactedView
@@ -67,11 +67,11 @@ export interface WorkloadRates {
   readonly requestTimeoutUs: number
   /** The percentage of producers with acks=all. Of the others two thirds have acks=1. */
   readonly acksAllPercent: number
-  /** The percentage of producers that repeat a request without an answer, so that a batch may be in the log twice. */
+  /** The percentage of producers that retry a request that got no response, so that a batch may be in the log twice. */
   readonly retryPercent: number
-  /** The largest number of records in a batch. */
+  /** The maximum number of records in a batch. */
   readonly batchRecords: number
-  /** The percentage of values with padding, and the largest padding. */
+  /** The percentage of values with padding, and the maximum padding. */
   readonly paddedPercent: number
   readonly paddedBytes: number
   readonly codecs: readonly Codec[]
@@ -91,7 +91,7 @@ export interface WorkloadRates {
   readonly idempotentPercent: number
   /** Whether idempotent producers ask for metadata all the time, so that they write to a new topic at once. */
   readonly watchesTopics: boolean
-  /** The number of groups, and the largest number of members. */
+  /** The number of groups, and the maximum number of members. */
   readonly groups: number
   readonly membersOfGroup: number
   /** The percentage of groups with the classic protocol, and of static members in them. */

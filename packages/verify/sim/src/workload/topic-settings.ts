@@ -3,7 +3,7 @@ import type { Draw } from '@millrace/base'
 const LONGEST = '9223372036854775807'
 const LARGEST = '2147483647'
 
-/** The smallest and largest values of settings, and some between them. None of them lets a record be deleted or refused. */
+/** The minimum and maximum values of settings, and some between them. None of them lets a record be deleted or rejected. */
 const EXTREMES: Readonly<Record<string, readonly string[]>> = {
   'segment.ms': ['1', '100', LONGEST],
   'segment.jitter.ms': ['200', LONGEST],

@@ -18,13 +18,13 @@ export interface Workload {
   elect(topic: string, partition: number): void
   /** Sends the requests of an operator, each after the one before has ended. `next` returns null while there is nothing to do. */
   operate(next: () => AdminRequest | null): void
-  /** Says which group makes no progress, or returns null if since then every group has committed offsets for all partitions that its members read. */
+  /** Describes which group makes no progress, or returns null if since then every group has committed offsets for all partitions that its members read. */
   lagging(sinceUs: number): string | null
   /** A node has logged a warning or an error. */
   warned?(text: string): void
   /** The transactions of the run; null if it has none. They are not in the history. */
   readonly ledger: Ledger | null
-  /** What clients were told about topics that are deleted and created again; null if the run has none. It is not in the history. */
+  /** The operations on topics that are deleted and created again; null if the run has none. It is not in the history. */
   readonly recurring: {
     readonly names: readonly string[]
     readonly history: readonly Operation[]

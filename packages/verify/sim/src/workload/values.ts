@@ -2,7 +2,7 @@ import { assert } from '@millrace/base'
 
 /** Separates the name of a value, the length of its padding, and the padding. No name contains it. */
 const MARK = 0x7e
-/** The largest padding. */
+/** The maximum padding. */
 export const MAX_PADDING = 65_536
 /** All padding is a part of these bytes. Where it starts depends on the name. */
 const PATTERN = Buffer.alloc(MAX_PADDING + 64, Buffer.from(Array.from({ length: 64 }, (_, at) => at)))

@@ -36,7 +36,7 @@ export interface WireParts {
 export interface WireOwner {
   /** The connection can take requests, at first or again. */
   ready(): void
-  /** The connection has ended. All open requests were answered with null before. */
+  /** The connection has closed. All in-flight requests were completed with null before. */
   closed(): void
 }
 
@@ -58,7 +58,7 @@ const NAMES_TOPICS_UNTIL: ReadonlyMap<number, number> = new Map([
 ])
 
 /**
- * A connection of a Kafka client. It requests the API versions first. Then it can have any number of open requests, which the broker answers in order. The
+ * A connection of a Kafka client. It requests the API versions first. Then it can have any number of in-flight requests, to which the broker responds in order. The
  * simulated network neither loses nor changes bytes, so every protocol error is a violation.
  */
 export class WireConnection implements ByteHandler {
@@ -115,7 +115,7 @@ export class WireConnection implements ByteHandler {
    * Sends a request. `answer` is called once, in a later turn: with the response, or with null if there is none. `moreUs` is added to the request timeout of
    * the client.
    */
-  // oxlint-disable-next-line max-params -- a request, its answer, and how long that may take.
+  // oxlint-disable-next-line max-params -- a request, its response, and how long that may take.
   ask<Q, R>(api: Api<Q, R>, version: number, request: Q, answer: (response: R | null) => void, moreUs = 0): void {
     const { schedule, clientId, requestTimeoutUs } = this.parts
     const correlationId = this.nextCorrelationId++
@@ -189,7 +189,7 @@ export class WireConnection implements ByteHandler {
     if (correlationId !== first.correlationId)
       throw new Violation(
         'wire-order',
-        `a broker answered request ${correlationId} before request ${first.correlationId}`,
+        `a broker responded to request ${correlationId} before request ${first.correlationId}`,
       )
     first.answer(value)
   }

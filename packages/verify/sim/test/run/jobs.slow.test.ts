@@ -67,7 +67,7 @@ describe('many runs', () => {
     )
     expect(done.map(({ seed, violation }) => [seed, violation?.detail])).toEqual([
       [1, undefined],
-      [2, 'the run did not end within 10 s'],
+      [2, 'the run did not finish within 10 s'],
       [3, 'the worker process died (7)'],
       [4, undefined],
     ])

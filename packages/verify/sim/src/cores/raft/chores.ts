@@ -19,7 +19,7 @@ const IDLE: Busy = { life: 0, syncing: false, reading: false, fetching: false, s
 export class Chores {
   /** The mean duration of a sync. */
   syncUs: number
-  /** The member whose syncs never end. */
+  /** The member whose syncs never complete. */
   hanging: Member | null = null
   /** The percentage of inputs whose outputs wait for the end of the turn. */
   private laziness: number
@@ -39,7 +39,7 @@ export class Chores {
     this.laziness = 0
   }
 
-  /** The process has ended. Its unfinished work is lost. */
+  /** The process has exited. Its unfinished work is lost. */
   end(member: Member): void {
     this.busy.set(member, { ...IDLE, life: this.of(member).life + 1 })
   }
@@ -97,7 +97,7 @@ export class Chores {
     if (snapshot !== null && snapshot.index === wants.index) member.install(snapshot)
   }
 
-  /** Runs it within this time, unless the process ends before. */
+  /** Runs it within this time, unless the process exits first. */
   private later(member: Member, mostUs: number, run: () => void): void {
     const { life } = this.of(member)
     this.storm.agenda.after(1 + this.random.below(mostUs), () => {

@@ -19,13 +19,13 @@ interface Connection {
 }
 
 const NO_FAULTS: LinkFaults = { lost: 0, doubled: 0, reordered: 0 }
-/** The longest delay of messages from a broken connection: during an election, or long after it. */
+/** The maximum delay of messages from a broken connection: during an election, or long after it. */
 const LATE_US = [20_000, 1_000_000]
 /** All member ids are smaller. */
 const IDS = 16
 
 /**
- * Ordered connections between members. When one breaks, the messages on their way are lost, or arrive much later among those of the next connection. By
+ * Ordered connections between members. When one breaks, the messages in flight are lost, or arrive much later among those of the next connection. By
  * `rates` messages are also lost, duplicated and reordered within a connection, which does not happen in reality.
  */
 export class Links implements Carrier {

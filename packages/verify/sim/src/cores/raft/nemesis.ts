@@ -134,7 +134,7 @@ export class Nemesis {
     group.add({ id: victim.voter.id, directoryId: identityOf(++this.wipes) }, new LogImage(), true)
   }
 
-  /** Whether a member has an uncommitted change of the voters. If it became leader, it would count on voters that the others do not have, so no other disk may be lost. */
+  /** Whether a member has an uncommitted change of the voters. If it became leader, it would rely on voters that the others do not have, so no other disk may be lost. */
   private isUndecided(): boolean {
     return this.storm.group.all.some(
       ({ machine }) => machine === null || machine.view.votersIndex > machine.view.commitIndex,

@@ -33,7 +33,7 @@ const SECOND_US = 1_000_000
 const TICK_US = 10_000
 
 /**
- * A Raft group on virtual time with random faults: messages are lost, duplicated and reordered, links are cut in one or both directions, connections
+ * A Raft group on virtual time with random faults: messages are lost, duplicated and reordered, links are partitioned in one or both directions, connections
  * break, nodes crash with unsynced writes, disks are wiped, voters are removed and added, and leaders hand over. The invariants are checked after every
  * output of a state machine.
  */
@@ -117,7 +117,7 @@ export class Storm {
     return { events: agenda.events, checks, committed: committedEntries.length, confirmedRounds: confirmed, counts }
   }
 
-  /** The disk of the leader hangs for good. The others must go on. */
+  /** The disk of the leader hangs permanently. The others must make progress. */
   private outliveDisk(): void {
     const sick = this.group.leader()
     if (sick === null) return
@@ -209,7 +209,7 @@ export class Storm {
     this.group.restart(member)
   }
 
-  /** Does what the node around the state machine does: unknown members become learners, and learners that have caught up replace their former selves as voters. */
+  /** Does what the node around the state machine does: unknown members become learners, and learners that have caught up replace their previous incarnations as voters. */
   private swap(): void {
     const leader = this.group.leader()
     if (leader === null) return

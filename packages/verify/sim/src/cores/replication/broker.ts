@@ -91,7 +91,7 @@ export class SimBroker implements Observed {
     })
   }
 
-  /** The process ends. `keep` is the number of unsynced changes that survive; Infinity if the machine keeps its power. */
+  /** The process exits. `keep` is the number of unsynced changes that survive; Infinity if the machine keeps its power. */
   crash(keep: number): void {
     this.disk = this.log.reopened(keep)
     this.up = false
@@ -154,7 +154,7 @@ export class SimBroker implements Observed {
     })
   }
 
-  /** Does what follows from each step: sends frames, starts syncs, and answers producers. */
+  /** Does what follows from each step: sends frames, starts syncs, and responds to producers. */
   after(): void {
     const { node } = this
     if (node === null) return

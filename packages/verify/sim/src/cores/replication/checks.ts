@@ -206,7 +206,7 @@ export class Checks {
     this.committed.length = Math.min(kept, this.committed.length)
   }
 
-  /** After an accepted loss a leader may know that more records were committed. They count as committed again. */
+  /** After an accepted loss a leader may know that more records were committed. They are treated as committed again. */
   private adopt(survivor: ModelLog, highWatermark: number): void {
     for (let offset = this.committed.length; offset < highWatermark; offset++)
       this.committed[offset] = survivor.record(offset) as ModelRecord

@@ -130,7 +130,7 @@ export class Group {
     this.connect(broker)
   }
 
-  /** Connects the broker to the controller, registers a new process, and answers open requests. */
+  /** Connects the broker to the controller, registers a new process, and responds to pending requests. */
   private connect(broker: SimBroker): void {
     broker.controlStream = 0
     const { incarnation } = broker

@@ -33,7 +33,7 @@ export class Streams {
     this.brokers = brokers
   }
 
-  /** The follower connects. It tries again later if the other broker does not run. */
+  /** The follower connects. It retries later if the other broker does not run. */
   dial(follower: SimBroker, leader: SimBroker): void {
     const { incarnation } = follower
     this.agenda.after(1_000 + this.random.below(100_000), () => {

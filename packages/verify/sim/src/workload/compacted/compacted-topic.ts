@@ -22,7 +22,7 @@ const ZSTD_SINCE = 7
 const CONFIGS: Readonly<Record<string, string>> = { 'segment.ms': '400', 'min.cleanable.dirty.ratio': '0' }
 
 /**
- * Writes a few keys again and again, partly in transactions, and reads the log from its start. The last value of each key must be the one that was written
+ * Repeatedly writes a few keys, partly in transactions, and reads the log from its start. The last value of each key must be the one that was written
  * last, and in the compacted part each key must occur only once.
  */
 export class CompactedTopic extends TransactionalRole {

@@ -13,7 +13,7 @@ export interface FoundValue {
 interface Key {
   /** The last acknowledged value, and its offset. */
   last: FoundValue | null
-  /** Records of requests without a clear answer, which may be written at any time. */
+  /** Records of requests with an indeterminate outcome, which may be written at any time. */
   readonly unsure: Set<KeyedValue>
 }
 
@@ -37,12 +37,12 @@ export class LatestValues {
     this.end = offset + records.length
   }
 
-  /** No reader of committed records will ever see them. */
+  /** No `read_committed` consumer will ever see them. */
   dropped(records: readonly KeyedValue[]): void {
     for (const record of records) this.of(record.key).unsure.delete(record)
   }
 
-  /** Says what is wrong with the last values of all keys that a reader of the whole log has found, or returns null. */
+  /** Describes what is wrong with the last values of all keys that a reader of the whole log has found, or returns null. */
   problem(found: ReadonlyMap<string, FoundValue>): string | null {
     for (const [key, { last, unsure }] of this.keys) {
       const { value, offset } = found.get(key) ?? { value: null, offset: -1 }

@@ -20,9 +20,9 @@ export interface KeyedRecord extends FoundValue {
 }
 
 /**
- * Reads a keyed log from its start to its end, as a reader of committed records. Returns null if the log start or the leader changes meanwhile, or if a
- * transaction is still open: then the read proves nothing. An answer without records is right only at the end of the log.
- * A new leader may not know yet that the last records are committed (KIP-207), so the read goes on until `leastEnd`.
+ * Reads a keyed log from its start to its end, with `read_committed`. Returns null if the log start or the leader changes meanwhile, or if a
+ * transaction is still open: then the read proves nothing. A response without records is right only at the end of the log.
+ * A new leader may not know yet that the last records are committed (KIP-207), so the read continues until `leastEnd`.
  */
 export async function scanLog(
   client: SimClient,

@@ -17,11 +17,11 @@ type Answered = (response: { readonly errorCode: number } | null) => void
 const OF_MEMBERS: readonly number[] = [ErrorCode.NONE, ErrorCode.REBALANCE_IN_PROGRESS]
 const OF_STRANGERS: readonly number[] = [ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH]
 
-/** What a member and its coordinator tell each other. */
+/** The traffic between a member and its coordinator. */
 export class GroupTraffic {
   /** The highest offsets that the coordinator has accepted from this member. */
   readonly stored = new Map<Log, number>()
-  /** Whether the coordinator has ever answered that it does not know the member. */
+  /** Whether the coordinator has ever responded that it does not know the member. */
   wasRemoved = false
   private readonly process: WatchedProcess
   private readonly logs: Logs
@@ -39,7 +39,7 @@ export class GroupTraffic {
     this.watchTransactions()
   }
 
-  /** For how long the member cannot know any more that it is one. Negative while its session lasts. */
+  /** How long ago the session expired, from the member's point of view. Negative while it is valid. */
   get overdueMs(): number {
     // The session of a classic member does not run while it waits for the others.
     return this.process.now() - this.confirmedMs - SESSION_MS - (this.joins > 0 ? REBALANCE_MS : 0)

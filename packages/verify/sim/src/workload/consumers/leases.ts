@@ -8,11 +8,11 @@ import type { WatchedProcess } from './watched-process.ts'
 
 /** A request takes time to reach the coordinator, so the session ends a little later than the member must assume. */
 const SLACK_MS = 500
-/** A consumer that begins a handler after so long a turn of the event loop holds up its heartbeats. */
+/** A consumer that begins a handler after an event loop turn of this length delays its heartbeats. */
 const LONGEST_TURN_MS = 2_000
-/** The consumer may keep so many times `prefetchBytes`, and one whole batch from each broker. */
+/** The consumer may keep this many times `prefetchBytes`, and one whole batch from each broker. */
 const BUDGETS = 3
-/** What was handled so long before a close times out is committed. */
+/** What was handled this long before a close times out is committed. */
 const COMMITTED_MS = 1_500
 
 /** The reading of a partition from one position. A seek or a new topic begins another one. */
@@ -41,7 +41,7 @@ export interface Closing {
   readonly hasFailed: boolean
 }
 
-/** Checks what one consumer hands out and commits, against what its program was told and has asked for. */
+/** Checks what one consumer hands out and commits, against the notifications and calls of its application. */
 export class Leases {
   private readonly stage: Stage
   private readonly plan: MemberPlan
@@ -119,7 +119,7 @@ export class Leases {
     const untilMs = process.now() - (isLate ? COMMITTED_MS : 0)
     for (const { run, isPaused, ended } of this.leases.values()) {
       if (ended !== null && (ended.how === 'lost' || ended.atMs < sinceMs)) continue
-      // One offset cannot tell of records behind a gap.
+      // A single offset cannot cover records after a gap.
       if (plan.orderBy === 'key' && (isLate || hasFailed || isPaused || run.open.size > 0)) continue
       const due = run.handled.filter((one) => one.atMs <= untilMs && one.offset >= run.repeatsBelow)
       const repeated = due.find(({ log, offset }) => !log.isDeleted && offset >= (traffic.stored.get(log) ?? 0))

@@ -13,7 +13,7 @@ export interface Written {
   offset: number | null
   /** Whether compaction may remove it. */
   isReplaced: boolean
-  /** A record that is `given-up` counts as handled if it is among the dead letters. */
+  /** A record that is `given-up` is treated as handled if it is among the dead letters. */
   outcome: 'none' | 'given-up' | 'handled'
 }
 

@@ -63,7 +63,7 @@ export class Member {
     this.process.after(this.draw.around(700), () => this.isHeld(log.place) || this.pause(log.place, false))
   }
 
-  /** The process ends when the consumer is closed. */
+  /** The process exits when the consumer is closed. */
   close(timeoutMs: number = CLOSE_MS): void {
     const nowMs = this.process.now()
     const { sinceMs = nowMs, untilMs = Number.POSITIVE_INFINITY } = this.closing ?? {}
@@ -128,7 +128,7 @@ export class Member {
     )
     if (process.life.over) return
     this.tell(`its reading ends${failure === null ? '' : `: ${String(failure.error)}`}`)
-    // Nobody can tell whether this error passes, so a transaction reports it.
+    // It is unknown whether this error is retriable, so a transaction reports it.
     const isUnknown = plan.reads === 'transactions' && String(failure?.error).includes('unknown server error')
     const hasReason = this.closing !== null || failure?.error instanceof ProgramError || isUnknown
     // A consumer that has never reached its group may take that for a mistake in the program.
@@ -174,7 +174,7 @@ export class Member {
   private async commit(): Promise<void> {
     const { reads } = this.plan
     if (reads === 'transactions') return
-    // The program of a loop says with this call that what it has in hand is handled.
+    // With this call a consumer loop declares its current records handled.
     if (reads !== 'run') for (const one of this.handler.current) one.outcome = 'handled'
     await this.consumer.commit().catch((error: unknown) => this.refused('commit', error))
   }
@@ -200,7 +200,7 @@ export class Member {
   private async seek(log: Log): Promise<void> {
     const { stage, draw } = this
     if (this.isSeeking || log.start === null) return
-    // An offset would also count for a new topic of this name.
+    // An offset would also apply to a new topic of this name.
     const isSafe = stage.plan.steps.every((step) => step.do !== 'recreate')
     const near = Math.min(log.firstOpen, log.reached) - draw.between(-2, 8)
     const offset = isSafe ? Math.max(log.start, Math.min(near, log.reached)) : 0

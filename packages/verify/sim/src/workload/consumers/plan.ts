@@ -4,7 +4,7 @@ import { COMPACTED_TOPIC } from '../compacted/compacted-topic.ts'
 export const GROUP = 'readers'
 /** The topic for dead letters, and for what members write in their transactions. */
 export const RESULTS = 'results'
-/** The session of a member in both protocols. The client counts on no shorter one. */
+/** The session timeout in both protocols. The client assumes that it is no shorter. */
 export const SESSION_MS = 6_000
 export const REBALANCE_MS = 8_000
 /** The largest batch of the writer. */
@@ -36,16 +36,16 @@ export interface MemberPlan {
   readonly prefetchBytes: number
   /** Whether values need schemas, which take time to load. */
   readonly loadsFormat: boolean
-  /** How long a handler takes, and whether it holds up the event loop meanwhile. */
+  /** How long a handler takes, and whether it blocks the event loop meanwhile. */
   readonly workMs: number
   readonly blocks: boolean
   readonly mischief: readonly Mischief[]
   readonly mischiefPercent: number
-  /** How many of 1,000 answers are replaced by errors. */
+  /** How many of 1,000 responses are replaced by errors. */
   readonly errorsPer1000: number
 }
 
-/** `on` chooses the member, the topic or the node: it is counted again from the first after the last. */
+/** `on` chooses the member, the topic or the node, modulo their number. */
 export interface Step {
   readonly waitMs: number
   readonly do: Call | 'kill' | 'stall' | 'cut' | 'disconnect' | 'expel' | 'write' | 'recreate' | 'restart-node'
@@ -53,8 +53,8 @@ export interface Step {
 }
 
 /**
- * What holds up a part of the first topic, while all other partitions must go on: a backlog that takes long, a pause, handlers that always fail, one that
- * does not end, or a schema that cannot be loaded.
+ * What blocks a part of the first topic, while all other partitions must make progress: a backlog that takes long, a pause, handlers that always fail, one that
+ * never returns, or a schema that cannot be loaded.
  */
 export type Obstacle = 'busy' | 'paused' | 'retried' | 'stuck' | 'schema'
 
@@ -81,7 +81,7 @@ export interface ConsumersPlan {
 }
 
 const READS = ['records', 'records', 'batches', 'run'] as const
-/** These obstacles would hold up a whole loop. */
+/** These obstacles would block a whole loop. */
 const OF_RUN: readonly Obstacle[] = ['retried', 'stuck']
 const MISCHIEF: readonly Mischief[] = ['close', 'commit', 'pause', 'seek', 'throw', 'hang']
 const RARE_STEPS = { commit: 3, pause: 4, seek: 3, kill: 2, stall: 2, cut: 3, disconnect: 2, expel: 2, recreate: 3 }

@@ -3,7 +3,7 @@ import { baseOffset, nextOffset, splitBatches } from '@millrace/records'
 import type { Log, Logs } from './logs.ts'
 import type { WatchedProcess } from './watched-process.ts'
 
-/** A batch in the answer to a fetch. */
+/** A batch in a Fetch response. */
 interface Delivery {
   readonly log: Log
   readonly from: number

@@ -22,7 +22,7 @@ export interface Stage {
   readonly logs: Logs
   /** Programs misbehave only during the `steps`. In the phase `obstacle` only the obstacle is left, and the fault of a node. */
   phase: 'steps' | 'calm' | 'obstacle'
-  /** The partitions that the obstacle holds up, as `topic-partition`. */
+  /** The partitions that the obstacle blocks, as `topic-partition`. */
   readonly obstructed: ReadonlySet<string>
   readonly tell: (who: string, text: string) => void
   /** Notes that a rare situation has arisen. */

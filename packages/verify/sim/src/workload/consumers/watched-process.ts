@@ -4,7 +4,7 @@ import { type Api, decodeRequest, decodeResponse } from '@millrace/protocol'
 import type { Life, Schedule } from '@millrace/sim-world'
 import { ClientProcess, type ProcessParts } from '../programs/client-process.ts'
 
-/** Gets a request, and returns a function that gets its answer, or null when the connection ends without one. */
+/** Gets a request, and returns a function that gets its response, or null if the connection closes without one. */
 export type Watcher<Q, R> = (request: Q) => (response: R | null) => void
 
 interface Open {
@@ -13,10 +13,10 @@ interface Open {
   readonly answered: (response: unknown) => void
 }
 
-/** A process whose requests and answers can be watched, and whose program can hold up the event loop. */
+/** A process whose requests and responses can be observed, and whose application can block the event loop. */
 export class WatchedProcess extends ClientProcess {
   private readonly schedule: Schedule
-  /** Goes on while the process stands still. */
+  /** Keeps running while the process is paused. */
   private readonly outside: Life
   private readonly watchers = new Map<number, readonly Watcher<unknown, unknown>[]>()
   private busyUntilUs = 0
@@ -28,7 +28,7 @@ export class WatchedProcess extends ClientProcess {
     this.outside = this.schedule.newLife(`machine of ${parts.name}`)
   }
 
-  /** How long the present turn of the event loop has taken. */
+  /** How long the current turn of the event loop has taken. */
   get turnMs(): number {
     return Math.max(0, this.busyUntilUs - this.schedule.nowUs) / 1_000
   }

@@ -65,7 +65,7 @@ export class Writer {
     await this.write(some, this.draw.pick([1, 6, 20]))
   }
 
-  /** Resolves when so many records are acknowledged, which go to these partitions of one topic in turn. */
+  /** Resolves when this many records are acknowledged, which go to these partitions of one topic in turn. */
   async write(logs: readonly Log[], count: number, schema?: Schema): Promise<void> {
     if (count === 0) return
     const { isTransactional } = this.planOf(logs[0] as Log)
@@ -89,7 +89,7 @@ export class Writer {
     for (const log of logs) log.isDeleted = true
     await this.untilDone(() => this.client.admin.deleteTopic({ topicId }), 'UNKNOWN_TOPIC_ID')
     await this.process.sleep(this.draw.pick([1, 300]))
-    // A new client cannot take the new topic for the old one.
+    // A new client cannot mistake the new topic for the old one.
     await this.client.close({ timeoutMs: 0 })
     this.client = this.process.client(TIMEOUTS)
     this.producers = this.newProducers()
@@ -176,7 +176,7 @@ export class Writer {
     return { ...log.place, key, value: String(id).padEnd(this.draw.between(50, 250)) }
   }
 
-  /** Repeats a call until it has succeeded. The error `done` shows that an earlier attempt has. Resolves with null then. */
+  /** Retries a call until it has succeeded. The error `done` shows that an earlier attempt has. Resolves with null then. */
   private async untilDone<T>(call: () => Promise<T>, done?: string): Promise<T | null> {
     for (;;) {
       try {

@@ -26,7 +26,7 @@ const EPOCHS_SINCE = 6
 /** The first version of LeaveGroup with several members. */
 const SEVERAL_LEAVE = 3
 
-/** A member of a group with the classic protocol. It gives up all its partitions in every rebalance. */
+/** A member of a group with the classic protocol. It revokes all its partitions in every rebalance. */
 export class ClassicMember extends Member {
   private memberId = ''
   private generation = -1
@@ -186,7 +186,7 @@ export class ClassicMember extends Member {
     })
   }
 
-  /** Commits, gives up all partitions, and joins again. */
+  /** Commits, revokes all partitions, and joins again. */
   private rejoin(connection: WireConnection): void {
     this.commit(connection, () => this.lose())
   }

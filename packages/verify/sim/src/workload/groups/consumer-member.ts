@@ -24,7 +24,7 @@ interface Told {
   readonly askedUs: number
 }
 
-/** A member of a group with the consumer protocol (KIP-848). It must give up partitions before it gets new ones. */
+/** A member of a group with the consumer protocol (KIP-848). It must revoke partitions before it gets new ones. */
 export class ConsumerMember extends Member {
   private memberId: string
   private epoch = JOIN
@@ -120,7 +120,7 @@ export class ConsumerMember extends Member {
     if (this.target !== null && assignment !== null) this.reconcile(told)
   }
 
-  /** Gives up partitions first and reports that. New partitions are used at once. */
+  /** Revokes partitions first and reports that. New partitions are used at once. */
   private reconcile(told: Told): void {
     const target = this.places()
     // The client does not know this topic yet. It sends a full heartbeat after it has refreshed its metadata.

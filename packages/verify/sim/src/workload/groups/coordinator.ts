@@ -36,7 +36,7 @@ export class Coordinator {
     return null
   }
 
-  /** The coordinator has moved or does not answer. */
+  /** The coordinator has moved or does not respond. */
   doubt(): void {
     this.address = null
   }

@@ -11,7 +11,7 @@ interface GroupPlaces {
   readonly places: readonly Place[]
 }
 
-/** A new client that fetches the committed offsets of a group, and repeats that until it succeeds. */
+/** A new client that fetches the committed offsets of a group, and retries until it succeeds. */
 export class FinalOffsets implements Role {
   private readonly client: SimClient
   private readonly coordinator: Coordinator

@@ -33,7 +33,7 @@ export interface MemberShape {
 }
 
 /**
- * The common part of group members with both protocols. A member has one open request to its coordinator at a time, and reads its partitions meanwhile. It
+ * The common part of group members with both protocols. A member has one in-flight request to its coordinator at a time, and reads its partitions meanwhile. It
  * starts when it knows all brokers, because the offsets topic is created for the first request, with at most as many replicas as there are brokers.
  */
 export abstract class Member implements Role {
@@ -81,7 +81,7 @@ export abstract class Member implements Role {
     return this.client.view.partitions.filter(({ topic }) => this.topics.includes(topic))
   }
 
-  /** What it tells its coordinator. It reads nothing from recurring topics, but its group must survive their changes. */
+  /** Its subscription. It reads nothing from recurring topics, but its group must survive their changes. */
   protected get subscription(): readonly string[] {
     return [...this.topics, ...(this.client.crowd.recurring?.names ?? [])]
   }
@@ -110,7 +110,7 @@ export abstract class Member implements Role {
 
   /**
    * Commits an offset that nobody reads, without being a member. An empty group without offsets is removed, and the generations of the next one of its name start
-   * again, so they would not show who owned a partition first. If others are members already, the request is refused, and one of them has done it.
+   * again, so they would not show who owned a partition first. If others are members already, the request is rejected, and one of them has done it.
    */
   private makeGroupLast(connection: WireConnection): void {
     const partitions = [{ partitionIndex: 0, committedOffset: 0, committedLeaderEpoch: -1, committedMetadata: '' }]
@@ -221,7 +221,7 @@ export abstract class Member implements Role {
   }
 
   /** Sends a request, and continues with the response. Without a response the coordinator is looked up again. */
-  // oxlint-disable-next-line max-params -- a request, and what becomes of its answer.
+  // oxlint-disable-next-line max-params -- a request, and what becomes of its response.
   protected ask<Q, R>(
     connection: WireConnection,
     api: Api<Q, R>,

@@ -8,7 +8,7 @@ import {
   type ProduceRequest,
 } from '@millrace/protocol'
 
-/** An answer that the client waits for. */
+/** A response that the client waits for. */
 interface Expected {
   readonly api: Api
   readonly version: number
@@ -29,7 +29,7 @@ const OF_COORDINATORS = [
 const OF_LEADERS = [UNKNOWN_SERVER_ERROR, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, LEADER_NOT_AVAILABLE] as const
 
 /**
- * Errors that a broker may return although it has carried out the request, and for requests that change nothing also others. Most errors arise in the brokers of
+ * Errors that a broker may return although it has executed the request, and for requests that change nothing also others. Most errors arise in the brokers of
  * a run by themselves; these need faults that no simulated node has.
  */
 const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
@@ -58,7 +58,7 @@ const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
   InitProducerId: OF_COORDINATORS,
 }
 
-/** Stands between the real client and one connection to a broker, and replaces some answers by errors. */
+/** Stands between the real client and one connection to a broker, and replaces some responses by errors. */
 export class AnswerErrors {
   private readonly draw: Draw
   private readonly per1000: () => number

@@ -32,7 +32,7 @@ export interface ProcessParts {
   readonly host: string
   /** Unique in the run. */
   readonly name: string
-  /** How many of 1,000 answers are replaced by errors now. */
+  /** How many of 1,000 responses are replaced by errors now. */
   readonly errorsPer1000: () => number
   readonly tell: (text: string) => void
   /** Called for each connection that is opened. */
@@ -43,7 +43,7 @@ export interface ProcessParts {
 export class ClientProcess implements ClientWorld {
   readonly name: string
   readonly life: Life
-  /** How long the process stood still, in milliseconds. Its promises may take so much longer. */
+  /** How long the process was paused, in milliseconds. Its promises may take that much longer. */
   stalledMs = 0
   private readonly parts: ProcessParts
   private readonly clock: ProcessClock

@@ -66,7 +66,7 @@ export class FollowingProgram extends Program<FollowerPlan> {
     }
   }
 
-  /** At its start a consumer gives up when no broker knows its topics for long. Later it goes on for ever. */
+  /** At its start a consumer gives up when no broker knows its topics for long. Later it retries forever. */
   private failed(consumer: Consumer, error: unknown): void {
     this.tell(`reading has ended: ${String(error)}`)
     if (this.isClosing || this.consumer !== consumer) return

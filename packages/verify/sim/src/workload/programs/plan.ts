@@ -1,8 +1,8 @@
 import type { Codec, Draw } from '@millrace/base'
 
 /**
- * A program that uses the real client (`@millrace/client`), as plain values. It carries out its steps one after the other; each can be left out. Then it goes
- * on steadily until the run ends.
+ * A program that uses the real client (`@millrace/client`), as plain values. It executes its steps one after the other; each can be left out. Then it
+ * runs steadily until the run ends.
  */
 export type ProgramPlan = ProducerPlan | MemberPlan | FollowerPlan | CopierPlan | RecreatorPlan
 
@@ -12,7 +12,7 @@ export const RECREATED_TOPIC = '__recreated'
 interface Common {
   /** Its host. Each of its processes has a name of its own. */
   readonly name: string
-  /** Of 1,000 answers of brokers so many are replaced by errors that the protocol allows there. */
+  /** How many of 1,000 broker responses are replaced by errors that the protocol allows there. */
   readonly errorsPer1000: number
 }
 
@@ -50,7 +50,7 @@ export interface MemberPlan extends Common {
   readonly commitIntervalMs: number
   /** Whether the format of its values has to load something for some of them, which often fails. */
   readonly loadsFormat?: boolean
-  /** Of 100 records so many take long, and so many attempts to handle one fail. */
+  /** The percentages of records that are slow to handle, and of handler calls that fail. */
   readonly slowPercent: number
   readonly failPercent: number
   readonly steps: readonly MemberStep[]
@@ -86,15 +86,15 @@ export type LifeStep = Step &
     | {
         readonly do: 'close'
         readonly what: 'client' | 'part'
-        /** Null for a close without a limit. */
+        /** Null for a close without a timeout. */
         readonly timeoutMs: number | null
-        /** Whether the program has begun a close without a limit before. */
+        /** Whether the program has begun a close without a timeout before. */
         readonly again: boolean
       }
     | { readonly do: 'kill' }
     /** All connections to a broker break. */
     | { readonly do: 'break' }
-    /** The process stands still. */
+    /** The process is paused. */
     | { readonly do: 'stall'; readonly forMs: number }
   )
 
@@ -103,16 +103,16 @@ export type ProducerStep =
   | (Step & {
       readonly do: 'send'
       readonly records: number
-      /** The longest value. */
+      /** The maximum value length. */
       readonly bytes: number
       /** With one promise for all records. */
       readonly together: boolean
-      /** After this time the program withdraws the records. */
+      /** After this time the program aborts the send. */
       readonly abortMs: number | null
     })
   | (Step & { readonly do: 'flush' })
 
-/** The topic is gone for so long. */
+/** How long the topic is absent. */
 export type RecreatorStep = LifeStep | (Step & { readonly do: 'recreate'; readonly goneMs: number })
 
 export type MemberStep =
@@ -265,7 +265,7 @@ function drawLifeStep(draw: Draw): LifeStep {
   }
 }
 
-/** Steps for so long, with pauses of very different lengths. */
+/** Steps for this duration, with pauses of very different lengths. */
 function drawSteps<S extends Step>(draw: Draw, forMs: number, next: () => S): readonly S[] {
   const steps: S[] = []
   const meanMs = draw.pick([100, 300])

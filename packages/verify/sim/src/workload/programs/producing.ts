@@ -7,7 +7,7 @@ import type { ClientProcess } from './client-process.ts'
 import type { ProducerPlan, ProducerStep } from './plan.ts'
 import { Program, recordFor } from './program.ts'
 
-/** When a request has its answer at the latest, after `requestTimeoutMs`. */
+/** When a request has its response at the latest, after `requestTimeoutMs`. */
 const ANSWER_MS = 5_000
 const STEADY_MS = 400
 /** Without idempotence each retry may write a batch once more. This is more than the retries within the delivery timeout. */
@@ -15,7 +15,7 @@ const MAX_COPIES = 100_000
 /** What `bufferBytes` counts for a record besides its content. */
 const RECORD_BYTES = 300
 
-/** Writes records with the real client, and notes what it was told about each. */
+/** Writes records with the real client, and records the result of each. */
 export class ProducingProgram extends Program<ProducerPlan> {
   private producer: Producer | null = null
   /** Operations without a result, and the bytes of their values. */
@@ -189,14 +189,14 @@ export class ProducingProgram extends Program<ProducerPlan> {
 
   private acknowledged(operation: Operation, sent: readonly SentRecord[]): Operation {
     operation.values.forEach((value, at) => (value.offset = sent[at]?.offset ?? -1))
-    // A broker that recognises a repeated batch need not know its offsets any more.
+    // A broker that detects a duplicate batch need not know its offsets any more.
     return this.end(
       operation,
       operation.acks === 0 || operation.values.every(({ offset }) => offset >= 0) ? 'ok' : 'info',
     )
   }
 
-  /** Only if the client is certain about each record that it was not written, the send has failed. */
+  /** A send has failed only if the client is certain that none of its records was written. */
   private failed(operation: Operation, error: unknown): Operation {
     const errors = error instanceof SendAllError ? error.outcomes : [error]
     const isRefused = errors.every((one) => (one as Partial<SendError>).maybeWritten === false)

@@ -28,9 +28,9 @@ export interface ProgramPlace {
   readonly tell: (who: string, text: string) => void
 }
 
-/** A promise may settle so much later than its limit. */
+/** A promise may settle this much later than its timeout. */
 const GRACE_MS = 250
-/** The most connections that one process may begin in a second: it has a few for each broker, and repeats those that fail. */
+/** The maximum number of connections that one process may open per second: it has a few for each broker, and retries those that fail. */
 const MAX_CONNECTIONS = 60
 
 type CloseStep = Extract<LifeStep, { do: 'close' }>
@@ -63,15 +63,15 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     void this.work().catch((error: unknown) => this.throwInEvent(error))
   }
 
-  /** Goes on with what it does, until the run comes to its end. */
+  /** Continues its work until the run ends. */
   protected abstract goOn(): Promise<void>
   /** Creates what the program uses, in a new process. */
   protected abstract begin(client: Client, process: ClientProcess): void
   /** The producer or the consumer. */
   protected abstract readonly part: { close(options?: { readonly timeoutMs?: number }): Promise<void> } | null
-  /** How long a close without a limit may take. */
+  /** How long a close without a timeout may take. */
   protected abstract readonly closeMs: number
-  /** Called when the process has ended. Resolves when all promises of the part have settled, unless it was killed. */
+  /** Called when the process has exited. Resolves when all promises of the part have settled, unless it was killed. */
   protected abstract ended(how: 'closed' | 'killed'): Promise<void>
 
   protected abstract step(step: P['steps'][number]): Promise<void>
@@ -133,7 +133,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     if (process === null) return
     const { schedule } = this.place.crowd.bench
     if (step.do === 'close') return this.close(step)
-    this.tell(step.do === 'stall' ? `stands still for ${step.forMs} ms` : step.do)
+    this.tell(step.do === 'stall' ? `is paused for ${step.forMs} ms` : step.do)
     if (step.do === 'break') process.disconnect()
     else if (step.do === 'kill') {
       process.kill()
@@ -176,7 +176,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     process.kill()
   }
 
-  /** Follows a promise of the client. It must settle within this time, in which the process does not stand still. */
+  /** Follows a promise of the client. It must settle within this time, not counting process pauses. */
   protected within<T>(what: string, limitMs: number, promise: Promise<T>): Promise<T> {
     const process = this.process as ClientProcess
     let stalledMs = process.stalledMs

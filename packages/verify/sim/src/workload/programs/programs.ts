@@ -12,7 +12,7 @@ import { groupOf, ReadingProgram } from './reading.ts'
 import { RecreatingProgram } from './recreating.ts'
 
 const LOOK_MS = 100
-/** Members must have handled everything so long after the last record. */
+/** Members must have handled everything this long after the last record. */
 const CATCH_UP_MS = 60_000
 /** The last commits are written by then. */
 const COMMITTED_MS = 3_000
@@ -23,7 +23,7 @@ interface Circle {
   readonly programs: readonly Program[]
   /** The groups of its members. */
   readonly groups: readonly string[]
-  /** What clients were told about the topic that is deleted and created again. Its records are checked apart from those of the others. */
+  /** The history of the topic that is deleted and created again. Its records are checked apart from those of the others. */
   readonly recreated: { readonly operations: readonly Operation[]; readonly owner: RecreatingProgram } | null
 }
 
@@ -159,7 +159,7 @@ function checkOrder(log: readonly string[], orderly: ReadonlySet<string>, name: 
   }
 }
 
-/** The topic that exists in the end has what was acknowledged since its creation, and nothing that was refused. */
+/** The topic that exists in the end has what was acknowledged since its creation, and nothing that was rejected. */
 function checkRecreated(
   records: readonly { readonly value: string; readonly at: string }[],
   operations: readonly Operation[],
@@ -170,7 +170,7 @@ function checkRecreated(
     for (const { value } of values) {
       const at = found.get(value)
       if (outcome === 'fail' && at !== undefined)
-        throw new Violation('refused-write', `${value} is at ${at}, but its producer was told that it was not written`)
+        throw new Violation('refused-write', `${value} is at ${at}, but its send was reported as not written`)
       if (outcome === 'ok' && acks === -1 && invokedUs > sinceUs && at === undefined)
         throw new Violation('lost-write', `${value} was acknowledged, but it is not in ${RECREATED_TOPIC}`)
     }

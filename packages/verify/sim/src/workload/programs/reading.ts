@@ -4,7 +4,7 @@ import type { ClientProcess } from './client-process.ts'
 import type { MemberPlan, MemberStep } from './plan.ts'
 import { ORDERLY, Program } from './program.ts'
 
-/** Every consumer ends its work within this time after a close without a limit. */
+/** Every consumer finishes within this time after a close without a timeout. */
 const CLOSE_MS = 30_000
 const AGAIN_MS = 500
 const SCHEMAS = 16

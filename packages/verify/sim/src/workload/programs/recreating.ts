@@ -5,7 +5,7 @@ import { Program } from './program.ts'
 const CALL_MS = 8_000
 const AGAIN_MS = 200
 
-/** Deletes a topic and creates another one of its name, again and again. */
+/** Repeatedly deletes and recreates a topic. */
 export class RecreatingProgram extends Program<RecreatorPlan> {
   /** When a topic was there that was not deleted any more; Infinity while it may be missing. */
   livingSinceUs = Number.POSITIVE_INFINITY
@@ -25,7 +25,7 @@ export class RecreatingProgram extends Program<RecreatorPlan> {
     await this.create()
     this.livingSinceUs = Number.POSITIVE_INFINITY
     this.tell(`deletes ${RECREATED_TOPIC}`)
-    // By its id: a request that was given up may still be carried out when there is a new topic.
+    // By its id: a request that was abandoned may still be executed when there is a new topic.
     const found = await this.untilDone(null, (client) =>
       client.admin.describeTopic(RECREATED_TOPIC, { timeoutMs: CALL_MS }),
     )
@@ -51,7 +51,7 @@ export class RecreatingProgram extends Program<RecreatorPlan> {
     this.tell(`has created ${RECREATED_TOPIC}`)
   }
 
-  /** Repeats a call until it has succeeded. The error `done` shows that an earlier attempt has, which seemed to fail. Resolves with null then. */
+  /** Retries a call until it has succeeded. The error `done` shows that an earlier attempt has, which seemed to fail. Resolves with null then. */
   private async untilDone<T>(done: string | null, call: (client: Client) => Promise<T>): Promise<T | null> {
     for (;;) {
       const process = this.running()

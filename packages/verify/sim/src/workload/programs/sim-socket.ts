@@ -2,10 +2,10 @@ import type { Address, ByteStream, ByteStreams } from '@millrace/base'
 import type { ClientSocket, SocketHandler } from '@millrace/client'
 import type { AnswerErrors } from './answer-errors.ts'
 
-/** What a socket of the client tells its process. */
+/** What a socket of the client reports to its process. */
 export interface SocketEvents {
   readonly ended: (socket: SimSocket) => void
-  /** Null if the answers of brokers are passed on as they are. */
+  /** Null if the responses of brokers are passed on as they are. */
   readonly errors: AnswerErrors | null
 }
 

@@ -8,7 +8,7 @@ export const RECURRING = '__recurring'
 /** The group that commits offsets for these topics. It has no members. */
 export const VISITORS = 'visitors'
 
-/** Errors after which a request was certainly not carried out. */
+/** Errors after which a request was certainly not executed. */
 const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.TOPIC_ALREADY_EXISTS,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -19,13 +19,13 @@ const REFUSED: ReadonlySet<number> = new Set([
 
 type Told = Pick<Operation, 'kind' | 'topic'> & Partial<Operation>
 
-/** The topics of a run that are deleted and created again, and what clients were told about them. */
+/** The topics of a run that are deleted and created again, and their history. */
 export class RecurringTopics {
   /** The first topic is never deleted. */
   readonly names: readonly string[]
   /** From then on no topic is deleted, but missing ones are created. */
   readonly calmFromUs: number
-  /** Apart from the history of the other clients, because a name does not say which topic is meant. */
+  /** Apart from the history of the other clients, because a name does not identify a topic. */
   readonly history: Operation[] = []
   private offsets = 0
   private marks = 0
@@ -40,7 +40,7 @@ export class RecurringTopics {
     return this.names.flatMap((name) => view.partitionsOf(name))
   }
 
-  /** An offset that no other commit has, so that an answer shows where it comes from. */
+  /** An offset that no other commit has, so that a response shows where it comes from. */
   newOffset(): number {
     return ++this.offsets
   }
@@ -70,7 +70,7 @@ export class RecurringTopics {
     return operation
   }
 
-  /** `error` is undefined if there was no answer. */
+  /** `error` is undefined if there was no response. */
   end(client: SimClient, operation: Operation, error: number | undefined): void {
     operation.endedUs = client.nowUs
     if (error !== undefined && error !== ErrorCode.NONE) operation.error = error

@@ -70,7 +70,7 @@ export class VisitorOffsets {
     if (response === null || errors.includes(ErrorCode.NOT_COORDINATOR)) coordinator.doubt()
   }
 
-  /** Fetches the committed offsets of these partitions. Returns whether all of them are known. `final` says that no topic changes any more. */
+  /** Fetches the committed offsets of these partitions. Returns whether all of them are known. `final` means that no topic changes any more. */
   async fetch(views: readonly PartitionView[], byId: boolean, final = false): Promise<boolean> {
     const { client, topics, coordinator } = this
     const connection = coordinator.connection()

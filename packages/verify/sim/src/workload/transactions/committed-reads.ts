@@ -30,7 +30,7 @@ export interface CommittedAnswer {
   readonly highWatermark: number
 }
 
-/** Fetches committed records from `from` on. Returns null if the leader does not answer, or refuses. */
+/** Fetches committed records from `from` on. Returns null if the leader does not respond, or returns an error. */
 export async function readCommitted(
   client: SimClient,
   view: PartitionView,
@@ -50,7 +50,7 @@ export async function readCommitted(
   return { values, next, lastStableOffset, highWatermark }
 }
 
-/** Like {@link readCommitted}, but reads on after a short answer that has only markers and aborted records. */
+/** Like {@link readCommitted}, but reads on after a short response that has only markers and aborted records. */
 export async function readNextValues(
   client: SimClient,
   view: PartitionView,
@@ -64,10 +64,10 @@ export async function readNextValues(
   }
 }
 
-/** The batches in an answer that a reader of committed records uses. */
+/** The batches in a response that a `read_committed` consumer uses. */
 interface CommittedBatches {
   readonly committed: readonly Uint8Array[]
-  /** The number of all records in the answer, with those that are skipped. */
+  /** The number of all records in the response, with those that are skipped. */
   readonly records: number
   /** The offset after the last batch. */
   readonly next: number

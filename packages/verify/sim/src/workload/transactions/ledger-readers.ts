@@ -16,7 +16,7 @@ import { TransactionalRole } from './transactional-role.ts'
 const PAUSE_MEAN_US = 300_000
 const AGAIN_US = 50_000
 
-/** Follows the transfers and their copies like a consumer of committed records. */
+/** Follows the transfers and their copies like a `read_committed` consumer. */
 export class LedgerReader extends TransactionalRole {
   private readonly ledger: Ledger
   private readonly positions = new Map<PartitionView, number>()

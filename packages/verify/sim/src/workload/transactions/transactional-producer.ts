@@ -19,9 +19,9 @@ import type { WireConnection } from '../wire.ts'
 
 const S = 1_000_000
 const AGAIN_US = 50_000
-/** How long a request of an open transaction is repeated before the transaction is aborted. */
+/** How long a request of an open transaction is retried before the transaction is aborted. */
 const PATIENCE_US = 8 * S
-/** The percentage of requests of which a copy arrives late, on another connection. */
+/** The percentage of requests of which a duplicate arrives late, on another connection. */
 const ECHO_PERCENT = 5
 const TRANSACTION_KEY = 1
 
@@ -49,7 +49,7 @@ interface Identity {
 
 const NOBODY: Identity = { producerId: -1, producerEpoch: -1 }
 
-/** The producer is fenced, or its transaction has ended without it. Everything else is repeated. */
+/** The producer is fenced, or its transaction has ended without it. Everything else is retried. */
 const FINAL: ReadonlySet<number> = new Set([
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -58,8 +58,8 @@ const FINAL: ReadonlySet<number> = new Set([
 ])
 
 /**
- * A transactional producer, as in Kafka's clients. It repeats every request until it has an answer. Copies of some requests arrive late, on other connections.
- * An old client cannot be protected from a late end of its transaction, so it gets a new epoch after each request without an answer.
+ * A transactional producer, as in Kafka's clients. It retries every request until it gets a response. Duplicates of some requests arrive late, on other connections.
+ * An old client cannot be protected from a late EndTxn, so it gets a new epoch after each request without a response.
  */
 export class TransactionalProducer {
   private readonly client: SimClient
@@ -67,7 +67,7 @@ export class TransactionalProducer {
   private readonly coordinator: Coordinator
   private readonly echoes: Connections
   private identity: Identity | null = null
-  /** A request of the present epoch may still be under way. */
+  /** A request of the current epoch may still be in flight. */
   private isUnsure = false
   /** Another instance has the transactional id. */
   private isFenced = false
@@ -186,7 +186,7 @@ export class TransactionalProducer {
         return
       }
       if (error !== null && FINAL.has(error)) {
-        // After a timeout the producer may say that it aborts, and gets the next epoch.
+        // After a timeout the producer may send an abort, and gets the next epoch.
         if (error === ErrorCode.INVALID_TXN_STATE && commit && raisesEpoch) return this.end(transaction, false)
         // An earlier attempt may have committed the transaction, before another instance has fenced this one.
         if (!commit || error === ErrorCode.INVALID_TXN_STATE) transaction.outcome = 'aborted'
@@ -226,7 +226,7 @@ export class TransactionalProducer {
     return isAdded
   }
 
-  /** Repeats a request until it succeeds. Returns false if it cannot succeed any more, or has not for a long time. */
+  /** Retries a request until it succeeds. Returns false if it cannot succeed any more, or has not for a long time. */
   private async repeat(attempt: () => Promise<number | null>): Promise<boolean> {
     const untilUs = this.client.nowUs + PATIENCE_US
     for (this.attempts = 1; ; this.attempts++) {
@@ -251,7 +251,7 @@ export class TransactionalProducer {
     return ask(connection, api, versions, request)
   }
 
-  /** Sometimes sends a copy of the request later, on another connection. Nobody waits for the answer. */
+  /** Sometimes sends a duplicate of the request later, on another connection. Nobody waits for the response. */
   // oxlint-disable-next-line max-params -- as in `ask`.
   private echo<Q, R>({ address }: WireConnection, api: Api<Q, R>, [least, most]: Versions, request: Q): void {
     const { client, echoes } = this
