@@ -4,19 +4,19 @@ import { commandProcess } from './command-process.ts'
 
 /** Without a terminal a line is printed at least this often. */
 const QUIET_MS = 10_000
-/** How often the progress is told. */
+/** How often the progress is reported. */
 const TICK_MS = 1_000
-/** On a machine with enough processor time the harness is not later than this. */
+/** The harness's event loop delay stays below this on a machine with enough CPU time. */
 const BUSY_MS = 1_000
 const PHASES: Readonly<Record<ChaosProgress['phase'], string>> = {
   starting: 'starting the cluster and the clients',
   faults: 'no fault',
-  healing: 'all faults have ended: waiting until the cluster is whole',
-  reading: 'new clients read everything',
-  checking: 'checking what the clients were told',
+  healing: 'all faults are healed: waiting for the cluster to recover',
+  reading: 'reading all records with new clients',
+  checking: 'checking the client history',
 }
 
-/** Shows on standard error how a chaos run stands: one changing line in a terminal, otherwise a line for each change of the faults. */
+/** Shows on standard error the status of a chaos run: one changing line in a terminal, otherwise a line for each change of the faults. */
 export class ChaosLine {
   private readonly stderr = commandProcess().stderr
   private readonly isTerminal = this.stderr.isTTY
@@ -45,7 +45,7 @@ export class ChaosLine {
     if (this.mostLateMs < BUSY_MS) return
     const seconds = (this.mostLateMs / 1_000).toFixed(1)
     this.stderr.write(
-      `This machine was overloaded: the harness stood still for up to ${seconds} s. So the cluster may have been too slow for the rules about time: no-progress, not-whole and unreadable.\n`,
+      `This machine was overloaded: the harness stalled for up to ${seconds} s. That may have caused violations of the timing invariants: no-progress, not-whole and unreadable.\n`,
     )
   }
 

@@ -18,7 +18,7 @@ const ADDRESSES = ['bootstrap.servers', 'metadata.broker.list']
 /** `MILLRACE_CLIENT_SASL_MECHANISM` is `sasl.mechanism`. */
 const VARIABLE = /^MILLRACE_CLIENT_([A-Z_]+)$/
 
-/** Reads the settings of the connection. An option wins over an environment variable, and that over the file. */
+/** Reads the connection settings. Precedence: options, then environment variables, then the file. */
 export async function connectionSettings({ bootstrap, commandConfig }: ConnectionOptions): Promise<ConnectionSettings> {
   const settings = givenSettings(commandConfig)
   const config = await clientConfig(settings).catch((error: MillraceError) => {
@@ -30,18 +30,18 @@ export async function connectionSettings({ bootstrap, commandConfig }: Connectio
   return { ...config, bootstrap: addresses ?? config.bootstrap ?? [DEFAULT_BOOTSTRAP] }
 }
 
-/** The settings of the file and of the environment, which wins. */
+/** The settings in the file, overridden by the environment. */
 export function givenSettings(commandConfig: string | undefined): Readonly<Record<string, string>> {
   return { ...fileSettings(commandConfig), ...variables(process.env) }
 }
 
-/** Where the addresses have another name, or are in a file of another format, the command must not go to the cluster of this machine instead. */
+/** If the brokers are under another key, or the file has another format, the command must not silently fall back to the local cluster. */
 function checkOtherNames(keys: readonly string[], commandConfig = 'the environment'): void {
   const isOther = (key: string): boolean => key !== 'bootstrap.servers' && nearestName(key, ADDRESSES) !== null
   const other = keys.find((key) => key.startsWith('{') || isOther(key))
   if (other === undefined) return
   throw new MillraceError('CONFIG_INVALID', `${commandConfig}: ${other} is not a setting of a properties file`, {
-    fix: 'Write bootstrap.servers=host:port, or give the brokers with --bootstrap.',
+    fix: 'Set bootstrap.servers=host:port, or specify the brokers with --bootstrap.',
   })
 }
 

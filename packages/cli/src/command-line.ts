@@ -39,7 +39,7 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
 /** All commands with their options. The command reference of the manual is generated from them. */
 export function createProgram(): Command {
   const program = new Program('millrace')
-    .description('Event streaming: an ordered, replicated log that speaks Kafka’s protocol.')
+    .description('Event streaming platform: an ordered, replicated log that implements the Kafka protocol.')
     .version(VERSION)
     .exitOverride()
     .configureOutput(commanderOutput())

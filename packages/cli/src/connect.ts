@@ -32,7 +32,7 @@ export async function withClient<T>(
     throw isUnreachable(error)
       ? new MillraceError('UNREACHABLE', shown((error as Error).message), {
           cause: error,
-          fix: 'Check that the cluster is running, start one with "millrace dev", or give other brokers with --bootstrap host:port.',
+          fix: 'Check that the cluster is running, start one with "millrace dev", or specify other brokers with --bootstrap host:port.',
         })
       : error
   } finally {
@@ -59,7 +59,7 @@ function clientFor(connection: ConnectionSettings, { bootstrap, commandConfig }:
   }
 }
 
-/** The advice of errors that have no better one. */
+/** The default hint for errors that have no better one. */
 const GENERAL_FIX = new ConnectionError('').fix
 
 /** Whether a connection failed, directly or as the cause of a timeout, for no known reason. */

@@ -18,7 +18,7 @@ export function partlyDone(done: string, error: unknown): MillraceError {
   return new MillraceError('REQUEST_REFUSED', problem, { cause: error, ...(typeof fix === 'string' ? { fix } : {}) })
 }
 
-/** Prints an error and ends the process, with exit code 2 for wrong arguments and 1 for all others. */
+/** Prints an error and exits, with exit code 2 for wrong arguments and 1 for all others. */
 export function failWith(error: unknown): never {
   if (error instanceof CommanderError) commandProcess().exit(error.exitCode === 0 ? 0 : 2)
   report(error)

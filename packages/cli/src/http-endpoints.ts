@@ -13,7 +13,7 @@ export interface HttpEndpoint {
 }
 
 const TIMEOUT_MS = 10_000
-const NO_ENDPOINT_FIX = 'Set http.listener=host:port in the properties of every node, or give endpoints with --http.'
+const NO_ENDPOINT_FIX = 'Set http.listener=host:port in the properties of every node, or specify endpoints with --http.'
 
 /** The endpoints of all brokers, read from their settings over Kafka's protocol. */
 export async function httpEndpoints({ admin }: Client, access: HttpAccess): Promise<readonly HttpEndpoint[]> {
@@ -51,14 +51,14 @@ export function namedEndpoints(text: string, access: HttpAccess): readonly HttpE
 
 type Coordinator = Pick<HttpEndpoint, 'node' | 'url'>
 
-/** The error that an endpoint answered with. */
+/** The error that an endpoint returned. */
 export class HttpRefusal extends MillraceError {
   readonly error: string
-  /** The coordinator of the group, if the answer has it. */
+  /** The coordinator of the group, if the response has it. */
   readonly coordinator: Coordinator | null
 
   constructor({ error, message, coordinator }: Refused) {
-    super('REQUEST_REFUSED', message ?? 'The node refused the request.', {
+    super('REQUEST_REFUSED', message ?? 'The node rejected the request.', {
       fix: error === 'GROUP_ID_NOT_FOUND' ? 'List the groups: millrace group list.' : NO_ENDPOINT_FIX,
     })
     this.error = error ?? ''
@@ -77,7 +77,7 @@ export async function getJson<T>(endpoint: HttpEndpoint, path: string): Promise<
   return read(endpoint, path, (body) => JSON.parse(body) as T)
 }
 
-/** The same for an answer that is not JSON, such as that of `/metrics`. */
+/** The same for a response that is not JSON, such as that of `/metrics`. */
 export async function getText(endpoint: HttpEndpoint, path: string): Promise<string> {
   return read(endpoint, path, (body) => body)
 }
@@ -100,9 +100,9 @@ async function read<T>(
     return parse(body)
   } catch (error) {
     if (error instanceof MillraceError) throw error
-    throw new MillraceError('UNREACHABLE', `${who} does not answer at ${url}: ${causeOf(error)}`, {
+    throw new MillraceError('UNREACHABLE', `${who} does not respond at ${url}: ${causeOf(error)}`, {
       cause: error,
-      fix: 'Check that this machine can connect to the address in http.listener, or give endpoints with --http host:port,...',
+      fix: 'Check that this machine can connect to the address in http.listener, or specify endpoints with --http host:port,...',
     })
   }
 }

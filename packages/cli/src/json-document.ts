@@ -1,7 +1,7 @@
-/** So much of the first and the last line is looked at. */
+/** How much of the first and last line is inspected. */
 const EDGE_BYTES = 200
 
-/** Tells whether the lines of an input are one JSON document, of which `produce` makes other records than its user wants. */
+/** Detects input that is one JSON document, which `produce` would not split into the records that the user expects. */
 export class JsonDocument {
   private first: Buffer | null = null
   private last: Buffer | null = null
@@ -18,11 +18,11 @@ export class JsonDocument {
     if (first === null) return null
     const start = first.toString('utf8', 0, EDGE_BYTES).trim()
     if (start === '{' && last !== null && endOf(last) === '}')
-      return 'The input is JSON that is spread over several lines, and each line was taken for a record. Put each object on one line: jq -c . FILE'
+      return 'The input is multi-line JSON, and each line became a record. Put each object on one line: jq -c . FILE'
     const isArray = /^\[\s*(?:$|[{["]|-?[\d.]+\s*,)/.test(start) && endOf(last ?? first) === ']'
     if (!isArray || (last === null ? hasSchema : endOf(first) === ']')) return null
-    const taken = last === null ? 'it was taken for one record' : 'each of its lines was taken for a record'
-    return `The input is one JSON array, and ${taken}. For a record of each element: jq -c '.[]' FILE`
+    const taken = last === null ? 'it became a single record' : 'each of its lines became a record'
+    return `The input is one JSON array, and ${taken}. For one record per element: jq -c '.[]' FILE`
   }
 }
 

@@ -30,7 +30,7 @@ const OF_ONE_RECORD: ReadonlySet<number> = new Set([
 
 type Failure = Error & { readonly fix?: string | null }
 
-/** Replaces the message of `ClosedError`, which is written for programs. */
+/** Replaces the message of `ClosedError`, which is written for applications. */
 const ENDED = {
   message: 'no broker acknowledged it before the command was stopped; it may have been written',
   fix: 'Check that the brokers are running: millrace health.',
@@ -67,7 +67,7 @@ export class LineProducer {
   private silence: NodeJS.Timeout | undefined
   private linesRead = 0
   private failures = 0
-  /** The numbers of the first lines whose record was refused or not acknowledged. */
+  /** The numbers of the first lines whose record was rejected or not acknowledged. */
   private readonly failedLines: number[] = []
   private failure: Error | null = null
   private readonly leftOut: { records: number; first: number | null } = { records: 0, first: null }
@@ -195,7 +195,7 @@ export class LineProducer {
     clearTimeout(this.silence)
     this.silence = setTimeout(() => {
       if (this.unacknowledgedBytes > 0)
-        printError('No broker has acknowledged a record for 3 s. Still trying; press Ctrl-C to stop.\n')
+        printError('No broker has acknowledged a record for 3 s. Retrying; press Ctrl-C to stop.\n')
     }, SILENCE_MS).unref()
   }
 }

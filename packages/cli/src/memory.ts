@@ -3,7 +3,7 @@ import { ownResources } from '@millrace/runtime/cgroup'
 import { setFlagsFromString } from 'node:v8'
 
 const MIB = 2 ** 20
-/** What a process takes that only runs others. */
+/** The memory that a supervisor process needs. */
 const SUPERVISOR_BYTES = 64 * MIB
 
 /** The arguments with which a process for a node is started. */
@@ -28,7 +28,7 @@ export function fitInto(limitBytes: number | null, users: MemoryUsers, log?: Log
   if (limitBytes >= MIN_NODE_BYTES) return
   log?.warn(
     { limitBytes },
-    `${sizeText(limitBytes)} of memory are too little, so this process may be killed under load: give it at least ${MIN_NODE_BYTES / MIB} MiB`,
+    `${sizeText(limitBytes)} of memory is not enough, so this process may be killed under load: give it at least ${MIN_NODE_BYTES / MIB} MiB`,
   )
 }
 
@@ -42,7 +42,7 @@ export function devShare(nodes: number): number | null {
   return nodes === 1 ? memoryLimit() : shareOf(memoryLimit(), nodes + 1)
 }
 
-/** Tells a node its share. By itself it would take the whole limit of the control group for its own. */
+/** Passes a node its share. Otherwise it would assume the whole cgroup limit. */
 export function memoryArguments(shareBytes: number | null): MemoryArguments {
   if (shareBytes === null) return { ofNode: [], ofServer: [] }
   const heapMib = Math.floor(heapBudget(Math.max(shareBytes, MIN_NODE_BYTES)).mostBytes / MIB)

@@ -15,32 +15,32 @@ import { join } from 'node:path'
 import { exposedSecrets } from './secrets.ts'
 import { overridesIn } from './setting-units.ts'
 
-/** The places of a node's settings that the user chooses; the third one is the environment. */
+/** The sources of a node's settings that the user chooses; the third is the environment. */
 export interface SettingsOptions {
   readonly config?: string
   readonly override?: readonly string[]
 }
 
-/** The settings of a node from all places. */
+/** The settings of a node from all sources. */
 export interface NodeSettings extends ReadConfig {
   /** Environment variables that look like settings but are not, each with advice. */
   readonly ignoredVariables: readonly string[]
 }
 
-/** Reads the settings of a node. A flag wins over an environment variable, and that over the file. */
+/** Reads the settings of a node. Precedence: flags, then environment variables, then the file. */
 export function nodeSettings({ config, override }: SettingsOptions): NodeSettings {
   const file = config === undefined ? [] : inFile(config)
   const { settings, ignored } = environmentSettings(process.env)
   const flags = overridesIn(override)
-  // Problems are sorted by line, so the lines count on through all places.
+  // Problems are sorted by line, so line numbers continue across sources.
   const all = [...withVariables(file, settings), ...flags].map((setting, at) => ({ ...setting, line: at + 1 }))
   const read = readSettings(all, hostname())
-  const advice = (key: string): string => `Write such a setting into the file, or set the variable ${variableOf(key)}.`
+  const advice = (key: string): string => `Put such settings in the file, or set the variable ${variableOf(key)}.`
   const exposed = exposedSecrets('--override', flags, advice)
   return { ...read, warnings: [...read.warnings, ...(exposed === null ? [] : [exposed])], ignoredVariables: ignored }
 }
 
-/** The error for invalid settings. It lists all problems with their places. */
+/** The error for invalid settings. It lists all problems with their origins. */
 export function invalidSettings({ problems }: Pick<ReadConfig, 'problems'>, config: string | undefined): MillraceError {
   const messages = problems.map(({ origin, message }) => `${origin ?? config ?? 'settings'}: ${message}`)
   return new MillraceError('CONFIG_INVALID', messages.join('\n'), {
@@ -64,8 +64,8 @@ function inFile(path: string): readonly Property[] {
 const FOLDERS = ['log.dirs', 'log.dir', 'metadata.log.dir']
 
 /**
- * Earlier versions read all files as UTF-8. A node whose file is in Latin-1 has its data in folders with the replacement character in their names, and
- * goes on there.
+ * Earlier versions read all files as UTF-8. A node whose file is in Latin-1 has its data in directories with the replacement character in their names, and
+ * keeps using them.
  */
 function withUsedFolders(settings: readonly Property[], file: Buffer): readonly Property[] {
   if (isUtf8(file)) return settings

@@ -31,7 +31,7 @@ export function note(text: string): void {
   printError(`${withOwnName(text)}\n`)
 }
 
-/** The width of a terminal that does not tell it. */
+/** The width of a terminal that does not report it. */
 const DEFAULT_COLUMNS = 80
 
 type Cell = string | number
@@ -98,7 +98,7 @@ function rowLines(row: readonly Cell[], widths: readonly number[], between: stri
   )
 }
 
-/** Breaks a text after one of these signs, or anywhere if it has none. */
+/** Breaks text after one of these characters, or anywhere if it has none. */
 export function foldText(text: string, room: number, signs = [' ', ',', '/', ':', ';', '-']): readonly string[] {
   const width = Math.max(1, room)
   const lines: string[] = []

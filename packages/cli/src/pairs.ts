@@ -9,7 +9,7 @@ export function pairList(items: readonly string[] = []): readonly (readonly [key
   })
 }
 
-/** Splits `key=value` pairs into an object of settings, without blanks around the values. If a key occurs several times the last value counts. */
+/** Splits `key=value` pairs into an object of settings, without blanks around the values. If a key occurs several times the last value wins. */
 export function pairs(items: readonly string[] = []): Readonly<Record<string, string>> {
   return Object.fromEntries(pairList(items).map(([key, value]) => [key, value.trim()]))
 }

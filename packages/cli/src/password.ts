@@ -26,10 +26,10 @@ function firstLine(text: string): string {
 }
 
 async function ask(user: string): Promise<string> {
-  const first = await hidden(`New password of ${user}: `)
-  const second = first === '' ? '' : await hidden('The same again: ')
+  const first = await hidden(`New password for ${user}: `)
+  const second = first === '' ? '' : await hidden('Retype the password: ')
   if (first === second) return first
-  throw new UsageError('The passwords differ.', 'Try again.')
+  throw new UsageError('The passwords do not match.', 'Try again.')
 }
 
 /** Reads a line from the terminal without showing it. */

@@ -6,7 +6,7 @@ import { pairs } from './pairs.ts'
 export function plainValue(key: string, text: string): string {
   const value = settingValue(key, text)
   if (typeof value === 'string') return value
-  throw new UsageError(`${key}=${text} is not a whole number of ${value.unit}.`, 'Use a longer or a shorter one.')
+  throw new UsageError(`${key}=${text} is not a whole number of ${value.unit}.`, 'Use a longer or a shorter duration.')
 }
 
 /** The settings of options such as `--override log.retention.ms=3d`, which are written as in a properties file. */

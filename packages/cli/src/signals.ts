@@ -31,7 +31,7 @@ const isDetached = (() => {
   }
 })()
 
-/** Lets a process that `nohup` has started go on when its terminal is closed. */
+/** Lets a process that `nohup` has started keep running when its terminal is closed. */
 export function keepAfterHangup(): void {
   if (isDetached) process.on('SIGHUP', () => {})
 }

@@ -10,8 +10,8 @@ export function startPosition(option: string, text: string): StartPosition {
   const timestamp = givenTime(text)
   if (!Number.isSafeInteger(timestamp))
     throw new UsageError(
-      `${option}: "${text}" is not a starting point`,
-      'Use earliest, latest, offset:N, milliseconds since 1970, or a time such as 2026-01-31T12:00:00Z.',
+      `${option}: "${text}" is not a valid position`,
+      'Use earliest, latest, offset:N, epoch milliseconds, or a time such as 2026-01-31T12:00:00Z.',
     )
   return { timestamp }
 }

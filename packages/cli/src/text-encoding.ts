@@ -57,7 +57,7 @@ async function* converted(input: AsyncIterable<Buffer>, encoding: string): Async
     } catch {
       throw new UsageError(
         `The input is not text in ${decoder.encoding.toUpperCase()}.`,
-        'Name its encoding, as in --encoding windows-1252, or keep its bytes with --encoding bytes.',
+        'Specify its encoding, as in --encoding windows-1252, or keep its bytes with --encoding bytes.',
       )
     }
   }
@@ -76,11 +76,11 @@ function decoderOf(encoding: string): TextDecoder {
   }
 }
 
-/** Counts the lines with something that the user may not expect, and tells at the end how many there were and which was the first. */
+/** Counts the lines with something that the user may not expect, and reports at the end how many there were and which was the first. */
 export class LineNotes {
   private readonly found = new Map<string, { lines: number; first: number }>()
 
-  /** `text` goes on after "3 lines (the first is line 7) ". */
+  /** `text` follows "3 lines (the first is line 7) ". */
   add(line: number, text: string): void {
     const before = this.found.get(text)
     if (before === undefined) this.found.set(text, { lines: 1, first: line })
@@ -90,9 +90,9 @@ export class LineNotes {
   /** Adds what is unusual about the bytes of a line. */
   check(line: number, bytes: Buffer): void {
     if (!isUtf8(bytes))
-      this.add(line, 'not in UTF-8, written as they are. If they are text, name its encoding: --encoding windows-1252')
+      this.add(line, 'not in UTF-8, written as they are. If they are text, specify the encoding: --encoding windows-1252')
     else if (bytes.includes(0))
-      this.add(line, 'with zero bytes, written as they are. If they are UTF-16, name it: --encoding utf-16le')
+      this.add(line, 'with zero bytes, written as they are. If they are UTF-16, specify the encoding: --encoding utf-16le')
     else if (bytes.includes(RETURN))
       this.add(
         line,

@@ -1,7 +1,7 @@
 import { durationText, localText, timeIn } from '@millrace/base'
 import { note } from './output.ts'
 
-/** Later than this, a number of milliseconds since 1970 is not a number of seconds by mistake. */
+/** An epoch timestamp above this cannot be seconds mistaken for milliseconds. */
 const FIRST_LIKELY_MS = Date.UTC(1973, 0)
 
 /** The time as `timeIn` reads it in the zone of this machine, or milliseconds since 1970. Tells the user which moment it is if the text does not say so plainly. */

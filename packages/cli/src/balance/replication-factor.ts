@@ -15,7 +15,7 @@ export function newReplicas(
   const described = view.topics.find(({ name }) => name === topic)
   if (described === undefined)
     throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, 'the topic does not exist')
-  if (factor < 1) throw new UsageError('--replication-factor: a topic needs a replica.', 'Use 1 or more.')
+  if (factor < 1) throw new UsageError('--replication-factor: a topic needs at least one replica.', 'Use 1 or more.')
   const layout = new Layout(view.brokers, view.partitions)
   return layout.partitions
     .filter((one) => one.topic === topic && one.replicas.length !== factor)
@@ -28,7 +28,7 @@ export function newReplicas(
     })
 }
 
-/** Without its preferred leader a partition would get another leader, so that one goes last. */
+/** The preferred leader is removed last, because removing it changes the leader. */
 function removeOne(layout: Layout, partition: PartitionSlot, inSync: readonly number[]): void {
   const { replicas, planned } = partition
   const [leader] = planned.replicas
@@ -52,7 +52,7 @@ function addOne(layout: Layout, partition: PartitionSlot, factor: number): void 
   const target = layout.targetFor(partition)
   if (target === null)
     throw new UsageError(
-      `--replication-factor: ${factor} replicas need as many running brokers that take new partitions; there are ${replicas.length}.`,
+      `--replication-factor: ${factor} replicas need as many running brokers that accept new partitions; there are ${replicas.length}.`,
       'Use a smaller number, or start more brokers: millrace cluster describe lists them.',
     )
   layout.assign(partition, [...replicas, target.id])

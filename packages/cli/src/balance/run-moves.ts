@@ -24,11 +24,11 @@ export interface MoveOptions extends ClusterOptions {
   readonly cancel?: boolean
 }
 
-/** What a command does its moves with. */
+/** What a command needs to run reassignments. */
 export interface MoveRun {
   readonly mover: Mover
   readonly progress: PrintedProgress
-  /** Aborted when the user ends the command. */
+  /** Aborted when the user interrupts the command. */
   readonly stop: AbortSignal
 }
 
@@ -38,8 +38,8 @@ export function checkMoveOptions({ cancel, dryRun, throttle }: MoveOptions): voi
 }
 
 /**
- * Runs `work` with a throttle, which is removed at the end. Ctrl-C lets the moves in progress end; the second one ends the process at once. Returns the
- * signal that tells whether the user has ended the command.
+ * Runs `work` with a throttle, which is removed afterwards. Ctrl-C lets the reassignments in progress complete; a second one exits at once. Returns the
+ * signal that indicates an interrupt.
  */
 export async function runMoves(
   client: Client,
@@ -55,7 +55,7 @@ export async function runMoves(
   onEndSignal((signal: EndSignal) => {
     commandProcess().exitCode = exitCodeOf(signal)
     stopping.abort()
-    warn('Ending after the moves in progress. A second Ctrl-C leaves them to the cluster.')
+    warn('Stopping after the reassignments in progress. Press Ctrl-C again to exit now; the cluster will complete them.')
   })
   const stop = stopping.signal
   await withMover({ client, bytesPerSecond: throttle ?? null, progress, stop, warn }, (mover) =>
@@ -64,7 +64,7 @@ export async function runMoves(
   return stop
 }
 
-/** Ends the moves of an earlier command, so that new ones can be planned, and returns the cluster as it is then. */
+/** Completes the reassignments of an earlier command, so that new ones can be planned, and returns the cluster as it is then. */
 export function finishEarlier(client: Client, { mover }: MoveRun, leaving?: number): Promise<ClusterView> {
   const waiting = ({ length }: readonly BegunMove[]): void =>
     note(`Finishing ${partitionsText(length)} of an earlier command first.`)
@@ -81,5 +81,5 @@ export async function cancelRunning(
     if (json === true) printJson({ event: 'cancelled', topic, partition, replicas })
     else print(`${topic}-${partition} stays on ${replicas.join(', ')}.\n`)
   })
-  if (count === 0) note('No partition is being moved.')
+  if (count === 0) note('No reassignments are in progress.')
 }

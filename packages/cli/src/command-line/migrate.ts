@@ -4,34 +4,34 @@ import { withCluster } from './options.ts'
 export function addMigrate(program: Command): void {
   const migrate = program
     .command('migrate')
-    .description('move topics here from another cluster, such as one of Apache Kafka, with their offsets and groups')
+    .description('migrate topics from another cluster, such as Apache Kafka, preserving offsets and consumer groups')
   const load = () => import('../commands/migrate.ts')
   withSource(migrate.command('plan [topics...]'))
     .description(
-      'show what would be copied, how long it takes, and what will not arrive or will differ; changes nothing',
+      'show what would be copied, the estimated duration, and what will be missing or differ; changes nothing',
     )
-    .option('--prefix <text>', 'put this before the names of the copies')
+    .option('--prefix <text>', 'prefix for the names of the copied topics')
     .action(async (topics, options) => (await load()).plan(topics, options))
   withSource(migrate.command('start [topics...]'))
-    .description('begin to copy topics, such as "orders*" (default: all but __* and _confluent*); can be repeated')
-    .option('--prefix <text>', 'put this before the names of the copies')
+    .description('start copying topics, such as "orders*" (default: all except __* and _confluent*); safe to rerun')
+    .option('--prefix <text>', 'prefix for the names of the copied topics')
     .action(async (topics, options) => (await load()).start(topics, options))
   withSource(migrate.command('status'))
-    .description('show how far the copies and groups are, and what comes next; exit code 1 if something is wrong')
-    .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that they report)')
+    .description('show the progress of copies and groups, and the next step; exit code 1 if there is a problem')
+    .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that the brokers report)')
     .action(async (options) => (await import('../commands/migrate-status.ts')).status(options))
   withSource(migrate.command('verify [topics...]'))
-    .description('compare all records of the copies with the source; exit code 1 if something differs')
+    .description('compare every record of the copies with the source; exit code 1 if they differ')
     .action(async (topics, options) => (await load()).verify(topics, options))
   withSource(migrate.command('promote [topics...]'))
-    .description('let clients write to the copies, if nothing is missing in them (default: all)')
-    .option('--dry-run', 'only show what is in the way')
-    .option('--source-is-lost', 'promote without the source, and show what may be missing')
-    .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that they report)')
+    .description('cut over: make the copies writable, provided they have caught up (default: all)')
+    .option('--dry-run', 'only report what blocks the promotion')
+    .option('--source-is-lost', 'promote without contacting the source, and report possible data loss')
+    .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that the brokers report)')
     .action(async (topics, options) => (await load()).promoteTopics(topics, options))
   withSource(migrate.command('back [topics...]'))
     .description(
-      'return to the source: the offsets of groups, and the records that were written here after the promotion',
+      'fail back: copy group offsets, and records written since the promotion, to the source',
     )
     .action(async (topics, options) => (await load()).back(topics, options))
 }
@@ -40,7 +40,7 @@ function withSource(command: Command): Command {
   return withCluster(command).addOption(
     new Option(
       '--from <file>',
-      'properties file of Kafka’s clients for the source: bootstrap.servers, security.protocol, …',
+      'Kafka client properties file for the source cluster: bootstrap.servers, security.protocol, …',
     ).env('MILLRACE_MIGRATE_FROM'),
   )
 }

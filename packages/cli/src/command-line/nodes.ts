@@ -5,20 +5,20 @@ import { alias, whole, positive, collect, withCluster } from './options.ts'
 export function addServer(program: Command): void {
   program
     .command('server')
-    .description('run one node with settings from a properties file, the environment and flags')
-    .option('-c, --config <file>', 'properties file with Kafka’s keys')
+    .description('run a node, configured by a properties file, environment variables and flags')
+    .option('-c, --config <file>', 'properties file, such as Kafka’s server.properties')
     .option(
       '--override <key=value>',
-      'setting that replaces the one in the file or the environment; may be repeated',
+      'override a setting in the file or the environment; may be repeated',
       collect,
     )
     .option(
       '--nodes <count>',
-      'run several nodes with these settings, each in a process of its own; auto is one for each core that has 512 MiB',
+      'run several nodes with these settings, one process each; auto runs one per core, given 512 MiB each',
     )
-    .option('--memory <size>', 'memory to size caches and buffers for (default: the limit of the container)', parseSize)
-    .option('--pretty', 'write the log as text instead of JSON')
-    .addOption(new Option('--temporary <folder>', 'for the nodes of millrace dev').hideHelp())
+    .option('--memory <size>', 'memory limit used to size caches and buffers (default: the container limit)', parseSize)
+    .option('--pretty', 'log as text instead of JSON')
+    .addOption(new Option('--temporary <directory>', 'for the nodes of millrace dev').hideHelp())
     .action(async (options) =>
       options.nodes === undefined
         ? (await import('../commands/server.ts')).server(options)
@@ -29,120 +29,120 @@ export function addServer(program: Command): void {
 export function addDev(program: Command): void {
   program
     .command('dev')
-    .description('run a development cluster on this machine')
-    .option('-n, --nodes <count>', 'number of nodes; more than one run as a process each', whole, 1)
+    .description('run a local development cluster')
+    .option('-n, --nodes <count>', 'number of nodes; with more than one, each runs in its own process', whole, 1)
     .option(
       '-p, --port <port>',
-      'port of the first node; the other nodes take the next ones; 0 for free ports',
+      'client port of the first node; other nodes use consecutive ports; 0 picks free ports',
       whole,
       9092,
     )
     .addOption(
-      new Option('--host <address>', 'address to listen on; 0.0.0.0 for all (default: 127.0.0.1)').env(
+      new Option('--host <address>', 'address to listen on, or 0.0.0.0 for all interfaces (default: 127.0.0.1)').env(
         'MILLRACE_DEV_HOST',
       ),
     )
     .option(
       '--advertise <host[:port]>',
-      'address that clients are told to use; may be repeated, and each further one needs a port of its own',
+      'address advertised to clients; may be repeated, with a separate port for each additional address',
       collect,
     )
-    .option('--advertise-file <file>', 'wait until this file has the first address to advertise')
-    .option('--data <folder>', 'keep the data in this folder')
+    .option('--advertise-file <file>', 'wait for this file and read the first advertised address from it')
+    .option('--data <directory>', 'persist data in this directory')
     .option(
       '--http-port <port>',
-      'port of the first node for metrics and groups (default: 20000 above --port, or free ones)',
+      'HTTP port of the first node, for metrics and groups (default: --port + 20000, or a free port)',
       whole,
     )
     .option(
       '--peer-port <port>',
-      'port of the first node for the other nodes (default: 10000 above --port, or free ones)',
+      'inter-node port of the first node (default: --port + 10000, or a free port)',
       whole,
     )
     .addOption(
       new Option(
         '--registry-port <port>',
-        'port of the schema registry (default: 8081, or a free one if that is in use)',
+        'schema registry port (default: 8081, or a free port if that is in use)',
       )
         .argParser(whole)
         .conflicts('registry'),
     )
-    .option('--no-registry', 'run no schema registry')
+    .option('--no-registry', 'disable the schema registry')
     .addOption(
-      new Option('--console-port <port>', 'port of the console (default: 8080, or the next free one)')
+      new Option('--console-port <port>', 'console port (default: 8080, or the next free port)')
         .argParser(whole)
         .conflicts('console'),
     )
-    .option('--no-console', 'open no console')
+    .option('--no-console', 'disable the console')
     .option(
       '--topic <name>',
-      'topic to create at the start; may be repeated (default: hello, with a few records)',
+      'topic to create on startup; may be repeated (default: hello, with a few records)',
       collect,
     )
     .option('--json', 'print the addresses as one line of JSON when the cluster is ready')
     .option(
       '--connect [port]',
-      'run a worker for connectors, too, with its REST API on this port (default: 8083)',
+      'also run a connector worker, with its REST API on this port (default: 8083)',
       whole,
     )
     .option(
       '--connectors <file>',
       'JSON file with connectors to create, as [{ "name": …, "config": … }, …]; implies --connect',
     )
-    .option('--verbose', 'print the log of the nodes')
+    .option('--verbose', 'print the node logs')
     .action(async (options) => (await import('../commands/dev.ts')).dev(options))
 }
 
 export function addDemo(program: Command): void {
   alias(program.command('demo'), '--bootstrap-server <host:port,...>', 'bootstrap')
-    .description('run a ride company on a cluster of three nodes: thousands of records a second, and three groups')
+    .description('run a simulated ride-hailing workload on three nodes: thousands of records per second and three consumer groups')
     .option(
       '-b, --bootstrap <host:port,...>',
-      'use a cluster that runs, without logins; the topics are deleted at the end',
+      'use an existing cluster without authentication; the demo topics are deleted on exit',
     )
-    .option('-p, --port <port>', 'port of the first node; the other nodes take the next ones', whole, 9092)
-    .option('--drivers <count>', 'number of drivers, each of which sends a position every second', whole, 3_000)
+    .option('-p, --port <port>', 'client port of the first node; other nodes use consecutive ports', whole, 9092)
+    .option('--drivers <count>', 'number of drivers; each sends one position per second', whole, 3_000)
     .option(
       '--break [seconds]',
-      'kill a broker, and later stop a program, with so many seconds before each step (default: 20)',
+      'inject faults: kill a broker, then stop an application, waiting this long before each step (default: 20)',
       positive,
     )
-    .option('--seconds <number>', 'end after this time (default: at Ctrl-C)', positive)
-    .option('--seed <number>', 'number from which the city is made', whole, 1)
+    .option('--seconds <number>', 'exit after this many seconds (default: run until Ctrl-C)', positive)
+    .option('--seed <number>', 'random seed for the simulated city', whole, 1)
     .option('--json', 'print JSON, one value per line')
     .action(async (options) => (await import('../commands/demo.ts')).demo(options))
 }
 
 export function addRegistry(program: Command): void {
   withCluster(program.command('registry'))
-    .description('run a schema registry, with the REST API of Confluent’s, beside any Kafka cluster')
-    .option('-l, --listener <host:port>', 'where it serves clients', '127.0.0.1:8081')
-    .option('--topic <name>', 'topic with the schemas, which all instances share', '_schemas')
-    .option('--group <name>', 'name that all instances with this topic have', 'schema-registry')
-    .option('--login', 'let users of the cluster log in, who may do what the rules for topics say')
+    .description('run a Confluent-compatible schema registry for any Kafka cluster')
+    .option('-l, --listener <host:port>', 'address to listen on', '127.0.0.1:8081')
+    .option('--topic <name>', 'topic that stores the schemas, shared by all instances', '_schemas')
+    .option('--group <name>', 'group id, shared by all instances that use the topic', 'schema-registry')
+    .option('--login', 'require authentication as a cluster user, and authorize requests by topic ACLs')
     .option(
       '-c, --config <file>',
-      'properties file with ssl.keystore.… for HTTPS, and super.users if the brokers do not show it',
+      'properties file with ssl.keystore.* for HTTPS, and super.users if the brokers do not expose it',
     )
     .action(async (options) => (await import('../commands/registry.ts')).registry(options))
 }
 
 export function addConsole(program: Command): void {
   withCluster(program.command('console'))
-    .description('open a console for people, in the browser, beside any Kafka cluster')
-    .option('-l, --listener <host:port>', 'where it answers browsers', '127.0.0.1:8080')
-    .option('--login', 'let people log in with their users of the cluster, and do there what these may')
+    .description('run the web console for any Kafka cluster')
+    .option('-l, --listener <host:port>', 'address to listen on', '127.0.0.1:8080')
+    .option('--login', 'require users to log in with their cluster credentials; their ACLs apply')
     .addOption(
       new Option(
         '--registry <url>',
-        'address of the schema registry, which may have USER:PASSWORD@ (default: schema.registry.url in --command-config)',
+        'schema registry URL, optionally with USER:PASSWORD@ (default: schema.registry.url in --command-config)',
       ).env('MILLRACE_REGISTRY'),
     )
     .option(
       '--connect <url,...>',
-      'addresses of the REST API of Kafka Connect, one for each group of workers (default: what the workers tell each other)',
+      'Kafka Connect REST URLs, one per Connect cluster (default: the URLs that the workers advertise)',
     )
-    .option('-c, --config <file>', 'properties file with ssl.keystore.… for HTTPS')
+    .option('-c, --config <file>', 'properties file with ssl.keystore.* for HTTPS')
     .action(async (options) => (await import('../commands/console.ts')).serveConsole(options))
 }
 
@@ -151,10 +151,10 @@ export function addConfig(program: Command): void {
     .command('config')
     .description('explain the settings of a node')
     .command('explain [key]')
-    .description('show the settings that are not the default: where each comes from, and what it means')
-    .option('-c, --config <file>', 'properties file with Kafka’s keys')
-    .option('--override <key=value>', 'setting as for millrace server; may be repeated', collect)
-    .option('--all', 'include the settings with their defaults')
+    .description('show each non-default setting with its source and description')
+    .option('-c, --config <file>', 'properties file, such as Kafka’s server.properties')
+    .option('--override <key=value>', 'override a setting, as for millrace server; may be repeated', collect)
+    .option('--all', 'include settings that have their default value')
     .option('--json', 'print JSON, one value per line')
     .action(async (key, options) => (await import('../commands/config.ts')).explainConfig(key, options))
 }
@@ -162,23 +162,23 @@ export function addConfig(program: Command): void {
 export function addSecurity(program: Command): void {
   program
     .command('security')
-    .description('prepare a cluster with encryption, logins and access rules')
-    .command('init <folder>')
+    .description('set up a cluster with TLS, authentication and ACLs')
+    .command('init <directory>')
     .description(
-      'make a certificate authority, the settings and certificates of the nodes, and a file for an administrator',
+      'generate a CA, a certificate and properties file for each node, and client properties for an administrator',
     )
     .option('-n, --nodes <count>', 'number of nodes (default: 3)', whole)
-    .option('-p, --port <port>', 'port of the first node, if all are on this machine (default: 9092)', whole)
+    .option('-p, --port <port>', 'client port of the first node, if all nodes are local (default: 9092)', whole)
     .option(
       '--hosts <host,...>',
-      'host of each node, as clients and other nodes reach it (default: all on this machine)',
+      'host name of each node, as used by clients and other nodes (default: all nodes are local)',
     )
-    .option('--external <host:port,...>', 'with --hosts: a second address of each node, for clients in another network')
-    .option('--containers', 'for the containers of deploy/compose.secure.yaml')
-    .option('--admin <name>', 'name of the administrator (default: admin)')
+    .option('--external <host:port,...>', 'with --hosts: external address of each node, for clients in another network')
+    .option('--containers', 'generate files for the containers of deploy/compose.secure.yaml')
+    .option('--admin <name>', 'user name of the administrator (default: admin)')
     .addHelpText(
       'after',
-      '\nIn a folder that has such files, the defaults are what these have,\nand the nodes get new certificates.',
+      '\nIf the directory is already initialized, options default to its existing configuration,\nand the node certificates are renewed.',
     )
     .action(async (folder, options) => (await import('../commands/security-init.ts')).initSecurity(folder, options))
 }
@@ -186,10 +186,10 @@ export function addSecurity(program: Command): void {
 export function addLog(program: Command): void {
   program
     .command('log')
-    .description('repair the files of a partition')
-    .command('repair <folder>')
-    .description('repair the damaged log in the folder of a partition that has no other replica; stop its node before')
-    .option('--dry-run', 'show what is lost, and change nothing')
+    .description('repair partition logs')
+    .command('repair <directory>')
+    .description('repair the corrupt log in a partition directory that has no other replica; stop the node first')
+    .option('--dry-run', 'show what would be lost, without changing anything')
     .option('--json', 'print JSON')
     .action(async (folder, options) => (await import('../commands/log-repair.ts')).repairLog(folder, options))
 }
@@ -197,28 +197,28 @@ export function addLog(program: Command): void {
 export function addChaos(program: Command): void {
   alias(program.command('chaos'), '--bootstrap-server <host:port,...>', 'bootstrap')
     .description(
-      'run a cluster and clients under faults, and check that nothing acknowledged is lost; exit code 1 if it is',
+      'run a cluster and clients under fault injection; exit code 1 if acknowledged data is lost',
     )
-    .option('-m, --minutes <number>', 'how long faults happen', positive, 10)
-    .option('--seed <number>', 'repeat the faults of an earlier run (default: random)', whole)
+    .option('-m, --minutes <number>', 'duration of fault injection, in minutes', positive, 10)
+    .option('--seed <number>', 'random seed, to replay the faults of an earlier run (default: random)', whole)
     .option('-n, --nodes <count>', 'number of nodes (default: 3)', whole)
-    .option('--faults <kinds>', 'only these kinds, such as kill,pause (default: all that are possible)')
+    .option('--faults <kinds>', 'fault types to inject, such as kill,pause (default: all that are available)')
     .addOption(
-      new Option('--in <where>', 'where the nodes run (default: where most faults are possible)').choices([
+      new Option('--in <where>', 'where to run the nodes (default: the environment that supports the most faults)').choices([
         'containers',
         'namespaces',
         'processes',
       ]),
     )
-    .option('-o, --out <folder>', 'folder for the report, and for the logs and data of the nodes after a violation')
-    .option('-b, --bootstrap <host:port,...>', 'test your own cluster instead: you cause the faults')
+    .option('-o, --out <directory>', 'directory for the report and, after a violation, the logs and data of the nodes')
+    .option('-b, --bootstrap <host:port,...>', 'test an existing cluster instead; you inject the faults')
     .addOption(
       new Option(
         '--command-config <file>',
-        'properties file of Kafka’s clients, for the connection to your own cluster',
+        'Kafka client properties file for the existing cluster',
       ).env('MILLRACE_COMMAND_CONFIG'),
     )
-    .option('--containers <names>', 'containers of your own cluster, which are killed, paused and restarted')
+    .option('--containers <names>', 'containers of the existing cluster to kill, pause and restart')
     .option('--json', 'print the result as one line of JSON')
     .action(async (options) => (await import('../commands/chaos.ts')).chaos(options))
 }

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 
-/** Accepts an option also by the name that it has in Kafka's tools. */
+/** Also accepts an option under its name in Kafka's tools. */
 export function alias(
   command: Command,
   flags: string,
@@ -10,7 +10,7 @@ export function alias(
   const other = new Option(flags).hideHelp().argParser(parse)
   return command.addOption(other).on(`option:${other.name()}`, () => {
     const value = command.getOptionValue(other.attributeName()) as unknown
-    // An option without an argument is true, and stands for one value of the other.
+    // A flag without an argument maps to a fixed value of the aliased option.
     command.setOptionValueWithSource(option, value === true ? parse('') : value, 'cli')
   })
 }
@@ -18,20 +18,20 @@ export function alias(
 export function whole(text: string): number {
   const value = Number(text)
   if (!Number.isSafeInteger(value) || value < 0 || text.trim() === '')
-    throw new InvalidArgumentError('It must be a whole number of at least 0.')
+    throw new InvalidArgumentError('It must be a non-negative integer.')
   return value
 }
 
 export function positive(text: string): number {
   const value = Number(text)
-  if (!Number.isFinite(value) || value <= 0) throw new InvalidArgumentError('It must be a number above 0.')
+  if (!Number.isFinite(value) || value <= 0) throw new InvalidArgumentError('It must be a positive number.')
   return value
 }
 
 export function integer(text: string): number {
   const value = Number(text)
   if (!Number.isSafeInteger(value) || text.trim() === '')
-    throw new InvalidArgumentError('It must be a whole number, such as 10 or -10.')
+    throw new InvalidArgumentError('It must be an integer, such as 10 or -10.')
   return value
 }
 
@@ -50,13 +50,13 @@ export function withCluster(command: Command): Command {
     .addOption(
       new Option(
         '-b, --bootstrap <host:port,...>',
-        'addresses of one or more brokers (default: those in --command-config, or 127.0.0.1:9092)',
+        'bootstrap servers (default: bootstrap.servers in --command-config, or 127.0.0.1:9092)',
       ).env('MILLRACE_BOOTSTRAP'),
     )
     .addOption(
       new Option(
         '--command-config <file>',
-        'properties file of Kafka’s clients, for encryption and the login: security.protocol, sasl.jaas.config, …',
+        'Kafka client properties file with TLS and SASL settings: security.protocol, sasl.jaas.config, …',
       ).env('MILLRACE_COMMAND_CONFIG'),
     )
     .option('--json', 'print JSON, one value per line')
@@ -65,6 +65,6 @@ export function withCluster(command: Command): Command {
 export function registryOption(): Option {
   return new Option(
     '--registry <url>',
-    'address of a schema registry, which may have USER:PASSWORD@ (default: schema.registry.url in --command-config, or http://127.0.0.1:8081)',
+    'schema registry URL, optionally with USER:PASSWORD@ (default: schema.registry.url in --command-config, or http://127.0.0.1:8081)',
   ).env('MILLRACE_REGISTRY')
 }

@@ -18,11 +18,11 @@ export class Program extends Command {
     return super.setOptionValueWithSource(key, value, source)
   }
 
-  /** The values are not shown, because they can have passwords. A hidden option is another name of one that gets the warning. */
+  /** Values are not printed because they may contain passwords. A hidden option is an alias of the one that gets the warning. */
   private warnOfRepetition(key: string): void {
     const option = this.options.find((one) => !one.hidden && one.attributeName() === key)
     if (option === undefined || this.repeated.has(key)) return
     this.repeated.add(key)
-    printError(`${option.long} was given more than once, and only its last value counts.\n`)
+    printError(`${option.long} was given more than once; the last value is used.\n`)
   }
 }

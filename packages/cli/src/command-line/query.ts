@@ -7,31 +7,31 @@ const PLACE = 'offset:N, or a time such as 2026-01-31T12:00:00Z'
 
 export function addQuery(program: Command): void {
   withCluster(program.command('query <statement>'))
-    .description('answer a question in SQL about the records of topics, by default their last 10,000')
+    .description('run a SQL query on topics, by default on their last 10,000 records')
     .addOption(
-      new Option('--since <duration>', 'read the records of the last 10m, 2h or 1d, for example').conflicts('from'),
+      new Option('--since <duration>', 'read only records within this duration, such as 10m, 2h or 1d').conflicts('from'),
     )
-    .option('-f, --from <where>', `read from here on: earliest, ${PLACE}`)
-    .option('--to <where>', `stop before this place: ${PLACE}`)
+    .option('-f, --from <where>', `start position: earliest, ${PLACE}`)
+    .option('--to <where>', `end position, exclusive: ${PLACE}`)
     .option('-p, --partition <number>', 'read only this partition; may be repeated', collectWhole)
     .option(
       '--limit <count>',
-      'read at most so many records of each topic: the first ones after --from, else the last',
+      'maximum records to read per topic: the first after --from, otherwise the last',
       whole,
     )
-    .option('--max-bytes <size>', 'fail instead of reading more of a topic (default: 1GB)', parseSize)
-    .option('--max-time <duration>', 'fail if it takes longer', '1m')
+    .option('--max-bytes <size>', 'maximum bytes to read per topic before the query fails (default: 1GB)', parseSize)
+    .option('--max-time <duration>', 'query timeout', '1m')
     .addOption(
-      new Option('--follow', 'apply the statement to new records as they come; only for filters').conflicts([
+      new Option('--follow', 'run the query continuously on new records; filters only').conflicts([
         'to',
         'limit',
       ]),
     )
     .addOption(new Option('--csv', 'print CSV').conflicts('json'))
     .addOption(
-      new Option('--value-format <format>', 'how to read all values (default: as each of them says)').choices(DECODERS),
+      new Option('--value-format <format>', 'format of all values (default: detected per record)').choices(DECODERS),
     )
-    .addOption(new Option('--key-format <format>', 'the same for keys').choices(DECODERS))
+    .addOption(new Option('--key-format <format>', 'format of all keys (default: detected per record)').choices(DECODERS))
     .addOption(registryOption())
     .addHelpText('after', HELP)
     .action(async (statement, options) => (await import('../commands/query.ts')).query(statement, options))

@@ -25,7 +25,7 @@ interface Resource {
 /** The name of the only resource of the type cluster. */
 const CLUSTER_NAME = 'kafka-cluster'
 
-/** Lists the rules. With a resource these are all that apply to it, also those for a prefix of its name or for all names. */
+/** Lists ACLs. With a resource, lists all that apply to it, including prefixed and wildcard ACLs. */
 export async function listAcls(options: AclOptions): Promise<void> {
   const resource = resourceOf(options)
   const filter: AclFilter = {
@@ -35,24 +35,24 @@ export async function listAcls(options: AclOptions): Promise<void> {
   await withClient(options, async ({ admin }) => printRules(await admin.acls.list(filter), options))
 }
 
-/** Adds a rule for each operation. */
+/** Adds an ACL for each operation. */
 export async function addAcls(options: AclOptions): Promise<void> {
   const acls = rulesOf(options)
   await withClient(options, async ({ admin }) => {
     await admin.acls.create(acls)
     if (options.json === true) acls.forEach(printJson)
-    else print(`${acls.length === 1 ? 'The rule was' : `${acls.length} rules were`} added.\n`)
+    else print(`${acls.length === 1 ? 'The ACL was' : `${acls.length} ACLs were`} added.\n`)
   })
 }
 
-/** Removes exactly the rules that the same options add. */
+/** Removes exactly the ACLs that the same options add. */
 export async function removeAcls(options: AclOptions): Promise<void> {
   const acls = rulesOf(options)
   await withClient(options, async ({ admin }) => {
     const removed = (await admin.acls.delete(acls)).flat()
     if (options.json === true) return removed.forEach(printJson)
-    if (removed.length === 0) print('There is no such rule.\n')
-    else print(`${removed.length === 1 ? 'The rule was' : `${removed.length} rules were`} removed.\n`)
+    if (removed.length === 0) print('No matching ACL was found.\n')
+    else print(`${removed.length === 1 ? 'The ACL was' : `${removed.length} ACLs were`} removed.\n`)
   })
 }
 
@@ -61,9 +61,9 @@ function rulesOf(options: AclOptions): readonly Required<NewAcl>[] {
   const resource = resourceOf(options)
   if (resource === null)
     throw new UsageError('The resource is missing.', 'Use --topic, --group, --transactional-id or --cluster.')
-  if (user === undefined) throw new UsageError('The user is missing.', "Use --user ann, or --user '*' for everybody.")
+  if (user === undefined) throw new UsageError('The user is missing.', "Use --user ann, or --user '*' for all users.")
   if ((allow === undefined) === (deny === undefined))
-    throw new UsageError('The rule must either allow or deny something.', 'Use --allow read,write, for example.')
+    throw new UsageError('Exactly one of --allow and --deny is required.', 'Use --allow read,write, for example.')
   const operations = (allow ?? deny ?? '').split(',').map((one) => one.trim().toLowerCase() as NewAcl['operation'])
   return operations.map((operation) => ({
     ...resource,
@@ -90,13 +90,13 @@ function resourceOf({ topic, group, transactionalId, cluster }: AclOptions): Res
   const found = named.flatMap(([resourceType, resourceName]) =>
     resourceName === undefined ? [] : [{ resourceType, resourceName }],
   )
-  if (found.length > 1) throw new UsageError('A rule is for one resource.', 'Run the command once for each resource.')
+  if (found.length > 1) throw new UsageError('An ACL applies to a single resource.', 'Run the command once for each resource.')
   return found[0] ?? null
 }
 
 function printRules(acls: readonly Acl[], { json }: ClusterOptions): void {
   if (json === true) return acls.forEach(printJson)
-  if (acls.length === 0) return printError('No rules were found.\n')
+  if (acls.length === 0) return printError('No ACLs were found.\n')
   const nameOf = ({ resourceName, patternType }: Acl): string =>
     patternType === 'prefixed' ? `${resourceName}…` : resourceName
   const rows = acls.map((acl) => [

@@ -11,7 +11,7 @@ interface ChangesOptions extends ClusterOptions {
   readonly user?: string
 }
 
-/** Prints who has changed what in the cluster, the oldest change first. */
+/** Prints the audit log, oldest change first. */
 export async function listChanges(options: ChangesOptions): Promise<void> {
   const from = startOf(options.since)
   await withClient(options, async (client) => {
@@ -20,7 +20,7 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
     const found = records.filter((record) => isWanted(record, options))
     if (unreadable > 0) note(`${countOf(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
     if (options.json === true) for (const change of found) printJson(change)
-    else if (found.length === 0) printError('There are no such changes.\n')
+    else if (found.length === 0) printError('No matching changes were found.\n')
     else printTable(['TIME', 'USER', 'PROGRAM', 'CHANGE', 'DETAILS'], found.flatMap(rowsOf))
   }).catch((error: unknown) => {
     throw error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? noTopic(error) : error
@@ -30,10 +30,10 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
 function noTopic(cause: KafkaError): MillraceError {
   return new MillraceError(
     'REQUEST_REFUSED',
-    `This cluster has no topic ${CHANGES_TOPIC}, which tells who changed what.`,
+    `This cluster has no topic ${CHANGES_TOPIC}, which holds the audit log.`,
     {
       cause,
-      fix: 'The nodes of Millrace create it with the first change, unless they have changes.topic.enable=false. Apache Kafka has no such topic.',
+      fix: 'Millrace creates it on the first change, unless changes.topic.enable=false. Apache Kafka has no such topic.',
     },
   )
 }
@@ -54,7 +54,7 @@ function isWanted({ user, changes }: ChangeRecord, options: ChangesOptions): boo
   return options.topic === undefined || changes.some((change) => isAbout(change, options.topic as string))
 }
 
-/** Also the offsets of a group in the topic. */
+/** Includes changes to a group's offsets in the topic. */
 function isAbout({ type, name, partitions = [] }: Change, topic: string): boolean {
   return (type === 'topic' && name === topic) || partitions.some((one) => one.topic === topic)
 }

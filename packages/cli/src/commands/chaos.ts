@@ -36,7 +36,7 @@ export interface ChaosCommandOptions {
 }
 
 const NODES = 3
-const OWN_FAULTS = 'Now cause faults in your cluster, and end them before this run ends. Ctrl-C ends it early.\n'
+const OWN_FAULTS = 'Inject faults into your cluster now, and heal them before this run ends. Press Ctrl-C to stop early.\n'
 
 /** Runs a cluster and clients under faults, or only the clients against the user's own cluster. The exit code is 1 if something was violated. */
 export async function chaos(options: ChaosCommandOptions): Promise<void> {
@@ -45,7 +45,7 @@ export async function chaos(options: ChaosCommandOptions): Promise<void> {
   const { seed = Math.floor(Math.random() * 1_000_000) } = options
   const folder = resolve(options.out ?? `chaos-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}`)
   watchReader({ outlivesReader: true })
-  // The first signal ends the faults early, the second one the process.
+  // The first signal stops the faults early; the second exits.
   const stopping = new AbortController()
   onEndSignal(() => stopping.abort())
   const environment = await environmentOf(options, folder)
@@ -109,18 +109,18 @@ async function environmentOf(options: ChaosCommandOptions, folder: string): Prom
 }
 
 function checkCombination({ nodes = NODES, bootstrap, containers, faults, in: kind }: ChaosCommandOptions): void {
-  if (nodes < NODES) throw new UsageError(`A cluster of ${nodes} nodes cannot lose one.`, 'Use --nodes 3 or more.')
+  if (nodes < NODES) throw new UsageError(`A cluster of ${nodes} nodes cannot tolerate a node failure.`, 'Use --nodes 3 or more.')
   if (bootstrap === undefined && containers !== undefined)
     throw new UsageError('--containers needs the address of the cluster.', 'Add -b host:port.')
   if (bootstrap !== undefined && kind !== undefined)
     throw new UsageError(
-      '--in and --bootstrap cannot be combined: your cluster runs already.',
-      'Leave one of them out.',
+      '--in and --bootstrap cannot be combined: your cluster is already running.',
+      'Use one of them.',
     )
   if (bootstrap !== undefined && containers === undefined && faults !== undefined)
     throw new UsageError(
-      'Millrace cannot cause faults in your cluster.',
-      'Name its containers with --containers, or leave out --faults and cause them yourself.',
+      'Millrace cannot inject faults into your cluster.',
+      'Name its containers with --containers, or omit --faults and inject them yourself.',
     )
 }
 
@@ -134,14 +134,14 @@ function kindsOf(faults: string | undefined): readonly FaultKind[] {
   throw new UsageError(`--faults: "${unknown ?? ''}" is unknown.`, `${hint}The faults are ${FAULTS.join(', ')}.`)
 }
 
-/** Refuses faults that were asked for by name and cannot be caused here. */
+/** Rejects explicitly requested faults that this environment does not support. */
 function checkPossible(environment: Environment, { faults }: ChaosCommandOptions): void {
   for (const kind of faults === undefined ? [] : kindsOf(faults)) {
     const reason = environment.cannot(kind)
     if (reason !== null)
       throw new UsageError(
         `--faults: ${kind} is not possible in ${environment.name}: ${reason}.`,
-        'Leave it out, or use another --in.',
+        'Omit it, or use another --in.',
       )
   }
 }

@@ -48,7 +48,7 @@ function isBalanced({ topics }: ClusterView, { moves }: Plan): boolean {
 
 function nothingToDo({ json }: MoveOptions): void {
   if (json === true) printJson({ event: 'done', movedPartitions: 0, movedBytes: 0 })
-  else print('Nothing to do: the brokers have their shares of replicas, leaders and data.\n')
+  else print('Nothing to do: replicas, leaders and data are already balanced.\n')
 }
 
 function report({ progress, stop }: MoveRun, { moves }: Plan, { json }: MoveOptions): void {
@@ -57,7 +57,7 @@ function report({ progress, stop }: MoveRun, { moves }: Plan, { json }: MoveOpti
     return printJson({ event: stop.aborted ? 'stopped' : 'done', movedPartitions: moved, movedBytes: bytes })
   const what = `${partitionsText(moved)} moved, ${sizeText(bytes)} copied`
   print(stop.aborted ? `Stopped: ${what}.\n` : `The cluster is balanced: ${what}.\n`)
-  if (stop.aborted && moves.length > 0) note('Run the same command again to go on.')
+  if (stop.aborted && moves.length > 0) note('Run the same command again to resume.')
 }
 
 /** Names what stays as it is, and why. */
@@ -65,7 +65,7 @@ function warnOf({ brokers }: ClusterView, { stuck }: Plan): void {
   for (const { id, isRunning, isOpen } of brokers)
     if (!isRunning)
       note(
-        `Broker ${id} does not run, so its partitions stay. Start it. If it is lost: millrace cluster drain ${id} --remove`,
+        `Broker ${id} is not running, so its partitions are not moved. Start it. If it is lost: millrace cluster drain ${id} --remove`,
       )
     else if (!isOpen)
       note(

@@ -32,7 +32,7 @@ export async function describeBrokers(options: ClusterOptions): Promise<void> {
   })
 }
 
-/** Null for a broker that does not tell it, such as one of Apache Kafka. */
+/** Null for a broker that does not report it, such as one of Apache Kafka. */
 async function versionOf(admin: Client['admin'], broker: number): Promise<string | null> {
   const settings = await admin.brokerConfigs(broker).catch(() => [])
   return settings.find(({ name }) => name === 'millrace.version')?.value ?? null
@@ -50,7 +50,7 @@ function describeBroker({ topics, logDirs }: ClusterView, broker: ClusterView['b
     rack,
     replicas: partitions.filter(({ replicas }) => replicas.includes(id)).length,
     leaders: partitions.filter(({ leader }) => leader === id).length,
-    /** Null if the broker does not answer. */
+    /** Null if the broker does not respond. */
     bytes: own.length === 0 ? null : stored,
   }
 }

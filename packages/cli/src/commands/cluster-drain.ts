@@ -35,7 +35,7 @@ interface DrainOptions extends MoveOptions {
 }
 
 const POLL_INTERVAL_MS = 500
-/** A broker counts as stopped when it is missing in this many answers in a row. */
+/** A broker is treated as stopped once it is missing from this many consecutive responses. */
 const STOPPED_LOOKS = 5
 
 /** Moves all replicas and leaderships off a broker. */
@@ -57,7 +57,7 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
     if (options.dryRun === true) return printPlan(plan, view, options.json)
     const hasVote = options.remove === true && (await announceRemoval(client, id))
     if (broker.isRunning) await cordon(client, id)
-    // Before the user is told to stop the node, because the others may be too few without it to remove its vote.
+    // Done before the user is asked to stop the node: without it, the remaining voters may lack the majority needed to remove it.
     const emptied = async (): Promise<boolean> => {
       if (hasVote) await removeVote(client, { id, options })
       return options.remove === true || mayStop(client, id)
@@ -96,7 +96,7 @@ async function empty(client: Client, { run, id, options, emptied }: Emptying): P
     return print(`Broker ${id} has no partitions${done}.${canStop ? ' It can be stopped.' : ''}\n`)
   }
   print(`Stopped: ${what}.\n`)
-  note(`Run the same command again to go on, or return to normal with: millrace cluster drain ${id} --cancel`)
+  note(`Run the same command again to resume, or undo the drain with: millrace cluster drain ${id} --cancel`)
 }
 
 async function mayStop({ admin }: Client, id: number): Promise<boolean> {
@@ -105,7 +105,7 @@ async function mayStop({ admin }: Client, id: number): Promise<boolean> {
   return advice.mayStop
 }
 
-/** Says what the removal of a node that is also a controller means, and returns whether it is one. */
+/** Explains the effect of removing a node that is also a controller, and returns whether it is one. */
 async function announceRemoval({ admin }: Client, id: number): Promise<boolean> {
   const rest = votesWithout(await votesOf(admin), id)
   if (rest === null) return false
@@ -119,14 +119,14 @@ async function removeVote({ admin }: Client, { id, options }: Drain): Promise<vo
   if (voter === undefined) return
   await admin.quorum.removeVoter({ id, directoryId: voter.directoryId }, LONG_TIMEOUT)
   if (options.json === true) printJson({ event: 'voteRemoved', broker: id })
-  note(`Node ${id} is no controller of the cluster any more. To undo that: millrace quorum add-controller ${id}`)
+  note(`Node ${id} is no longer a voter. To undo that: millrace quorum add-controller ${id}`)
 }
 
 /** Waits until the broker has stopped, and unregisters it. */
 async function remove({ admin }: Client, { stop, id, options }: Drain & { readonly stop: AbortSignal }): Promise<void> {
   const isRunning = async (): Promise<boolean> =>
     (await admin.describeCluster(LONG_TIMEOUT)).brokers.some((broker) => broker.id === id)
-  const waiting = (await isRunning()) ? new WaitingLine(`Waiting until you stop broker ${id}`) : null
+  const waiting = (await isRunning()) ? new WaitingLine(`Waiting for you to stop broker ${id}`) : null
   // A broker that only lost its connection for a moment is not stopped.
   for (let looks = 0; looks < STOPPED_LOOKS && !stop.aborted; looks = (await isRunning()) ? 0 : looks + 1)
     await sleep(POLL_INTERVAL_MS)
@@ -143,16 +143,16 @@ async function cancel(
   options: DrainOptions,
 ): Promise<void> {
   await cancelRunning(client, options, ({ replicas, to }) => replicas.includes(id) && !to.includes(id))
-  if (!isRunning) return note(`Broker ${id} does not run. Start it and run this again, so that it gets new partitions.`)
+  if (!isRunning) return note(`Broker ${id} is not running. Start it and run this again, so that it gets new partitions.`)
   await uncordon(client, id)
   if (options.json === true) printJson({ event: 'open', broker: id })
-  else print(`Broker ${id} gets new partitions again.\n`)
-  note('To give it its share of the others: millrace cluster balance')
+  else print(`Broker ${id} accepts new partitions again.\n`)
+  note('To move existing partitions to it: millrace cluster balance')
   if (await isObserver(client, id))
-    note(`Node ${id} is a controller without a vote. To let it vote: millrace quorum add-controller ${id}`)
+    note(`Node ${id} is a controller but not a voter. To add it: millrace quorum add-controller ${id}`)
 }
 
-/** Whether the node is a controller that could vote. Its removal may have been ended after it had lost its vote. */
+/** Whether the node is a controller that could vote. Its removal may have been interrupted after it had lost its vote. */
 async function isObserver({ admin }: Client, id: number): Promise<boolean> {
   const members = await admin.quorum.describe().then(quorumMembers, () => [])
   return members.some((one) => one.id === id && one.role === 'observer' && one.address !== null)

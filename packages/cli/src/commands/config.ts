@@ -10,7 +10,7 @@ interface ExplainOptions extends SettingsOptions {
   readonly json?: boolean
 }
 
-/** A setting with the place of its value; `origin` is null if the value is the default. */
+/** A setting with the origin of its value; `origin` is null if the value is the default. */
 interface Explained {
   readonly key: string
   readonly value: string | null
@@ -35,7 +35,7 @@ export function explainConfig(key: string | undefined, options: ExplainOptions):
   }
   if (shown.length === 0) printError('All settings have their defaults.\n')
   warnings.forEach(note)
-  // Without a complete configuration some settings are missing, which is no mistake here.
+  // Without a complete configuration some settings are missing, which is not an error here.
   const invalid = problems.filter(({ origin }) => origin !== undefined)
   if (invalid.length > 0) throw invalidSettings({ problems: invalid }, options.config)
 }

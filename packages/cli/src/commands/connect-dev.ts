@@ -6,7 +6,7 @@ import { type Connector, createConnectors } from './connector.ts'
 
 const GROUP = 'millrace-dev-connect'
 
-/** A worker for connectors beside the cluster. */
+/** A connector worker that runs alongside the cluster. */
 export interface DevWorker {
   /** The port of its REST API. */
   readonly port: number
@@ -20,7 +20,7 @@ interface DevWorkerOptions extends DevWorker {
   readonly verbose: boolean
 }
 
-/** A development cluster with a worker for connectors, which ends before the cluster. */
+/** A development cluster with a connector worker, which stops before the cluster. */
 export function withWorker(
   cluster: DevCluster,
   { bootstrap, host = LOOPBACK, port, connectors, verbose }: DevWorkerOptions,

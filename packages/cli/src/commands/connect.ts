@@ -22,7 +22,7 @@ export async function connect(options: ConnectOptions): Promise<void> {
   if (withoutEffect.length > 0)
     log.warn({ keys: withoutEffect }, 'some settings of Kafka Connect have no effect in Millrace and are ignored')
   if (unknown.length > 0) log.warn({ keys: unknown }, 'some settings are unknown and are ignored')
-  const advice = `Write such a setting into ${options.config}.`
+  const advice = `Put such settings in ${options.config}.`
   const exposed = exposedSecrets('--override', flags, () => advice)
   if (exposed !== null) log.warn({}, exposed)
   let isEnding = false

@@ -23,7 +23,7 @@ const NAMED_UNVERIFIED = 5
 export async function verifyConnector(name: string, options: VerifyOptions): Promise<void> {
   const { timeout } = options
   if (timeout !== undefined && !(Number(timeout) > 0))
-    throw new UsageError(`--timeout: "${timeout}" is no number of seconds`, 'Use, for example, --timeout 300.')
+    throw new UsageError(`--timeout: "${timeout}" is not a number of seconds`, 'Use, for example, --timeout 300.')
   try {
     const report = await verified(name, options)
     if (options.json === true) printJson(report)
@@ -49,14 +49,14 @@ async function verified(name: string, options: VerifyOptions): Promise<VerifyRep
       timer.refresh()
       if ('report' in line) return line.report
       if ('error' in line)
-        throw new MillraceError('REQUEST_REFUSED', `The verification has failed: ${shown(line.error)}`)
+        throw new MillraceError('REQUEST_REFUSED', `Verification failed: ${shown(line.error)}`)
       tell(line.progress)
     }
   } finally {
     clearTimeout(timer)
   }
-  throw new MillraceError('UNREACHABLE', 'The worker stopped answering before the verification was complete.', {
-    fix: 'Look at the log of the worker, and run the command again.',
+  throw new MillraceError('UNREACHABLE', 'The worker stopped responding before the verification was complete.', {
+    fix: 'Check the worker log, and run the command again.',
   })
 }
 
@@ -65,7 +65,7 @@ async function* linesOf(body: Response['body']): AsyncGenerator<VerifyLine> {
   try {
     for await (const text of createInterface({ input: Readable.from(body ?? []) })) yield JSON.parse(text) as VerifyLine
   } catch {
-    // The caller says that the report is missing.
+    // The caller reports that the report is missing.
   }
 }
 
@@ -93,7 +93,7 @@ function printReport(report: VerifyReport, { repair }: VerifyOptions): void {
   print(`\n${SUMMARIES[result]}\n`)
   for (const line of advice) print(`${shown(line)}\n`)
   if (result === 'different' && kind === 'source' && repair !== true)
-    print(`Correct the topics: millrace connector verify ${commandText(connector)} --repair\n`)
+    print(`To repair the topics: millrace connector verify ${commandText(connector)} --repair\n`)
 }
 
 const SUMMARIES = {
@@ -112,7 +112,7 @@ function detailsOf(
     return `${countOf(count, 'key')} not verified: ${reason}: ${some}`
   })
   const left = Object.entries(newColumns).map(
-    ([name, count]) => `${name} was left out in ${countOf(count, 'row')} whose last record does not have the column`,
+    ([name, count]) => `${name} was skipped in ${countOf(count, 'row')} whose last record does not have the column`,
   )
   const before =
     beforeRepair === undefined ? [] : keyLines(beforeRepair, copy).map((line) => `before the repair: ${line}`)

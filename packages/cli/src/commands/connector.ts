@@ -7,7 +7,7 @@ import { plainValue } from '../setting-units.ts'
 import { readText } from '../text-encoding.ts'
 
 export interface WorkerOptions {
-  /** The address of the REST API of any worker. */
+  /** The URL of the REST API of any worker. */
   readonly url: string
   readonly json?: boolean
 }
@@ -28,7 +28,7 @@ interface ConnectorStatus {
 
 const TIMEOUT_MS = 90_000
 
-/** Lists the connectors with what they do, and the errors of those that have failed. */
+/** Lists the connectors with their state, and the errors of those that have failed. */
 export async function listConnectors(options: WorkerOptions): Promise<void> {
   const all = await ask<Record<string, { readonly status: ConnectorStatus }>>(options, {
     path: '/connectors?expand=status',
@@ -53,7 +53,7 @@ export async function createConnector(name: string, options: CreateOptions): Pro
   const inFile = options.config === undefined ? {} : configIn(options.config, name)
   const set = settingsOf(options.set ?? [])
   const flags = Object.entries(set).map(([key, value]) => ({ key, value }))
-  const exposed = exposedSecrets('--set', flags, () => 'Write such a setting into a file for --config.')
+  const exposed = exposedSecrets('--set', flags, () => 'Put such settings in a file and use --config.')
   if (exposed !== null) note(exposed)
   const config = { ...inFile, ...set }
   if (Object.keys(config).length === 0)
@@ -64,7 +64,7 @@ export async function createConnector(name: string, options: CreateOptions): Pro
   const path = `/connectors/${encodeURIComponent(name)}/config`
   await ask(options, { method: 'PUT', path, body: { ...config, name } })
   if (options.json === true) printJson({ connector: name, created: true })
-  else print(`Connector ${shown(name)} is set up. Show what it does: millrace connector status ${commandText(name)}\n`)
+  else print(`Connector ${shown(name)} is set up. Check its status: millrace connector status ${commandText(name)}\n`)
 }
 
 export interface Connector {
@@ -91,7 +91,7 @@ export async function createConnectors(url: string, connectors: readonly Connect
     await ask({ url }, { method: 'PUT', path: `/connectors/${encodeURIComponent(name)}/config`, body: config })
 }
 
-/** Shows what a connector and its tasks do, with the whole error of each that has failed. */
+/** Shows the state of a connector and its tasks, with the full trace of each failure. */
 export async function connectorStatus(name: string, options: WorkerOptions): Promise<void> {
   const status = await ask<ConnectorStatus>(options, { path: `/connectors/${encodeURIComponent(name)}/status` })
   const { type, connector, tasks } = status
@@ -105,7 +105,7 @@ export async function connectorStatus(name: string, options: WorkerOptions): Pro
   if (tracesOf(status).length > 0) commandProcess().exitCode = 1
 }
 
-/** Starts a connector and its tasks again, or only those that have failed. */
+/** Restarts a connector and its tasks, or only those that have failed. */
 export async function restartConnector(
   name: string,
   options: WorkerOptions & { readonly onlyFailed?: boolean },
@@ -142,7 +142,7 @@ function tracesOf({
 }: Pick<ConnectorStatus, 'connector' | 'tasks'>): readonly { readonly who: string; readonly trace: string }[] {
   const parts = [{ who: 'The connector', ...connector }, ...tasks.map((task) => ({ who: `Task ${task.id}`, ...task }))]
   return parts.flatMap(({ who, state, trace }) =>
-    state === 'FAILED' ? [{ who, trace: trace ?? 'It has reported no error.' }] : [],
+    state === 'FAILED' ? [{ who, trace: trace ?? 'No error was reported.' }] : [],
   )
 }
 
@@ -156,7 +156,7 @@ function jsonIn(path: string, fix: string): unknown {
   try {
     return JSON.parse(readText(path)) as unknown
   } catch (error) {
-    throw new UsageError(`${path} is not a file with JSON: ${(error as Error).message}`, fix)
+    throw new UsageError(`${path} cannot be read as JSON: ${(error as Error).message}`, fix)
   }
 }
 
@@ -188,7 +188,7 @@ function textOnly(path: string, config: object): Readonly<Record<string, unknown
       )
       if (Array.isArray(value) && isPlain) return [key, items.join(',')]
       if (typeof value !== 'object' || value === null) return [key, value]
-      throw new UsageError(`${path}: ${key} is not text.`, `Write a comma-separated text, as in "${key}": "a,b".`)
+      throw new UsageError(`${path}: ${key} is not a string.`, `Use a comma-separated string, as in "${key}": "a,b".`)
     }),
   )
 }
@@ -211,7 +211,7 @@ interface Question {
   readonly signal?: AbortSignal
 }
 
-/** Asks the REST API. Throws `MillraceError` with the words of the worker. */
+/** Calls the REST API. Throws `MillraceError` with the worker's message. */
 async function ask<T>(options: WorkerOptions, question: Question): Promise<T> {
   return (await jsonOf(await request(options, question))) as T
 }
@@ -221,12 +221,12 @@ async function jsonOf(answer: Response): Promise<unknown> {
   return text === '' ? null : JSON.parse(text)
 }
 
-/** Resolves with an answer whose body is not read yet. Throws `MillraceError` with the words of the worker. */
+/** Resolves with a response whose body is still unread. Throws `MillraceError` with the worker's message. */
 export async function request({ url }: WorkerOptions, question: Question): Promise<Response> {
   const { method = 'GET', path, body, signal = AbortSignal.timeout(TIMEOUT_MS) } = question
   const base = url.includes('://') ? url : `http://${url}`
   if (!URL.canParse(base))
-    throw new UsageError(`--url: "${url}" is no address`, 'Use the address of a worker, such as http://127.0.0.1:8083.')
+    throw new UsageError(`--url: "${url}" is not a valid URL`, 'Use the URL of a worker, such as http://127.0.0.1:8083.')
   const parsed = new URL(base)
   const login = credentialsInUrl(parsed)
   const init = {
@@ -241,15 +241,15 @@ export async function request({ url }: WorkerOptions, question: Question): Promi
   const address = login === null ? base : parsed.href.replace(/\/\/[^/@]*@/, '//')
   const answer = await fetch(address.replace(/\/+$/, '') + path, init).catch((error: unknown) => {
     const { cause, message } = error as Error & { readonly cause?: { readonly code?: string } }
-    throw new MillraceError('UNREACHABLE', `No worker answers at ${address}: ${cause?.code ?? message}`, {
+    throw new MillraceError('UNREACHABLE', `Cannot reach a worker at ${address}: ${cause?.code ?? message}`, {
       cause: error,
-      fix: 'Start one with millrace dev --connect, or give the address of a worker with --url.',
+      fix: 'Start one with millrace dev --connect, or specify the URL of a worker with --url.',
     })
   })
   if (answer.ok) return answer
   const json = (await jsonOf(answer)) as { readonly message?: string } | null
-  throw new MillraceError('REQUEST_REFUSED', json?.message ?? `The worker answered with status ${answer.status}.`, {
+  throw new MillraceError('REQUEST_REFUSED', json?.message ?? `The worker responded with status ${answer.status}.`, {
     ...(answer.status === 404 && { fix: 'List the connectors: millrace connector list.' }),
-    ...(answer.status === 401 && { fix: 'Give a user with --url http://USER:PASSWORD@HOST:PORT.' }),
+    ...(answer.status === 401 && { fix: 'Specify credentials with --url http://USER:PASSWORD@HOST:PORT.' }),
   })
 }

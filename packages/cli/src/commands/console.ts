@@ -17,7 +17,7 @@ import { onEndSignal } from '../signals.ts'
 
 interface ServeConsoleOptions extends ClusterOptions {
   readonly registry?: string
-  /** Addresses of workers for connectors, separated by commas. */
+  /** Comma-separated URLs of connector workers. */
   readonly connect?: string
   readonly listener: string
   /** Whether people must log in. */
@@ -26,7 +26,7 @@ interface ServeConsoleOptions extends ClusterOptions {
   readonly config?: string
 }
 
-/** Runs a console beside a cluster until a signal stops it. It answers also while the cluster does not. */
+/** Runs the console until a signal stops it. It keeps serving while the cluster is unreachable. */
 export async function serveConsole(options: ServeConsoleOptions): Promise<void> {
   const at = addressIn(options.listener, '127.0.0.1:8080')
   const log = processLogger({ pretty: options.json !== true })
@@ -47,7 +47,7 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
     })
     log.info({ url: running.url, bootstrap: connection.bootstrap.join() }, 'console ready')
     explain(entrance, { log, isSecure: serve !== null || isLoopback(at.host) })
-    log.info({ cluster: await clusterIdOf(client, log) }, 'the cluster answers')
+    log.info({ cluster: await clusterIdOf(client, log) }, 'connected to the cluster')
     await new Promise(() => undefined)
   }
   await withClient(options, run, { outlivesReader: true, clientId: 'console' })
@@ -67,16 +67,16 @@ function connectIn({ connect = '' }: ServeConsoleOptions): readonly string[] {
   const urls = connect.split(',').filter((url) => url.trim() !== '')
   const wrong = urls.find((url) => !/^https?:$/.test(URL.parse(url)?.protocol ?? ''))
   if (wrong === undefined) return urls
-  throw new UsageError(`--connect: "${wrong}" is no address.`, 'Write it as in --connect http://connect-1:8083.')
+  throw new UsageError(`--connect: "${wrong}" is not a valid URL.`, 'Use the form --connect http://connect-1:8083.')
 }
 
-/** What the address of the console means for those who can reach it. */
+/** Warns about what the listener exposes. */
 function explain(entrance: Entrance, { log, isSecure }: { readonly log: Logger; readonly isSecure: boolean }): void {
   if (entrance.kind === 'open' && !entrance.mayChange)
     log.info(
       {},
-      'everybody who reaches the console sees the cluster, and nobody can change it; --login lets people log in',
+      'the console is read-only and requires no authentication, so anyone who can reach it can see the cluster; use --login to enable authentication',
     )
   if (entrance.kind === 'login' && !isSecure)
-    log.warn({}, 'passwords reach the console without encryption; --config can name a key for HTTPS')
+    log.warn({}, 'passwords are sent to the console without TLS; set a keystore in --config to enable HTTPS')
 }

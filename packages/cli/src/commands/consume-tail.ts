@@ -13,7 +13,7 @@ interface Wanted {
 }
 
 interface Last {
-  /** In the order of their time; those of a partition in the order of their offsets. */
+  /** In timestamp order; within a partition, in offset order. */
   readonly records: readonly ConsumedRecord[]
   /** Where the records that come later begin. */
   readonly next: readonly (TopicPartition & { readonly from: { readonly offset: number } })[]

@@ -15,7 +15,7 @@ interface ConsumeOptions extends ClusterOptions, DecodeOptions {
   readonly partition?: number
   readonly from: string
   readonly tail?: number
-  /** Go on after the last records. */
+  /** Continue after the last records. */
   readonly follow?: boolean
   readonly untilEnd?: boolean
   readonly count?: number
@@ -70,7 +70,7 @@ async function decodeFor(options: ConsumeOptions): Promise<Decode | null> {
   return (await import('../schemas/consumed-records.ts')).openDecode(options)
 }
 
-/** Says why nothing was read. It is no failure: a script may ask for the records that have come since its last call. */
+/** Reports why nothing was read. This is not an error: a script may ask for the records that have come since its last call. */
 async function reportBeyondEnd(
   { admin }: Client,
   position: readonly ConsumerPosition[],
@@ -83,10 +83,10 @@ async function reportBeyondEnd(
   printError(`No records were read: offset ${offset} is after the end, which is offset ${end}.\n`)
 }
 
-/** The advice of the client names its options, which this command does not have. */
+/** The client's hint names client options, which this command does not have. */
 function withOwnAdvice(error: unknown, topic: string): unknown {
   if (!(error instanceof KafkaError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return error
-  const fix = `Use --from earliest, or see which offsets there are: millrace topic describe ${commandText(topic)}`
+  const fix = `Use --from earliest, or check the offset range: millrace topic describe ${commandText(topic)}`
   return new MillraceError('REQUEST_REFUSED', shown(error.message), { cause: error, fix })
 }
 

@@ -18,7 +18,7 @@ export async function deleteRecords(topic: string, options: DeleteOptions): Prom
     const partitions = options.partition ?? all
     if (typeof before === 'object' && 'offset' in before && partitions.length > 1)
       throw new UsageError(
-        `--before: each of the ${partitions.length} partitions has offsets of its own.`,
+        `--before: each of the ${partitions.length} partitions has its own offsets.`,
         'Name one with --partition, or use a time.',
       )
     const deletions = await deletionsOf(admin, { topic, partitions, before })

@@ -40,7 +40,7 @@ const MAX_DRIVERS = 100_000
 const BREAK_SECONDS = 20
 const SUMMARY_INTERVAL_MS = 1_000
 
-/** Runs a ride company on a cluster until it is ended, and then tells what was counted. The exit code is 1 if records were lost. */
+/** Runs the demo workload until it is stopped, then prints the totals. The exit code is 1 if records were lost. */
 export async function demo(options: DemoOptions): Promise<void> {
   check(options)
   watchReader({ outlivesReader: false })
@@ -74,7 +74,7 @@ function check({ bootstrap, port, drivers, break: faults }: DemoOptions): void {
   if (bootstrap !== undefined && faults !== undefined)
     throw new UsageError(
       '--break and --bootstrap cannot be combined: the demo kills only nodes that it has started.',
-      'Leave one of them out.',
+      'Use one of them.',
     )
 }
 
@@ -85,7 +85,7 @@ async function startCluster({ port }: DemoOptions): Promise<Place> {
   return { bootstrap, own: withConsole(await startProcesses(options, ports), { bootstrap, verbose: false }) }
 }
 
-/** A cluster of the user, which must answer. */
+/** An existing cluster, which must be reachable. */
 async function clusterAt(bootstrap: string): Promise<Place> {
   return withClient({ bootstrap }, async ({ admin }, connection) => {
     await admin.describeCluster()
@@ -115,7 +115,7 @@ async function runCompany({ bootstrap, own }: Place, options: DemoOptions, endin
     const faults =
       options.break === undefined ? null : faultsIn(own, options.break, { company, console, reporter, signal })
     await Promise.race([company.failed, Promise.all([showSummaries(company, reporter, signal), faults])])
-    reporter.event('Ending: the drivers go home, and the groups read what is left.')
+    reporter.event('Stopping: the drivers go offline, and the groups consume the remaining records.')
     const totals = await company.finish()
     reporter.totals(totals)
     if (!totals.isComplete) process.exitCode = 1

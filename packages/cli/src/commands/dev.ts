@@ -62,16 +62,16 @@ async function workerFor({ connect, connectors }: DevOptions): Promise<DevWorker
   return { port, connectors: connectors === undefined ? [] : (await import('./connector.ts')).connectorsIn(connectors) }
 }
 
-/** Refuses to start too few nodes for a majority of the controllers: the cluster would never serve. */
+/** Refuses to start too few nodes for a majority of the controllers: the cluster would never become available. */
 function checkMissingNodes({ data, nodes }: DevOptions): void {
   const before = data === undefined ? [] : nodesWithData(data)
   const running = before.filter((id) => id <= nodes).length
   if (running === before.length) return
   const message =
-    `${data} has the data of ${before.length} nodes, of which ${running} will run. The cluster needs more than half of them, and some topics may be only on the others.\n` +
+    `${data} has the data of ${before.length} nodes, of which ${running} will run. The cluster needs a majority of them, and some topics may be only on the others.\n` +
     `Start all of them: --nodes ${before.at(-1)}`
   if (2 * running <= before.length)
-    throw new MillraceError('REQUEST_REFUSED', `${message}\nFor a smaller cluster choose another folder.`)
+    throw new MillraceError('REQUEST_REFUSED', `${message}\nFor a smaller cluster choose another directory.`)
   printError(`${message}\n`)
 }
 
@@ -93,7 +93,7 @@ async function start(options: DevOptions, { nodes, local }: DevNodes, worker: De
   return withWorker(cluster, { ...worker, ...place })
 }
 
-/** Adds the settings in environment variables, and says what became of each. */
+/** Adds the settings in environment variables, and reports which were applied or ignored. */
 async function withVariables(nodes: readonly NodePorts[]): Promise<readonly NodePorts[]> {
   const { honoured, ignored } = (await import('../dev/variables.ts')).devVariables(process.env, nodes)
   if (honoured.length > 0) note(`Settings from the environment: ${honoured.map(({ origin }) => origin).join(', ')}`)
@@ -102,7 +102,7 @@ async function withVariables(nodes: readonly NodePorts[]): Promise<readonly Node
   return nodes.map((node) => ({ ...node, settings: { ...node.settings, ...given } }))
 }
 
-/** Resolves with the id of the cluster when all nodes serve clients, which can take long if they must recover their logs. If a node ends, the command ends too. */
+/** Resolves with the id of the cluster when all nodes serve clients, which can take long if they must recover their logs. If a node exits, so does the command. */
 export async function untilServing(bootstrap: readonly string[], report: (serving: number) => void): Promise<string> {
   await using client = createClient({ bootstrap, clientId: CLIENT_ID, retryTimeoutMs: 0 })
   for (;;) {
@@ -127,7 +127,7 @@ async function createTopics(bootstrap: readonly string[], { topic }: DevOptions)
   const existing = new Set((await client.admin.listTopics()).map(({ name }) => name))
   for (const name of names.filter((one) => !existing.has(one)))
     await client.admin.createTopic({ name }).catch((error: unknown) => {
-      // A program that waits for the port may have been faster.
+      // A client that was waiting for the port may have created it first.
       if (!(error instanceof KafkaError) || error.code !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error
     })
   if (topic !== undefined || existing.has(FIRST_TOPIC)) return names

@@ -75,17 +75,17 @@ async function settingsOf({ admin }: Client, brokers: readonly BrokerDescription
   return new Map(await Promise.all(brokers.map(async ({ id }) => [id, await admin.brokerConfigs(id)] as const)))
 }
 
-/** A broker that cannot be reached prevents other checks, but not all of them. */
+/** A broker that cannot be reached prevents only some of the other checks. */
 function notChecked(check: CheckResult['check']): (error: Error) => readonly CheckResult[] {
   return ({ message }) => [
-    { check, severity: 'warning', message: `Not checked: ${message}`, fix: 'Solve the other problems first.' },
+    { check, severity: 'warning', message: `Not checked: ${message}`, fix: 'Fix the other problems first.' },
   ]
 }
 
 function textOf({ check, severity, message, fix }: CheckResult): string {
   const start = `${MARKS[severity]} ${check.padEnd(CHECK_WIDTH)} `
   const advice = fix === null ? '' : `${' '.repeat(start.length)}${shown(fix)}\n`
-  // The advice may have a command to copy, which a line end would break.
+  // The hint may contain a command to copy, which wrapping would break.
   const lines = foldText(shown(message), terminalWidth() - start.length, [' '])
   return `${start}${lines.join(`\n${' '.repeat(start.length)}`)}\n${advice}`
 }

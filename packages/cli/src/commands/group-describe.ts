@@ -20,10 +20,10 @@ export async function describeGroups(names: readonly string[], options: Describe
   if (names.length === 0 && options.all !== true)
     throw new UsageError(
       'No group was given.',
-      'Give the names of groups (millrace group list shows them), or use --all.',
+      'Specify group names (see millrace group list), or use --all.',
     )
   if (names.length > 0 && options.all === true)
-    throw new UsageError('--all cannot be combined with names of groups.', 'Use one of them.')
+    throw new UsageError('--all cannot be combined with group names.', 'Use one of them.')
   if (options.members === true && options.state === true)
     throw new UsageError('--members and --state cannot be combined.', 'Use one of them, or --json, which shows both.')
   await withClient(options, async (client) => {

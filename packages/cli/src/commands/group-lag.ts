@@ -80,7 +80,7 @@ async function endpointsOf(options: LagOptions): Promise<readonly HttpEndpoint[]
   return namedEndpoints(options.http, await httpAccess(await connectionSettings(options)))
 }
 
-/** Each node reports the groups that it coordinates. If a node does not answer, the groups of the others are shown before the error. */
+/** Each node reports the groups that it coordinates. If a node does not respond, the groups of the others are shown before the error. */
 async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions): Promise<void> {
   const answers = await Promise.allSettled(
     endpoints.map((endpoint) => getJson<{ readonly groups: readonly GroupSummary[] }>(endpoint, '/groups')),

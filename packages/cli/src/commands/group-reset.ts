@@ -36,7 +36,7 @@ function refuseActive({ groupId, state, members }: GroupDescription): void {
   if (state === 'Empty' || state === 'Dead') return
   throw new MillraceError(
     'REQUEST_REFUSED',
-    `Group ${shown(groupId)} is ${state} and has ${countOf(members.length, 'member')}. Offsets can be changed only for a group without members.`,
+    `Group ${shown(groupId)} is ${state} and has ${countOf(members.length, 'member')}. Offsets can be reset only while the group is inactive.`,
     {
       fix: `Stop its consumers (millrace group describe ${commandText(groupId)} --members lists them), or wait until their sessions time out, then try again.`,
     },
@@ -113,7 +113,7 @@ async function resolved(...[admin, places, to]: Parameters<typeof planOffsets>):
   return (await planOffsets(admin, places, to)).map((one, at) => {
     if (one === null) throw unavailable(places[at] as TopicPartition)
     const { topic, partition, offset, start, end, wanted } = one
-    if (wanted === null) warn(`${text(one)} has no record from that time on. Its end is used.`)
+    if (wanted === null) warn(`${text(one)} has no record at or after that time. The latest offset is used.`)
     else if (offset !== wanted)
       warn(`offset ${wanted} is outside ${text(one)}, which has offsets ${start} to ${end}. ${offset} is used.`)
     return { topic, partition, offset }

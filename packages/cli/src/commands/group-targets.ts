@@ -68,8 +68,8 @@ function timeAt(text: string): number {
   const timestamp = /^\d+$/.test(text) ? Number.NaN : givenTime(text)
   if (!(timestamp >= 0))
     throw new UsageError(
-      `--to-datetime: "${text}" is not a time since 1970`,
-      'Use a form such as 2026-01-31T12:00:00Z or 2026-01-31T12:00:00+02:00. A time without a zone is in that of this machine.',
+      `--to-datetime: "${text}" is not a valid time after 1970`,
+      'Use a form such as 2026-01-31T12:00:00Z or 2026-01-31T12:00:00+02:00. A time without a zone is local time.',
     )
   return timestamp
 }
@@ -157,6 +157,6 @@ function readLines(file: string): readonly string[] {
   try {
     return readText(file).split(/\r?\n/)
   } catch (error) {
-    throw new UsageError(`--from-file: ${(error as Error).message}`, 'Give a file that can be read.')
+    throw new UsageError(`--from-file: ${(error as Error).message}`, 'Specify a readable file.')
   }
 }

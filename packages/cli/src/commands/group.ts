@@ -14,7 +14,7 @@ interface ListOptions extends ClusterOptions {
   readonly others?: boolean
 }
 
-/** Lists groups, on request with types and states. Groups of other programs than consumers are listed only with `--others`. */
+/** Lists groups, on request with types and states. Non-consumer groups are listed only with `--others`. */
 export async function listGroups(options: ListOptions): Promise<void> {
   const states = choices('--state', options.state, STATES)
   const types = choices('--type', options.type, TYPES)

@@ -19,7 +19,7 @@ interface Readiness {
 
 const TIMEOUT_MS = 4_000
 
-/** Succeeds if a broker answers; with `--config` if the node with these settings is ready. */
+/** Succeeds if a broker responds; with `--config` if the node with these settings is ready. */
 export async function health(options: HealthOptions): Promise<void> {
   const { config } = options
   const node = config === undefined ? null : nodeSettings({ config })
@@ -61,7 +61,7 @@ async function ask(url: string): Promise<Readiness> {
     const { body } = await httpGet(url, { tls: { rejectUnauthorized: false }, authorization: null }, TIMEOUT_MS)
     return JSON.parse(body) as Readiness
   } catch (error) {
-    throw new MillraceError('UNREACHABLE', `The node does not answer at ${url}.`, {
+    throw new MillraceError('UNREACHABLE', `The node does not respond at ${url}.`, {
       cause: error,
       fix: 'Check that it is running, and see its log.',
     })

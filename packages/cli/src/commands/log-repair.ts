@@ -13,15 +13,15 @@ interface RepairOptions {
   readonly json?: boolean
 }
 
-/** Repairs the damaged log in the folder of a partition. */
+/** Repairs the corrupt log in a partition directory. */
 export async function repairLog(given: string, { dryRun = false, json = false }: RepairOptions): Promise<void> {
   watchReader({ outlivesReader: true })
   const folder = resolve(given)
   const [name, topic, partition] = /^(.+)-(\d+)(?:\+[0-9a-f]+)?$/.exec(basename(folder)) ?? []
   if (name === undefined || topic === undefined || !existsSync(folder))
     throw new UsageError(
-      `${given} is not the folder of a partition.`,
-      'Give the folder in log.dirs that has the name of the topic and the number of the partition, such as data/orders-0.',
+      `${given} is not a partition directory.`,
+      'Specify a directory in log.dirs named TOPIC-PARTITION, such as data/orders-0.',
     )
   const request = { disk: new NodeDisk(), dir: folder, dryRun, reads: showProgress }
   const repair = await repairPartitionLog(request, lockDirectory)
@@ -48,7 +48,7 @@ function sentences(name: string, repair: LogRepair, dryRun: boolean): string {
   if (repair.kind === 'whole') return `Every record of ${name} can be read. Nothing was changed.\n`
   const { lost, copies } = repair
   const ranges = lost.map(({ from, to }) => (to === from + 1 ? `${from}` : `${from} to ${to - 1}`)).join(', ')
-  const losses = lost.length === 0 ? 'No record is lost.' : `These offsets have no records any more: ${ranges}.`
+  const losses = lost.length === 0 ? 'No record is lost.' : `The records at these offsets are lost: ${ranges}.`
   if (dryRun) return `${name} is damaged. A repair keeps all other records. ${losses}\n`
   return `Repaired ${name}. ${losses}\n${copies.map((copy) => `The damaged file is kept as ${copy}.\n`).join('')}`
 }

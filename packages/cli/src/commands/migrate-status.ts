@@ -22,7 +22,7 @@ interface StatusOptions extends MigrateOptions {
   readonly http?: string
 }
 
-/** Shows how far copies and groups are. Ends with exit code 1 if something is wrong. */
+/** Shows the progress of copies and groups. The exit code is 1 if there is a problem. */
 export async function status(options: StatusOptions): Promise<void> {
   await withClient(options, async (target, connection) => {
     const problems: string[] = []

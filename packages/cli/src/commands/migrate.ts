@@ -32,7 +32,7 @@ interface PromoteOptions extends MigrateOptions {
 }
 
 const MAX_PROBLEMS = 20
-/** An answer of the source is on its way for a while before a leader notes its time. */
+/** A response from the source is in flight for a while before a leader records its time. */
 const ANSWER_MS = 1_000
 
 export async function plan(topics: readonly string[], options: StartOptions): Promise<void> {
@@ -66,13 +66,13 @@ export async function start(topics: readonly string[], options: StartOptions): P
     }
     if (leftOut !== undefined) note(leftOutText(leftOut))
     if (refused.length > 0) commandProcess().exitCode = 1
-    else note('To see how far they are: millrace migrate status')
+    else note('To check progress: millrace migrate status')
   })
 }
 
 function leftOutText(topics: readonly string[]): string {
   const more = topics.length > MAX_PROBLEMS ? ` and ${topics.length - MAX_PROBLEMS} more (see --json)` : ''
-  return `Left out: ${topics.slice(0, MAX_PROBLEMS).join(', ')}${more}. Topics that begin with __ or _confluent are copied only if a name or pattern begins so, too.`
+  return `Skipped: ${topics.slice(0, MAX_PROBLEMS).join(', ')}${more}. Topics that begin with __ or _confluent are copied only if a name or pattern has that prefix too.`
 }
 
 export async function verify(names: readonly string[], options: MigrateOptions): Promise<void> {
@@ -104,9 +104,9 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
     const { problems, promoted, groups, note: left } = done
     if (options.json === true) printJson(done)
     else if (problems.length > 0) printProblems('Not promoted', problems)
-    else if (isDryRun) print('Nothing is in the way.\n')
+    else if (isDryRun) print('Nothing blocks the promotion.\n')
     else if (promoted.length === 0) print(`${countOf(topics.length, 'topic')} had been promoted before.\n`)
-    else print(`Promoted ${countOf(promoted.length, 'topic')}. ${countOf(groups.length, 'group')} can go on here.\n`)
+    else print(`Promoted ${countOf(promoted.length, 'topic')}. ${countOf(groups.length, 'group')} can resume here.\n`)
     if (left !== null) note(left)
     if (problems.length > 0 || done.isUnfinished === true) commandProcess().exitCode = 1
     if (problems.length > 0) return
@@ -120,19 +120,19 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
   const groups = await groupProgress(source, target, topics).catch(() => [])
   for (const { group, state } of groups)
     if (state === 'at the source')
-      note(`Group ${group} has members at the source. What they read after the promotion, it reads here again.`)
+      note(`Group ${group} has members at the source. Records that they consume after the promotion will be consumed again here.`)
     else if (state === 'further at the source')
-      note(`Group ${group} is further at the source than here, so it reads some records again.`)
+      note(`Group ${group} is further at the source than here, so it will reprocess some records.`)
     else if (state === 'set back at the source')
-      note(`Group ${group} was set back at the source, so here it would skip records. Set its offsets here, too.`)
+      note(`Group ${group} was set back at the source, so here it would skip records. Reset its offsets here too.`)
 }
 
 /** What the promotion of a copy without its source leaves behind. */
 interface Loss extends CopyEnds {
   readonly topic: string
-  /** So many of the missing records the source has told about; null if a leader does not know. */
+  /** The number of records that the source reported and the copy lacks; null if a leader does not know. */
   readonly missing: number | null
-  /** The source got the others after this time; null as above. */
+  /** Any other missing records reached the source after this time; null as above. */
   readonly since: string | null
 }
 
@@ -144,7 +144,7 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
     const { copies } = migrationState(topics, await nodeViews(target, connection, options.http))
     const ends = await withProgress('Waiting for replication', () => settledEnds(target, topics))
     if (ends.some(({ isSettled }) => !isSettled)) commandProcess().exitCode = 1
-    // First: after the promotion nobody knows it any more, and the command may be cut off.
+    // Printed first: the information is gone after the promotion, and the command may be interrupted.
     for (const [at, copy] of copies.entries()) {
       const loss = { topic: copy.name, ...(ends[at] as CopyEnds), ...lossBy(copy, askedMs) }
       if (options.json === true) printJson(loss)
@@ -169,7 +169,7 @@ function lossText({ topic, ends, logEnds, isSettled, missing, since }: Loss): st
   const amount =
     missing === null
       ? 'the nodes do not know how much is missing'
-      : `${countOf(missing, 'record')} known to be missing, and any that the source got after ${since}`
+      : `${countOf(missing, 'record')} known to be missing, and any that the source received after ${since}`
   const text = `${topic}: ${amount}. The partitions have all records below these offsets: ${offsetList(ends)}\n`
   if (isSettled) return text
   return `${text}${topic}: these ends are not settled. Records may still appear up to the ends of the leaders' logs: ${offsetList(logEnds)}. Start the brokers that are down, and check the offsets before you send records again.\n`
@@ -188,11 +188,11 @@ export async function back(names: readonly string[], options: MigrateOptions): P
     const { records, groups, reading, problems } = done
     if (options.json === true) printJson(done)
     else {
-      print(`${countOf(records, 'record')} went back. ${countOf(groups.length, 'group')} can go on at the source.\n`)
+      print(`${countOf(records, 'record')} copied back. ${countOf(groups.length, 'group')} can resume at the source.\n`)
       printProblems('Not returned', problems)
     }
     for (const group of reading) note(`Group ${group} still has members here. Stop them, and run this again.`)
-    // After the promotion the producers go back first, while the groups read on.
+    // After the promotion the producers go back first, while the groups keep consuming here.
     const isIncomplete = reading.length > 0 && topics.some(({ isPromoted }) => !isPromoted)
     if (problems.length > 0 || isIncomplete) commandProcess().exitCode = 1
   })

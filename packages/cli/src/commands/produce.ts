@@ -38,14 +38,14 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
   if (options.key !== undefined && options.value === undefined)
     throw new UsageError(
       '--key needs --value.',
-      'For records from standard input put the key into each line and use --key-separator.',
+      'For records from standard input, put the key in each line and use --key-separator.',
     )
   if (options.keySeparator === '')
-    throw new UsageError('--key-separator is empty.', 'Give the text between key and value.')
+    throw new UsageError('--key-separator is empty.', 'Specify the separator between key and value.')
   if (separatorBytes(options.keySeparator ?? '').includes('\n'))
     throw new UsageError('--key-separator has a newline, which ends a record.', "Use another one, such as '\\t'.")
   if (options.value !== undefined && hasInput())
-    note('Standard input is not read, because --value is given. Leave --value out to write its lines.')
+    note('Standard input is ignored because --value is given. Omit --value to produce its lines.')
   const acks = options.acks === 'all' ? 'all' : options.acks === '1' ? 1 : 0
   const place = options.partition === undefined ? { topic } : { topic, partition: options.partition }
   const headers = pairList(options.header).map(([key, value]) => ({ key, value }))
@@ -165,7 +165,7 @@ function partsOf(
     if (nothing?.equals(bytes) === true) return null
     if (encode === null) return bytes
     if (isUtf8(bytes)) return encode(bytes.toString())
-    throw new UsageError('the line is not in UTF-8', 'Name its encoding: --encoding windows-1252')
+    throw new UsageError('the line is not in UTF-8', 'Specify its encoding: --encoding windows-1252')
   }
   return (line, number) => {
     if (separator === null) return { key: null, value: part(line, encoder.value) }

@@ -48,7 +48,7 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
   const decode = new RecordDecoder({ registry, key: options.keyFormat, value: options.valueFormat })
   const ending = new AbortController()
   onEndSignal((signal) => {
-    // To follow a topic has no other end; any other query has no result now.
+    // An interrupt is the only way to end --follow; any other query is left without a result.
     if (options.follow !== true) commandProcess().exitCode = exitCodeOf(signal)
     ending.abort()
   })
@@ -114,7 +114,7 @@ function follow(client: Client, sql: string, { sinceMs, format, ...options }: Fo
   return followQuery(client, sql, { ...options, from, onRows, onNote })
 }
 
-/** A result is only understood by who knows of how many records it is. */
+/** A result is meaningful only with the number of records it covers. */
 function report({ topic, records, ofRecords, bytes, firstMs, lastMs }: TopicSeen): void {
   const times = firstMs === null || lastMs === null ? '' : `, from ${utc(firstMs)} to ${utc(lastMs)}`
   note(`Read ${countText(records)} of ${countOf(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}.`)
@@ -137,10 +137,10 @@ function utc(ms: number): string {
 const LIMITS = {
   time: 'Read less with --since or --limit, or allow more time, as with --max-time 5m.',
   bytes: 'Read less with --since or --limit, or allow more with --max-bytes 10GB.',
-  memory: 'Read less with --since or --limit, or choose less in the statement.',
+  memory: 'Read less with --since or --limit, or select less in the statement.',
 }
 
-/** The advice names options of this command. */
+/** The hint names options of this command. */
 function withOptions(error: unknown): unknown {
   if (error instanceof QueryLimitError)
     return new MillraceError(error.code, error.message, { cause: error, fix: LIMITS[error.limit] })

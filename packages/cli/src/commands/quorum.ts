@@ -24,19 +24,19 @@ export async function describeQuorum(options: ClusterOptions): Promise<void> {
   })
 }
 
-/** Makes a running controller a voter. Its directory id and its address are those that it has told the others. */
+/** Makes a running controller a voter. Its directory id and its address are those that it has advertised. */
 export async function addController(id: number, options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const { voters, observers, nodes } = await admin.quorum.describe()
     const observer = observers.find((one) => one.id === id)
     const voter = voters.find((one) => one.id === id)
-    // A command that was cut off may have done it.
+    // An interrupted command may already have done it.
     if (observer === undefined && voter !== undefined)
-      return report(options, { id, directoryId: voter.directoryId, added: false }, 'is a voter already')
+      return report(options, { id, directoryId: voter.directoryId, added: false }, 'is already a voter')
     if (observer === undefined) throw await missingController(admin, id)
     const listeners = nodes.find((node) => node.id === id)?.listeners ?? []
     await admin.quorum.addVoter({ id, directoryId: observer.directoryId, listeners })
-    report(options, { id, directoryId: observer.directoryId, added: true }, 'is a voter now')
+    report(options, { id, directoryId: observer.directoryId, added: true }, 'is now a voter')
   })
 }
 
@@ -51,7 +51,7 @@ async function missingController(admin: Admin, id: number): Promise<MillraceErro
       fix: 'Add controller to its process.roles, and a listener for it, and restart it; or start another node as a controller.',
     })
   return new MillraceError('REQUEST_REFUSED', `Controller ${id} is not connected to the active controller.`, {
-    fix: 'Start it first, with the addresses of the present controllers in controller.quorum.bootstrap.servers.',
+    fix: 'Start it first, with the addresses of the current controllers in controller.quorum.bootstrap.servers.',
   })
 }
 
@@ -70,7 +70,7 @@ export async function removeController(id: number, options: ClusterOptions): Pro
     const { voters, observers } = await admin.quorum.describe()
     const voter = voters.find((one) => one.id === id)
     const observer = observers.find((one) => one.id === id)
-    // A command that was cut off may have done it: a controller that was removed and still runs is an observer.
+    // An interrupted command may already have done it: a controller that was removed and still runs is an observer.
     if (voter === undefined && observer !== undefined)
       return report(options, { id, directoryId: observer.directoryId, removed: false }, 'is not a voter')
     if (voter === undefined)
@@ -78,6 +78,6 @@ export async function removeController(id: number, options: ClusterOptions): Pro
         fix: `The voters are ${voters.map((one) => one.id).join(', ')}.`,
       })
     await admin.quorum.removeVoter({ id, directoryId: voter.directoryId })
-    report(options, { id, directoryId: voter.directoryId, removed: true }, 'is not a voter any more')
+    report(options, { id, directoryId: voter.directoryId, removed: true }, 'is no longer a voter')
   })
 }

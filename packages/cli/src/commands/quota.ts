@@ -54,8 +54,8 @@ function limitOf(name: string, text: string): number {
   } catch {
     // The message below names the quota.
   }
-  const example = BYTE_RATES.has(name) ? 'a size such as 10MB, which is allowed each second' : 'a number above 0'
-  throw new UsageError(`${name}: "${text}" is not a limit`, `Give ${example}.`)
+  const example = BYTE_RATES.has(name) ? 'a size per second, such as 10MB' : 'a positive number'
+  throw new UsageError(`${name}: "${text}" is not a valid limit`, `Give ${example}.`)
 }
 
 /** Removes some limits of an entity, or all that it has. */
@@ -67,7 +67,7 @@ export async function removeQuotas(names: readonly string[], options: EntityOpti
     const removed = names.length === 0 ? present : names.filter((name) => present.includes(name))
     if (removed.length === 0)
       throw new MillraceError('REQUEST_REFUSED', `There is no such quota for ${textOf(entity)}.`, {
-        fix: 'List those that exist: millrace quota list',
+        fix: 'List the quotas: millrace quota list',
       })
     await admin.quotas.alter([{ entity, quotas: Object.fromEntries(removed.map((name) => [name, null])) }])
     if (options.json === true) printJson({ ...entity, removed })
@@ -89,8 +89,8 @@ function oneEntity(options: EntityOptions): QuotaEntity {
   const entity = entityOf(options)
   if (Object.keys(entity).length > 0) return entity
   throw new UsageError(
-    'Nobody was named for the quota.',
-    'Give --user NAME, --client ID, or both, or --ip ADDRESS. Those without a quota of their own are --user-defaults, --client-defaults and --ip-defaults.',
+    'No quota entity was given.',
+    'Use --user NAME, --client ID, both, or --ip ADDRESS. For default quotas, use --user-defaults, --client-defaults or --ip-defaults.',
   )
 }
 

@@ -19,7 +19,7 @@ export async function reassign(topic: string | undefined, options: ReassignOptio
   if (asked > 1)
     throw new UsageError('--partition N=BROKERS, --brokers and --cancel cannot be combined.', 'Use one of them.')
   if (topic === undefined && (asked > 0 || named.length > 0))
-    throw new UsageError('No topic was given.', 'Give the topic whose partitions are to be moved.')
+    throw new UsageError('No topic was given.', 'Specify the topic to reassign.')
   await withClient(options, async (client) => {
     if (topic !== undefined && asked > 0) await move(client, topic, options)
     else printReassignments(await client.admin.reassignments(topic), options)
@@ -36,7 +36,7 @@ async function move(client: Client, topic: string, options: ReassignOptions): Pr
       moves.map(({ partition }) => ({ topic, partition })),
     )
   if (options.json === true) for (const one of moves) printJson({ topic, ...one, arrived: options.wait === true })
-  else if (moves.length === 0) printError(`No partition of ${topic} is being moved.\n`)
+  else if (moves.length === 0) printError(`No reassignments of ${topic} are in progress.\n`)
   else
     for (const { partition, replicas } of moves) {
       const to = replicas === null ? 'back' : `to ${replicas.join(', ')}`
@@ -94,14 +94,14 @@ function assignment(text: string): PartitionMove {
 
 function list(text: string): readonly number[] {
   const ids = text.split(',').map(whole)
-  if (new Set(ids).size !== ids.length) throw new UsageError(`"${text}" has a broker twice`, 'Give each broker once.')
+  if (new Set(ids).size !== ids.length) throw new UsageError(`"${text}" lists a broker twice`, 'Give each broker once.')
   return ids
 }
 
 function whole(text: string): number {
   const trimmed = text.trim()
   if (!/^\d{1,9}$/.test(trimmed))
-    throw new UsageError(`"${text}" is not a number`, 'Give the numbers of partitions and brokers.')
+    throw new UsageError(`"${text}" is not a number`, 'Use partition numbers and broker ids.')
   return Number(trimmed)
 }
 
@@ -109,7 +109,7 @@ function printReassignments(under: readonly Reassignment[], options: ReassignOpt
   const only = options.partition?.map(whole)
   const shown = under.filter(({ partition }) => only === undefined || only.includes(partition))
   if (options.json === true) for (const one of shown) printJson(one)
-  else if (shown.length === 0) printError('No partition is being moved.\n')
+  else if (shown.length === 0) printError('No reassignments are in progress.\n')
   else
     printTable(
       ['TOPIC', 'PARTITION', 'REPLICAS', 'ADDING', 'REMOVING'],

@@ -16,7 +16,7 @@ interface RegistryOptions extends ClusterOptions {
   readonly listener: string
   readonly topic: string
   readonly group: string
-  /** Whether users must log in. */
+  /** Whether users must authenticate. */
   readonly login?: boolean
   /** A file with settings of the registry itself. */
   readonly config?: string
@@ -72,8 +72,8 @@ async function start(client: Client, place: Place): Promise<Registry> {
 async function accessOf(client: Client, { log, connection, settings }: Place): Promise<ClusterAccess> {
   const { sasl } = connection
   if (!sasl)
-    throw new MillraceError('CONFIG_INVALID', '--login needs a cluster at which users log in.', {
-      fix: 'Give the login of the registry itself with --command-config: security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
+    throw new MillraceError('CONFIG_INVALID', '--login requires a cluster with SASL authentication.', {
+      fix: 'Set the credentials of the registry in --command-config: security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
     })
   const ofAuthorizer = await authorizerSettings(client, settings, log)
   return ClusterAccess.open({ client, log, settings: ofAuthorizer }, { ...connection, sasl })

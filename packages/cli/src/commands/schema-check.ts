@@ -15,7 +15,7 @@ interface Problem {
   readonly description: string
 }
 
-/** Why a version and the new schema do not go together. */
+/** Why a version and the new schema are incompatible. */
 interface Conflict {
   readonly version: number
   /** Who would fail, as a sentence. */
@@ -23,7 +23,7 @@ interface Conflict {
   readonly problems: readonly Problem[]
 }
 
-/** Says whether schemas could be registered. The exit code is 1 if one could not. */
+/** Reports whether schemas could be registered. The exit code is 1 if one could not. */
 export async function checkSchemas(first: string, files: readonly string[], options: GivenOptions): Promise<void> {
   const given = givenSchemas('millrace schema check', first, files, options)
   await withRegistry(options, async ({ admin }) => {
@@ -56,12 +56,12 @@ export async function checkSchemas(first: string, files: readonly string[], opti
   })
 }
 
-/** Says what is wrong between the schema and a version. Without a version it only reads the schema, and throws if it cannot be used. */
+/** Finds the incompatibilities between the schema and a version. Without a version it only reads the schema, and throws if it cannot be used. */
 type Judge = (version: number | null) => Promise<Verdict>
 
 interface Verdict {
   readonly problems: readonly Problem[]
-  /** What the change can break although the registry takes it. */
+  /** What the change can break although the registry accepts it. */
   readonly warnings: readonly Problem[]
 }
 
@@ -115,7 +115,7 @@ async function versionsOf(admin: SchemaRegistry['admin'], subject: string): Prom
 
 /** `{errorType:'…', description:'…', path:'…'}`, with single or double quotation marks, as registries write it. */
 const PROBLEM = /^\{errorType:(['"])(\w+)\1, *description:(['"])(.*?)\3(?:, *(?:path|additionalInfo):(['"])(.*)\5)?\}$/s
-/** Parts of the answer that are about the comparison: the old schema, its version, the level. */
+/** Parts of the response that are about the comparison: the old schema, its version, the level. */
 const CONTEXT = /^\{(?:oldSchema|oldSchemaVersion|validateFields|compatibility):/
 
 function problemIn(text: string): Problem | null {
@@ -128,21 +128,21 @@ function problemIn(text: string): Problem | null {
 
 /** Whose records nobody can read any more. With FULL both sides must read each other, and only the description tells which one cannot. */
 function affectedBy(level: CompatibilityLevel, version: number, problems: readonly Problem[]): string {
-  const newReaders = `Programs with the new schema cannot read the records that were written with version ${version}.`
-  const oldReaders = `Programs with version ${version} cannot read the records that are written with the new schema.`
+  const newReaders = `Consumers with the new schema cannot read the records that were written with version ${version}.`
+  const oldReaders = `Consumers with version ${version} cannot read the records that are written with the new schema.`
   if (level.startsWith('BACKWARD')) return newReaders
   if (level.startsWith('FORWARD')) return oldReaders
   const readers = new Set(problems.map(({ description }) => READER.exec(description)?.slice(1).find(Boolean)))
   if (readers.size === 1 && readers.has('new')) return newReaders
   if (readers.size === 1 && readers.has('old')) return oldReaders
-  return `Programs with version ${version} and those with the new schema cannot read all records of each other.`
+  return `Clients with version ${version} and clients with the new schema cannot read all of each other's records.`
 }
 
 /** The side that reads, in the words of our registry and in those of Confluent's about missing defaults. */
 const READER = /^the (new|old) schema's (?:field|enum|union)|in the (new|old) schema has no default value/
 
 function agreement(level: CompatibilityLevel, versions: readonly number[]): string {
-  if (level === 'NONE') return 'its level is NONE, so that nothing is compared'
+  if (level === 'NONE') return 'its compatibility level is NONE, so nothing is checked'
   if (versions.length === 0) return 'it would be the first version'
   return `it is compatible with version${versions.length === 1 ? '' : 's'} ${versions.join(', ')} (${level})`
 }
@@ -152,7 +152,7 @@ function refusal({ subject, path }: FolderSchema, level: CompatibilityLevel, con
     `Version ${version}: ${affected}`,
     ...problems.map((problem) => `  ${problemText(problem)}`),
   ])
-  return `${path} cannot be registered for ${subject}, whose level is ${level}.\n${parts.join('\n')}\n`
+  return `${path} cannot be registered for ${subject}, whose compatibility level is ${level}.\n${parts.join('\n')}\n`
 }
 
 function problemText({ type, path, description }: Problem): string {

@@ -42,7 +42,7 @@ async function isUsable(schema: SubjectSchema): Promise<boolean> {
     return true
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error
-    report(new Error(`${shown(schema.subject)} is left out: ${shown(error.message)}`))
+    report(new Error(`${shown(schema.subject)} is skipped: ${shown(error.message)}`))
     commandProcess().exitCode = 1
     return false
   }

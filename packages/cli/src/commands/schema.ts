@@ -33,7 +33,7 @@ export async function showSchema(subject: string | undefined, options: ShowOptio
       'Use millrace schema show SUBJECT, or --id with the id that a record has.',
     )
   if (options.id !== undefined && options.version !== undefined)
-    throw new UsageError('--id and --version cannot be combined.', 'An id stands for one schema already.')
+    throw new UsageError('--id and --version cannot be combined.', 'An id already identifies one schema.')
   await withRegistry(options, async ({ admin }) => {
     if (subject === undefined) return showWithId(admin, options)
     const schema = await admin.schema(subject, options.version ?? 'latest')
@@ -75,7 +75,7 @@ function indented(json: string): string {
   return text
 }
 
-/** Registers files under a subject, one after the other, or each file of a folder under its own name. */
+/** Registers files under a subject, one after the other, or each file of a directory under its own name. */
 export async function registerSchemas(first: string, files: readonly string[], options: GivenOptions): Promise<void> {
   const given = givenSchemas('millrace schema register', first, files, options)
   await withRegistry(options, async ({ admin }) => {
@@ -95,7 +95,7 @@ export async function registerSchemas(first: string, files: readonly string[], o
   })
 }
 
-/** Does something with one of several schemas. If the registry refuses it the others still follow, and the exit code is 1. */
+/** Does something with one of several schemas. If the registry rejects it the others still follow, and the exit code is 1. */
 export async function eachSchema(
   { subject, path }: FolderSchema,
   { json }: RegistryOptions,
@@ -121,7 +121,7 @@ export interface DeleteOptions extends RegistryOptions {
 const GONE: ReadonlySet<number> = new Set([40401, 40402])
 const DELETED: ReadonlySet<number> = new Set([40404, 40406])
 
-/** Deletes a subject or one of its versions. With `permanent` it can be repeated, also after a call that was cut off between its two steps. */
+/** Deletes a subject or one of its versions. With `permanent` it is idempotent, even after a call that was interrupted between its two steps. */
 export async function deleteSchema(subject: string, options: DeleteOptions): Promise<void> {
   const { version, permanent = false, json } = options
   await withRegistry(options, async ({ admin }) => {
@@ -144,6 +144,6 @@ export async function deleteSchema(subject: string, options: DeleteOptions): Pro
     if (permanent) return print(`Deleted ${what} for good.\n`)
     print(`Deleted ${what}. Records that were written with it can still be read.\n`)
     const only = version === undefined ? '' : ` --version ${version}`
-    note(`To delete it for good: millrace schema delete ${commandText(subject)}${only} --permanent`)
+    note(`To delete it permanently: millrace schema delete ${commandText(subject)}${only} --permanent`)
   })
 }

@@ -44,7 +44,7 @@ interface InitOptions extends Where {
 const NODES = 3
 const MAX_NODES = 99
 const OWNER_ONLY = 0o600
-/** The user in a container is another one than the owner. The folder keeps everybody else out. */
+/** The user in a container is not the file's owner. The directory's mode keeps other users out. */
 const ALL = 0o644
 const AUTHORITY = 'authority.pem'
 const AUTHORITY_KEY = 'authority-key.pem'
@@ -52,8 +52,8 @@ const ADMIN = 'admin.properties'
 const EXTERNAL_ADMIN = 'admin-external.properties'
 
 /**
- * Writes everything that a secured cluster needs into a folder. The same command, or one without options, in the same folder gives the nodes new certificates
- * of the same authority, and leaves all other settings. For other nodes or another administrator the files are written anew, and the former ones kept beside them.
+ * Writes everything that a secured cluster needs into a directory. Rerunning it there, with the same options or none, renews the node certificates under the
+ * same CA and keeps all other settings. If the nodes or the administrator differ, the files are regenerated and the old ones are kept as backups.
  */
 export function initSecurity(folder: string, options: InitOptions): void {
   watchReader({ outlivesReader: false })
@@ -61,7 +61,7 @@ export function initSecurity(folder: string, options: InitOptions): void {
   const known = knownIn(path)
   const admin = options.admin ?? known?.administrator.name ?? 'admin'
   if (!/^[\w.-]+$/.test(admin))
-    throw new UsageError(`--admin: "${admin}" is no user name`, 'Use letters, digits, dots, hyphens and underscores.')
+    throw new UsageError(`--admin: "${admin}" is not a valid user name`, 'Use letters, digits, dots, hyphens and underscores.')
   const where = known === null ? options : { ...whereIn(known, options), ...options }
   const places = placesOf(where, path)
   mkdirSync(path, { recursive: true, mode: 0o700 })
@@ -72,11 +72,11 @@ export function initSecurity(folder: string, options: InitOptions): void {
   const password = known?.administrator.name === admin ? known.administrator.password : newPassword()
   const administrator = { name: admin, password }
   const mode = where.containers === true ? ALL : OWNER_ONLY
-  // Without its key a certificate could not be used by the next attempt, if this one is cut off.
+  // Without its key a certificate could not be used by the next attempt, if this one is interrupted.
   write(join(path, AUTHORITY_KEY), authority.key)
   write(join(path, AUTHORITY), authority.certificate)
   const forAdmin = clientProperties(bootstrap, authority.certificate, administrator)
-  // It names all nodes, so that the next attempt makes the rest of them, if this one is cut off.
+  // It names all nodes, so that the next attempt makes the rest of them, if this one is interrupted.
   const forExternal = clientProperties(external, authority.certificate, administrator)
   if (known === null && external !== '') write(join(path, EXTERNAL_ADMIN), forExternal)
   if (known === null) write(join(path, ADMIN), forAdmin)
@@ -98,7 +98,7 @@ function writeAdmin(file: string, fresh: string, isRenewal: boolean): string {
   const next = present === null ? fresh : withAuthority(present, fresh)
   if (next !== present) write(file, next)
   return isRenewal && present === null
-    ? `${basename(file)} was missing. It has the password of the first start again, which may have been changed since.\n`
+    ? `${basename(file)} was missing. It was recreated with the initial password, which may have been changed since.\n`
     : ''
 }
 
@@ -118,11 +118,11 @@ function writeNode(path: string, { name, keys, fresh, isRenewal, mode }: NodeFil
     write(join(path, file), fresh, mode)
     if (present === null)
       return isRenewal
-        ? `${file} was missing and has the settings of the first start. If the node has changed ones, copy only ssl.keystore.key and ssl.keystore.certificate.chain to it.\n`
+        ? `${file} was missing and was recreated with the initial settings. If the node's settings have changed, copy only ssl.keystore.key and ssl.keystore.certificate.chain to it.\n`
         : ''
     const kept = freeName(path, `${file}.old`)
     write(join(path, kept), present)
-    return `Replaced ${file}, because the nodes or the administrator are others. The former settings are in ${kept}: copy what you had changed.\n`
+    return `Replaced ${file}, because the nodes or the administrator changed. The previous settings are in ${kept}: reapply your changes.\n`
   }
   const renewed = withNewCertificates(present, fresh)
   if (renewed !== null) {
@@ -133,7 +133,7 @@ function writeNode(path: string, { name, keys, fresh, isRenewal, mode }: NodeFil
   return `${file} has its key elsewhere and was not changed. The new key and certificate are in ${name}.pem: put them there.\n`
 }
 
-/** Replaces the file as a whole, so that it is never half written. */
+/** Replaces the file atomically, so that it is never half written. */
 function write(file: string, text: string, mode = OWNER_ONLY): void {
   const temporary = `${file}.tmp`
   writeFileSync(temporary, text, { mode })
@@ -148,7 +148,7 @@ function freeName(path: string, name: string): string {
   return free
 }
 
-/** Where the nodes of the folder are, unless an option says where they are from now on. */
+/** Where the nodes of the directory are, unless an option says where they are from now on. */
 function whereIn({ bootstrap, external, containers }: Known, options: Where): Where {
   if (options.hosts !== undefined) return { external }
   if (options.port !== undefined || options.containers !== undefined) return {}
@@ -185,8 +185,8 @@ function authorityIn(path: string): CertificateAuthority {
   try {
     return loadCa({ certificate: pemText(readText(certificate)), key: pemText(readText(key)) })
   } catch (error) {
-    throw new MillraceError('CONFIG_INVALID', `The authority in ${path} cannot be used: ${(error as Error).message}`, {
-      fix: `Give another folder, or put ${AUTHORITY_KEY} back to issue new certificates.`,
+    throw new MillraceError('CONFIG_INVALID', `The CA in ${path} cannot be used: ${(error as Error).message}`, {
+      fix: `Use another directory, or restore ${AUTHORITY_KEY} to issue new certificates.`,
     })
   }
 }
@@ -200,7 +200,7 @@ interface Known {
   readonly containers: boolean
 }
 
-/** For whom the folder was made, if it was. The administrator's file and those of the nodes may have been changed or taken away. */
+/** The administrator and nodes that the directory was initialized for, if any. Their files may have been edited or removed. */
 function knownIn(path: string): Known | null {
   if (!existsSync(path)) return null
   const admin = settingsIn(join(path, ADMIN))
@@ -259,7 +259,7 @@ function nextSteps(folder: string, places: readonly NodePlace[], { hosts, extern
       : places.map(({ id }) => `millrace server --config ${commandText(`${folder}/${nodeName(id)}.properties`)}`)
   const where = hosts === undefined ? '' : ', each on its machine'
   return [
-    `${folder} has the settings of ${places.length} nodes and ${ADMIN} for the administrator. Keep it secret, ${AUTHORITY_KEY} above all.`,
+    `${folder} has the settings of ${places.length} nodes and ${ADMIN} for the administrator. Keep it secret, especially ${AUTHORITY_KEY}.`,
     '',
     `Start the nodes${containers === true ? '' : where}:`,
     ...start.map((line) => `  ${line}`),

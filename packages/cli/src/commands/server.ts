@@ -12,7 +12,7 @@ interface ServerOptions extends SettingsOptions {
   readonly pretty?: boolean
   /** In bytes. */
   readonly memory?: number
-  /** The folder of a `millrace dev` without --data. The node deletes its files there when the process that started it has ended. */
+  /** The directory of a `millrace dev` without --data. The node deletes its files there when the process that started it has ended. */
   readonly temporary?: string
 }
 
@@ -67,7 +67,7 @@ function memoryUsers({ broker, controller, logDirs, listeners, registry, console
   }
 }
 
-/** One of several nodes with the same file answers the process that runs them. */
+/** A node started by `--nodes` responds to its supervisor. */
 async function answer(node: Node | null, { id, path, caller }: Question): Promise<void> {
   const found = await node?.http?.read(path, caller).catch(() => undefined)
   const answer = found === undefined ? null : { ...found, body: [...found.body] }

@@ -13,7 +13,7 @@ interface CheckOptions extends ClusterOptions {
 const FIX =
   "Give a module that exports the result of streams(), or a .json file with the result of app.describe('json')."
 
-/** Says whether the applications of a file could start. The exit code is 1 if one could not. */
+/** Reports whether the applications of a file could start. The exit code is 1 if one could not. */
 export async function checkStreams(file: string, options: CheckOptions): Promise<void> {
   const programs = await programsIn(file)
   await withClient(
@@ -46,7 +46,7 @@ async function programsIn(file: string): Promise<Description[]> {
   return programs
 }
 
-/** The program has its own copy of the library, so its class is another one. */
+/** The application has its own copy of the library, so `instanceof` would fail. */
 function isApp(value: unknown): value is App {
   const { describe, topology } = (value ?? {}) as Partial<App>
   return typeof describe === 'function' && typeof topology === 'function'
@@ -59,9 +59,9 @@ function isDescription(value: unknown): value is Description {
 
 function linesOf({ application, outcome, storedVersion, changes, refusals }: VersionCheck): string[] {
   if (outcome === 'refuse')
-    return [`${application} would be refused:`, ...refusals.flatMap(({ why, fix }) => [`- ${why}`, `  ${fix}`])]
+    return [`${application} would refuse to start:`, ...refusals.flatMap(({ why, fix }) => [`- ${why}`, `  ${fix}`])]
   if (storedVersion === null)
     return [`${application} can start. It has not run on this cluster, and begins without state.`]
-  const goesOn = `${application} can go on with the state of version ${storedVersion}`
+  const goesOn = `${application} can resume with the state of version ${storedVersion}`
   return outcome === 'go-on' ? [`${goesOn}.`] : [`${goesOn}, with changes:`, ...changes.map((change) => `- ${change}`)]
 }

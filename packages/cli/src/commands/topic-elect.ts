@@ -41,7 +41,7 @@ function warnOfLoss(leaderless: readonly PartitionMetadata[], topic: string): vo
     const others =
       offlineReplicas.length === 0
         ? 'another replica has'
-        : `brokers that do not run have (${offlineReplicas.join(', ')})`
-    note(`Records of ${topic}-${partition} that only ${others} are lost for good.`)
+        : `brokers that are offline have (${offlineReplicas.join(', ')})`
+    note(`Records of ${topic}-${partition} that only ${others} are permanently lost.`)
   }
 }

@@ -109,7 +109,7 @@ export async function describeTopic(name: string | undefined, options: ClusterOp
 
 type Partition = TopicMetadata['partitions'][number]
 
-/** Adds the offsets of a partition; null if it has no leader or the leader does not answer. */
+/** Adds the offsets of a partition; null if it has no leader or the leader does not respond. */
 async function withOffsets(
   client: Client,
   topic: string,
@@ -141,12 +141,12 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     // These are several requests, so all are checked before the first one changes anything.
     if (factor !== undefined) await checkFactor(admin, name, { factor, minInSync: changes['min.insync.replicas'] })
     if (partitions !== undefined && hasSettings) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
-    // After a command that was cut off between the two, the same one does the rest.
+    // If a command was interrupted between the two, rerunning it does the rest.
     const grows = partitions !== undefined && (await admin.describeTopic(name)).partitions.length !== partitions
     // New partitions first, because a quota or a missing broker can still prevent them.
     if (grows) {
       await admin.createPartitions(name, partitions, { validateOnly: true })
-      note('Partitions cannot be removed again. Keys may belong to other partitions than before.')
+      note('The partition count cannot be reduced later. Keys may now map to different partitions.')
       await admin.createPartitions(name, partitions)
     }
     if (hasSettings)
@@ -167,7 +167,7 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     else if (grows || hasSettings || moves.length > 0) print(`Changed topic ${name}.\n`)
     else print(`Topic ${name} has ${already(options)} already.\n`)
     if (moves.length > 0)
-      note(`Its replicas are being changed. To see how far that is: millrace topic reassign ${commandText(name)}`)
+      note(`Its replicas are being reassigned. To check progress: millrace topic reassign ${commandText(name)}`)
   })
 }
 

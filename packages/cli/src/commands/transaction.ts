@@ -45,7 +45,7 @@ function stateOf(text: string): string {
   return found
 }
 
-/** Shows what a transactional id does, or which transactions hold back the readers of partitions. */
+/** Shows the state of a transactional id, or which transactions hold back the readers of partitions. */
 export async function describeTransactions(ids: readonly string[], options: ChoiceOptions): Promise<void> {
   checkChoice(ids, options)
   await withClient(options, async ({ admin }) => {
@@ -72,7 +72,7 @@ function showIds(found: readonly TransactionDescription[], { json }: ClusterOpti
 
 function showOpen(found: readonly PartitionTransaction[], { json }: ClusterOptions): void {
   if (json === true) return found.forEach((one) => printJson({ ...one, hangs: one.transactionalId === null }))
-  if (found.length === 0) return printError('No transaction is open there.\n')
+  if (found.length === 0) return printError('No open transactions were found.\n')
   printTable(
     ['TOPIC', 'PARTITION', 'FIRST-OFFSET', 'PRODUCER-ID', 'LAST-WRITE', 'TRANSACTIONAL-ID'],
     found.map(({ topic, partition, firstOffset, producerId, lastTimestamp, transactionalId }) => [
@@ -87,12 +87,12 @@ function showOpen(found: readonly PartitionTransaction[], { json }: ClusterOptio
   if (found.some(({ transactionalId }) => transactionalId === null))
     printError(
       withOwnName(
-        'Nobody ends a transaction that hangs, and readers of committed records wait for it. Abort it: millrace transaction abort --topic NAME\n',
+        'A hanging transaction never completes, and it blocks read_committed consumers. Abort it: millrace transaction abort --topic NAME\n',
       ),
     )
 }
 
-/** Fences the producers of transactional ids, or ends the transactions of partitions that hang. Others there stay as they are. */
+/** Fences the producers of transactional ids, or aborts the hanging transactions in partitions. Other transactions are not affected. */
 export async function abortTransactions(ids: readonly string[], options: ChoiceOptions): Promise<void> {
   checkChoice(ids, options)
   await withClient(options, ({ admin }) =>
@@ -107,7 +107,7 @@ async function abortOf(admin: Admin, ids: readonly string[], { json }: ClusterOp
     throw new MillraceError(
       'REQUEST_REFUSED',
       `No transaction of ${idle.map(({ transactionalId }) => shown(transactionalId)).join(', ')} is open.`,
-      { fix: 'List those that are: millrace transaction list --state ongoing' },
+      { fix: 'List open transactions: millrace transaction list --state ongoing' },
     )
   await admin.transactions.fenceProducers(ids)
   for (const transactionalId of ids)
@@ -122,8 +122,8 @@ async function abortHanging(admin: Admin, options: ChoiceOptions): Promise<void>
   const longestMs = await longestTimeoutMs(admin)
   const hanging = unknown.filter(({ lastTimestamp }) => Date.now() - lastTimestamp > longestMs)
   if (hanging.length === 0)
-    throw new MillraceError('REQUEST_REFUSED', 'The transaction that hangs there is too young to abort it.', {
-      fix: `Wait until its last write is ${durationText(longestMs)} ago (transaction.max.timeout.ms). Until then its coordinator may only be starting.`,
+    throw new MillraceError('REQUEST_REFUSED', 'The hanging transaction is too recent to abort.', {
+      fix: `Wait until its last write is ${durationText(longestMs)} old (transaction.max.timeout.ms). Until then its coordinator may still be starting.`,
     })
   await admin.transactions.abort(hanging)
   for (const { topic, partition, producerId, firstOffset } of hanging)
@@ -143,11 +143,11 @@ async function longestTimeoutMs(admin: Admin): Promise<number> {
 
 function nothingHangs(open: readonly PartitionTransaction[]): MillraceError {
   const ids = [...new Set(open.flatMap(({ transactionalId }) => transactionalId ?? []))]
-  return new MillraceError('REQUEST_REFUSED', 'No transaction hangs there.', {
+  return new MillraceError('REQUEST_REFUSED', 'No hanging transactions were found.', {
     fix:
       ids.length === 0
-        ? 'Readers of committed records do not wait there.'
-        : `To abort one that its producer can still end: millrace transaction abort ${idsInCommand(ids)}`,
+        ? 'Nothing blocks read_committed consumers there.'
+        : `To abort one that its producer can still complete: millrace transaction abort ${idsInCommand(ids)}`,
   })
 }
 

@@ -24,7 +24,7 @@ export async function importUsers(file: string, options: ImportOptions): Promise
       { fix: DUMP_FIX },
     )
   await withClient(options, async (client) => {
-    // Two mechanisms of a user in one request are refused.
+    // Two mechanisms of a user in one request are rejected.
     for (const all of Map.groupBy(wanted, ({ mechanism }) => mechanism).values())
       for (let from = 0; from < all.length; from += AT_ONCE)
         await client.admin.scram.import(all.slice(from, from + AT_ONCE))
@@ -32,7 +32,7 @@ export async function importUsers(file: string, options: ImportOptions): Promise
     if (options.json === true) for (const user of users) printJson({ user })
     else print(`Took over ${countOf(users.length, 'user')}: ${users.join(', ')}\n`)
     await warnOfRemoved(client, removed.filter(isWanted))
-    note(`${file} can check passwords, and helps to guess weak ones: delete it.`)
+    note(`${file} contains password hashes that allow brute-force attacks: delete it.`)
   })
 }
 
@@ -43,6 +43,6 @@ async function warnOfRemoved({ admin }: Client, removed: DumpedUsers['removed'])
   for (const { user, mechanism } of removed)
     if (own.get(user)?.some((one) => one.mechanism === mechanism) === true)
       note(
-        `${user} was removed at the source, but can log in here. To end that: millrace user remove ${user} --mechanism ${mechanism}`,
+        `${user} was removed at the source, but can still authenticate here. To remove it: millrace user remove ${user} --mechanism ${mechanism}`,
       )
 }

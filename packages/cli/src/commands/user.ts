@@ -14,7 +14,7 @@ export interface AddUserOptions extends UserOptions {
 }
 
 const MECHANISMS: readonly ScramMechanism[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
-/** Twice the least that Kafka accepts: a login takes a few milliseconds longer, for somebody who guesses passwords as well. */
+/** Twice Kafka's minimum: each authentication takes a few milliseconds longer, and so does each password guess. */
 const ITERATIONS = 8_192
 
 /** Lists the users with their mechanisms. */
@@ -22,7 +22,7 @@ export async function listUsers(options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const users = (await admin.scram.list()).toSorted((a, b) => (a.user < b.user ? -1 : 1))
     if (options.json === true) for (const user of users) printJson(user)
-    else if (users.length === 0) printError('There are no users with SCRAM.\n')
+    else if (users.length === 0) printError('There are no SCRAM users.\n')
     else
       printTable(
         ['USER', 'MECHANISMS'],
@@ -36,7 +36,7 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
   const password = await newPassword(user, options.passwordFile)
   await withClient(options, async ({ admin }, { sasl }) => {
     const known = (await admin.scram.list()).some((one) => one.user === user)
-    // The mechanism of this command first: if it is cut off while it changes its own user, it can be repeated with the new password.
+    // This command's own mechanism goes first: if it is interrupted while changing its own user, it can be rerun with the new password.
     const mechanisms = chosen(options).toSorted((a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism))
     await forEach(mechanisms, `the password of ${user} was changed`, (mechanism) =>
       admin.scram.set([{ user, mechanism, password, iterations: ITERATIONS }]),
@@ -57,7 +57,7 @@ export async function removeUser(user: string, options: UserOptions): Promise<vo
     const isOwn = sasl !== undefined && sasl !== null && 'username' in sasl && sasl.username === user
     if (isOwn && mechanisms.length === credentials.length)
       printError(
-        `This command is logged in as ${shown(user)}. No password of ${shown(user)} will be valid afterwards, also not the one in the settings of the nodes.\n`,
+        `This command is authenticated as ${shown(user)}. No password of ${shown(user)} will be valid afterwards, including one in the node settings.\n`,
       )
     // The mechanism of this command last, because it may have to connect again.
     mechanisms.sort((a, b) => Number(a === sasl?.mechanism) - Number(b === sasl?.mechanism))
@@ -66,7 +66,7 @@ export async function removeUser(user: string, options: UserOptions): Promise<vo
   })
 }
 
-/** One request for each mechanism, because Kafka refuses one that changes two mechanisms of a user. `done` is what a request does. */
+/** One request for each mechanism, because Kafka rejects one that changes two mechanisms of a user. `done` is what a request does. */
 async function forEach(
   mechanisms: readonly ScramMechanism[],
   done: string,

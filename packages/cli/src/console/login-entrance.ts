@@ -5,15 +5,15 @@ import { ClusterAuthenticator } from '@millrace/http-auth'
 import type { ConnectionSettings } from '../client-settings.ts'
 
 const REFUSALS = {
-  'needs login': 'The cluster does not accept this name with this password.',
-  busy: 'Too many people log in at the same time. Try again in a second.',
+  'needs login': 'Invalid user name or password.',
+  busy: 'Too many concurrent login attempts. Try again in a second.',
 } as const
 
-/** Lets people log in with their users of the cluster. What they do is done by clients of their own, so the cluster decides about it. */
+/** Logs users in with their cluster credentials. Each user gets a separate client, so the cluster authorizes every action. */
 export function loginEntrance({ sasl, ...connection }: ConnectionSettings): Entrance {
   if (!sasl || sasl.mechanism === 'OAUTHBEARER')
-    throw new MillraceError('CONFIG_INVALID', '--login needs a cluster at which users log in with passwords.', {
-      fix: 'Give the login of the console itself with --command-config: security.protocol=SASL_SSL, sasl.mechanism=PLAIN or SCRAM-SHA-512, and sasl.jaas.config.',
+    throw new MillraceError('CONFIG_INVALID', '--login requires a cluster with password authentication.', {
+      fix: 'Set the credentials of the console in --command-config: security.protocol=SASL_SSL, sasl.mechanism=PLAIN or SCRAM-SHA-512, and sasl.jaas.config.',
     })
   const { mechanism } = sasl
   const logins = new ClusterAuthenticator({

@@ -17,7 +17,7 @@ export interface ConsolePlace extends Address {
   readonly client: Client
   readonly connection: ConnectionSettings
   readonly entrance: Entrance
-  /** What pages call the cluster. Default: its id. */
+  /** The display name of the cluster. Default: its id. */
   readonly name?: string
   /** Null if no registry is known. */
   readonly schemas: SchemaRegistry | null
@@ -65,7 +65,7 @@ class ClusterEndpoints implements NodeEndpoints {
     // It may have been starting when the endpoints were looked up.
     if (endpoint === undefined || endpoint.failure !== undefined)
       this.foundUntilMs = Math.min(this.foundUntilMs, performance.now() + MISSING_MS)
-    if (endpoint === undefined) throw new MillraceError('UNREACHABLE', `Node ${node} is not a broker that runs.`)
+    if (endpoint === undefined) throw new MillraceError('UNREACHABLE', `Node ${node} is not a running broker.`)
     return getText(endpoint, path)
   }
 

@@ -14,7 +14,7 @@ export interface Ready extends DevNodes {
   readonly seconds: number
 }
 
-/** Says how to use the cluster: in a box for people, or as one line of JSON. */
+/** Prints how to use the cluster: in a box, or as one line of JSON. */
 export function announce(ready: Ready, options: DevOptions): void {
   if (options.json === true) printJson(forPrograms(ready, options))
   else print(`${box(forPeople(ready, options))}\n`)
@@ -51,7 +51,7 @@ function forPeople(ready: Ready, options: DevOptions): readonly string[] {
     '',
     ...(console === null ? [] : [`console    ${console} shows all of this in a browser`]),
     ...advertised.map((bootstrap, index) => `${index === 0 ? 'bootstrap' : 'or       '}  ${bootstrap}`),
-    ...(isLoopback(host) ? [] : [`open       on ${host} without a login: whoever reaches it may change everything`]),
+    ...(isLoopback(host) ? [] : [`open       on ${host} without authentication: anyone who can reach it has full access`]),
     ...(topics.length === 1 ? [] : [`topics     ${topics.join(', ')}`]),
     `data       ${dataText(cluster)}`,
     `produce    ${withOwnName(`millrace produce ${commandText(topic)}${at}`)} --value "hello"`,
@@ -66,8 +66,8 @@ function forPeople(ready: Ready, options: DevOptions): readonly string[] {
 }
 
 function dataText({ folder, persistent }: DevCluster): string {
-  if (folder === null) return 'in memory, gone when this stops (--data FOLDER keeps it)'
-  return persistent ? `${folder}, stays` : `${folder}, removed when this stops (--data FOLDER keeps it)`
+  if (folder === null) return 'in memory, lost on exit (--data DIR keeps it)'
+  return persistent ? `${folder}, persistent` : `${folder}, removed on exit (--data DIR keeps it)`
 }
 
 function registryLine(url: string, { port, registryPort }: DevOptions): string {

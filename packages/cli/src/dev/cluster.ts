@@ -4,9 +4,9 @@ export interface DevOptions {
   readonly nodes: number
   /** 0: free ports. */
   readonly port: number
-  /** The address on which everything but the nodes' port for each other listens. Default: 127.0.0.1. */
+  /** The bind address of everything except the inter-node listener. Default: 127.0.0.1. */
   readonly host?: string
-  /** What clients are told, as `host` or `host:port`: the first one on `port`, each further one on its own port. */
+  /** Advertised addresses, as `host` or `host:port`: the first on `port`, each additional one on its own port. */
   readonly advertise?: readonly string[]
   /** A file that will have the first address to advertise. */
   readonly advertiseFile?: string
@@ -41,7 +41,7 @@ export interface NodePorts {
   readonly http: number
   /** Of the schema registry, which only the first node has; null if there is none. */
   readonly registry: number | null
-  /** Of the listeners that tell their own address, where that of `client` tells another one. */
+  /** Ports of listeners that advertise their own address, where `client` advertises another. */
   readonly spare?: number
   /** Settings that replace the usual ones, with which the node listens on 127.0.0.1. */
   readonly settings?: Readonly<Record<string, string>>
@@ -49,7 +49,7 @@ export interface NodePorts {
 
 export const LOOPBACK = '127.0.0.1'
 
-/** Whether the host stands for all interfaces. */
+/** Whether the host means all interfaces. */
 export function isEverywhere(host: string): boolean {
   return ['0.0.0.0', '::'].includes(plainAddress(host))
 }
@@ -63,33 +63,33 @@ export function ownUrl(host: string | undefined, port: number): string {
   return `http://${addressText({ host: ownHost(host), port })}`
 }
 
-/** Where programs look for a schema registry if they are not told. */
+/** The default port at which clients look for a schema registry. */
 export const REGISTRY_PORT = 8081
 
-/** Where people look for a console first. */
+/** The default port of the console. */
 export const CONSOLE_PORT = 8080
 
 /** A cluster that `millrace dev` runs. */
 export interface DevCluster {
-  /** The folder of the data; null if it is in memory. */
+  /** The data directory; null if it is in memory. */
   readonly folder: string | null
   /** Whether the data is kept when the cluster stops. */
   readonly persistent: boolean
   /** Rejects when a node cannot start. */
   readonly ready: Promise<void>
-  /** Starts the worker for connectors, if there is to be one. Resolves with the address of its REST API. */
+  /** Starts the worker for connectors, if there is to be one. Resolves with the URL of its REST API. */
   startWorker?(): Promise<string>
   /**
    * Opens the console, if there is to be one, which reads schemas from the registry at this address. Resolves with its address, or with null if it cannot be
    * opened, which is then printed.
    */
   openConsole?(registry?: string | null): Promise<string | null>
-  /** Ends one node without a clean stop. Only where each node is a process. */
+  /** Kills one node without a clean stop. Only where each node is a process. */
   killNode?(id: number): Promise<void>
   /** Starts a node that was killed, with its data. */
   startNode?(id: number): void
   stop(): Promise<void>
-  /** Ends all nodes at once, without a clean stop. */
+  /** Kills all nodes at once, without a clean stop. */
   kill(): void
 }
 

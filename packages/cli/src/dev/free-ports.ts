@@ -63,7 +63,7 @@ export async function consolePort(host: string): Promise<number> {
   return port
 }
 
-/** Gives out the ports of one address, each for one use. */
+/** Allocates the ports of one address, each for one use. */
 class Ports {
   private readonly host: string
   private readonly used: number[]
@@ -82,8 +82,8 @@ class Ports {
     for (const port of ports) {
       const code = await problemAt(this.host, port)
       if (code === null) continue
-      const reason = code === 'EADDRINUSE' ? 'is in use by another program' : `cannot be used (${code})`
-      const fix = `Stop that program, or ${await otherwise()}`
+      const reason = code === 'EADDRINUSE' ? 'is in use by another process' : `cannot be used (${code})`
+      const fix = `Stop that process, or ${await otherwise()}`
       throw new MillraceError('PORT_TAKEN', `Port ${port} on ${this.host} ${reason}.`, { fix })
     }
     this.used.push(...ports)
@@ -96,10 +96,10 @@ class Ports {
     const double = ports.find((port) => this.used.includes(port) || port < 1 || port > 65_535)
     if (double !== undefined)
       throw new UsageError(
-        `${option}: port ${double} ${this.used.includes(double) ? 'has another use here' : 'does not exist'}.`,
-        `${count > 1 ? 'Each node takes the next port. ' : ''}Choose ${count > 1 ? 'others' : 'another one'}, or leave the option out.`,
+        `${option}: port ${double} ${this.used.includes(double) ? 'is already assigned to another listener' : 'does not exist'}.`,
+        `${count > 1 ? 'Each node takes the next port. ' : ''}Choose ${count > 1 ? 'others' : 'another one'}, or omit the option.`,
       )
-    await this.take(ports, () => `choose ${count > 1 ? 'other ports' : 'another port'}, or leave out ${option}`)
+    await this.take(ports, () => `choose ${count > 1 ? 'other ports' : 'another port'}, or omit ${option}`)
     return ports
   }
 
@@ -119,7 +119,7 @@ async function checkHost(host: string): Promise<void> {
   if (code === null) return
   throw new UsageError(
     `--host: this machine cannot listen on "${host}" (${code}).`,
-    'Give one of its addresses without a port, or 0.0.0.0 for all. --advertise sets the address that clients are told.',
+    'Use a local address without a port, or 0.0.0.0 for all interfaces. --advertise sets the address advertised to clients.',
   )
 }
 
@@ -136,8 +136,8 @@ async function otherPort(port: number, nodes: number, host: string): Promise<num
 }
 
 /**
- * Whether nobody has the port at another address. Otherwise a system can let both programs listen, and clients of the other one, which may be a registry or a
- * console, too, would come to ours.
+ * Whether the port is also free on other addresses. Otherwise the OS may let both processes listen, and clients of the other one, perhaps also a registry
+ * or a console, would reach ours.
  */
 async function isAlone(port: number): Promise<boolean> {
   return (await listenProblem('::', port)) !== 'EADDRINUSE'

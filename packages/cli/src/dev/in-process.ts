@@ -12,7 +12,7 @@ import { join, resolve } from 'node:path'
 import { type DevCluster, type DevOptions, type NodePorts, properties } from './cluster.ts'
 import { withNeighbours } from './neighbours.ts'
 
-/** Runs one node in this process, with its data in memory or in the folder of --data. */
+/** Runs one node in this process, with its data in memory or in the directory of --data. */
 export async function startInProcess(options: DevOptions, ports: NodePorts): Promise<DevCluster> {
   const folder = options.data === undefined ? null : resolve(options.data)
   const { config, problems } = readNodeConfig(
@@ -23,7 +23,7 @@ export async function startInProcess(options: DevOptions, ports: NodePorts): Pro
   const logger = { pretty: true, level: options.verbose === true ? ('info' as const) : ('warn' as const) }
   const world = folder === null ? inMemory(logger) : productionWorld({ logger, node: 1 })
   const { client: port, spare } = ports
-  // Addresses that the user has chosen are told to everybody.
+  // Addresses that the user has chosen are advertised to all clients.
   const isChosen = options.advertise !== undefined || options.advertiseFile !== undefined
   const streams = spare === undefined || isChosen ? world.streams : withNeighbours(world.streams, { port, spare })
   const node = await startNode({ ...world, streams }, config, {

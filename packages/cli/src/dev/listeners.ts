@@ -1,5 +1,5 @@
-// A Kafka client uses its bootstrap address only to ask for the addresses of the brokers, and a listener has one answer to that. So programs that know the
-// machine by different addresses need a listener each.
+// A Kafka client uses its bootstrap address only to fetch the broker addresses, and each listener advertises one address. Clients that reach the machine
+// by different addresses therefore need separate listeners.
 import { type Address, addressText, isLoopback, parseAddress } from '@millrace/base'
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,10 +9,10 @@ import { type DevOptions, isEverywhere, LOOPBACK, type NodePorts, ownHost } from
 import { portsOf } from './free-ports.ts'
 import { ownNetworks } from './neighbours.ts'
 
-/** The nodes of a development cluster, and how programs reach them. */
+/** The nodes of a development cluster, and how clients reach them. */
 export interface DevNodes {
   readonly nodes: readonly NodePorts[]
-  /** For programs on the same machine or in the same container, such as the console. */
+  /** For clients on the same machine or in the same container, such as the console. */
   readonly local: readonly string[]
   /** The bootstrap addresses of each listener. The first is that of `--port`. */
   readonly advertised: readonly string[]
@@ -80,13 +80,13 @@ async function advertisedBy(options: DevOptions): Promise<readonly Advertised[]>
   const portless = all.slice(1).find(({ port }) => port === 0)
   if (portless !== undefined)
     throw new UsageError(
-      `--advertise: ${portless.host} needs a port of its own, because clients of one port are all told the same address.`,
-      `Write it as in --advertise ${addressText({ ...portless, port: 19_092 })}.`,
+      `--advertise: ${portless.host} needs a port of its own, because each port advertises a single address.`,
+      `Use the form --advertise ${addressText({ ...portless, port: 19_092 })}.`,
     )
   const foreign = all.find((one) => !isLoopback(one.host))
   if (foreign !== undefined && isLoopback(host))
     printError(
-      `Clients are told ${foreign.host}, but only this machine reaches ${host}. --host 0.0.0.0 lets others in.\n`,
+      `The advertised address is ${foreign.host}, but ${host} is reachable only from this machine. Use --host 0.0.0.0 to accept remote connections.\n`,
     )
   return all
 }
@@ -97,12 +97,12 @@ function parseAdvertised(text: string, nodes: number): Advertised {
   if (address === null || address.host === '' || address.host.includes(','))
     throw new UsageError(
       `--advertise: "${text}" is not host or host:port.`,
-      'Write it as in --advertise kafka:9092, and repeat the option for further addresses.',
+      'Use the form --advertise kafka:9092, and repeat the option for more addresses.',
     )
   if (isEverywhere(address.host))
     throw new UsageError(
       `--advertise: clients cannot connect to ${address.host}.`,
-      `Give the name or address by which they know this machine. --host ${address.host} listens on all interfaces.`,
+      `Use the host name or address by which they reach this machine. --host ${address.host} listens on all interfaces.`,
     )
   if (whole?.port === 0 || address.port + nodes > 65_536)
     throw new UsageError(
@@ -112,7 +112,7 @@ function parseAdvertised(text: string, nodes: number): Advertised {
   return address
 }
 
-/** Waits until the file has a text. A port that Docker maps at random is known only when the container runs. */
+/** Waits until the file is non-empty. A port that Docker maps at random is known only when the container runs. */
 async function textOf(path: string): Promise<string> {
   printError(`Waiting for the address to advertise in ${path}\n`)
   for (let left = (FILE_WAIT_MINUTES * 60_000) / POLL_INTERVAL_MS; left > 0; left--) {

@@ -19,7 +19,7 @@ export function ownNetworks(): readonly Network[] {
   return Array.from(byAddress, ([address, prefixBits]) => ({ address, prefixBits }))
 }
 
-/** The gateways in Linux's table of routes, which has each address as eight hexadecimal digits with the last byte first. */
+/** The gateways in Linux's routing table, which has each address as eight hexadecimal digits with the last byte first. */
 export function gatewaysIn(routes: string): readonly string[] {
   const gateways = routes.matchAll(/^\S+\s+[0-9A-F]{8}\s+([0-9A-F]{8})\s/gm)
   return Array.from(gateways, ([, digits = '']) => Buffer.from(digits, 'hex').reverse().join('.'))
@@ -36,7 +36,7 @@ function ownGateways(): readonly string[] {
 
 /**
  * Lets one port serve both the host of a container and the containers beside it. A connection to `port` from a neighbour in one of the networks is given to
- * the listener on the address in that network, and so is told this address. A connection through a published port comes from the gateway, from the
+ * the listener on the address in that network, which advertises that address. A connection through a published port comes from the gateway, from the
  * container's own address or from outside its networks, and stays with the listener of `port`.
  */
 export function withNeighbours(

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { printError } from '../output.ts'
 
-/** The most nodes of one `millrace dev`. */
+/** The maximum number of nodes of one `millrace dev`. */
 export const MAX_NODES = 9
-/** How long the nodes of a killed `millrace dev` may take to end. */
+/** How long the nodes of a killed `millrace dev` may take to exit. */
 const ENDING_MS = 40_000
 const POLL_INTERVAL_MS = 100
 
@@ -22,7 +22,7 @@ export function nodeFiles(folder: string, id: number): NodeFiles {
   return { properties: `${path}.properties`, log: `${path}.log`, data: path }
 }
 
-/** The nodes that belong to the cluster in this folder. */
+/** The nodes that belong to the cluster in this directory. */
 export function nodesWithData(folder: string): readonly number[] {
   const ids = Array.from({ length: MAX_NODES }, (_, at) => at + 1)
   return ids.filter((id) => existsSync(nodeFiles(folder, id).data) && !hasNeverJoined(nodeFiles(folder, id).data))
@@ -55,17 +55,17 @@ export async function untilNodesEnded(folder: string): Promise<void> {
   for (const id of ids)
     while (!(await isFree(id, left === 0))) {
       if (left-- === ENDING_MS / POLL_INTERVAL_MS)
-        printError(`Waiting for the nodes that still run with the data in ${folder}\n`)
+        printError(`Waiting for the nodes that are still using ${folder}\n`)
       await sleep(POLL_INTERVAL_MS)
     }
 }
 
-/** Deletes the files of a node, and the folder if it is empty then. */
+/** Deletes the files of a node, and the directory if it is empty then. */
 export function removeNodeFiles(folder: string, id: number): void {
   for (const path of Object.values(nodeFiles(folder, id)) as string[]) rmSync(path, { recursive: true, force: true })
   try {
     rmdirSync(folder)
   } catch {
-    // The folder still has files of another node, or another node has just deleted it.
+    // The directory still has files of another node, or another node has just deleted it.
   }
 }

@@ -18,10 +18,10 @@ interface OwnConsoleOptions {
   readonly verbose: boolean
 }
 
-/** Loading the console takes a third of a second, in which a node in this process answers nobody. The first programs come at once, people later. */
+/** Loading the console blocks a node in this process for a third of a second. Clients connect at once and users later, so loading is deferred. */
 const LOAD_AFTER_MS = 3_000
 
-/** A development cluster with a console, which ends before the cluster. It runs in this process, so that it goes on when a node is killed. */
+/** A development cluster with a console, which stops before the cluster. It runs in this process, so that it keeps running when a node is killed. */
 export function withConsole(cluster: DevCluster, options: OwnConsoleOptions): DevCluster {
   const console = new OwnConsole(options)
   return {
@@ -92,7 +92,7 @@ class OwnConsole {
     return (this.console ??= this.start())
   }
 
-  /** The brokers listen on the same address without a login, so the console may change the cluster, too. It refuses pages of strangers on any address. */
+  /** The brokers listen on the same address without authentication, so the console may make changes too. It always rejects cross-origin requests. */
   private async start(): Promise<Console> {
     const { bootstrap, verbose } = this.options
     const { registry } = this

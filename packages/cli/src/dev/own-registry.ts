@@ -5,11 +5,10 @@ const TIMEOUT_MS = 10_000
 const POLL_INTERVAL_MS = 50
 
 /**
- * The URL of the schema registry, as soon as it answers. Null if it does not in time, or if another program was faster to take the port: the cluster is there
- * all the same.
+ * The URL of the schema registry, once it responds. Null on timeout, or if another process took the port first; the cluster runs regardless.
  */
 export async function registryAt(url: string, clusterId: string, timeoutMs = TIMEOUT_MS): Promise<string | null> {
-  // Also for the answer, because the other program may never give one.
+  // The timeout also covers the response, because another process on the port may never send one.
   const signal = AbortSignal.timeout(timeoutMs)
   while (!signal.aborted) {
     const found = await textAt(`${url}/v1/metadata/id`, signal)
@@ -18,7 +17,7 @@ export async function registryAt(url: string, clusterId: string, timeoutMs = TIM
     await sleep(POLL_INTERVAL_MS)
   }
   printError(
-    `The schema registry does not answer on port ${new URL(url).port || 80}, which another program may have taken. Choose another one with --registry-port.\n`,
+    `The schema registry does not respond on port ${new URL(url).port || 80}, which another process may have taken. Choose another one with --registry-port.\n`,
   )
   return null
 }

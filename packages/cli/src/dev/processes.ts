@@ -30,7 +30,7 @@ export async function startProcesses(options: DevOptions, ports: readonly NodePo
     child.once('exit', (code) => {
       if (stopping || killed.has(child)) return
       const fix = `See its log: ${nodeFiles(folder, id).log}`
-      reject(new MillraceError('IO_FAILED', `Node ${id} ended with exit code ${code}.`, { fix }))
+      reject(new MillraceError('IO_FAILED', `Node ${id} exited with code ${code}.`, { fix }))
     })
   }
   const killNode = async (id: number): Promise<void> => {

@@ -40,9 +40,9 @@ export function devVariables(
 
 function obstacleTo({ key, value }: Property, nodes: number): string | null {
   if (isMeantForSecurity(key) || SECURITY.test(key))
-    return 'a development cluster has no TLS, logins or ACLs; millrace server has them'
-  if (key.includes('listener')) return 'the listeners follow from --host, --port and --advertise, and are PLAINTEXT'
-  if (IDENTITY.test(key)) return 'the nodes follow from --nodes'
-  if (FOLDERS.test(key)) return '--data chooses the folder'
+    return 'a development cluster has no TLS, authentication or ACLs; millrace server has them'
+  if (key.includes('listener')) return 'the listeners are determined by --host, --port and --advertise, and are PLAINTEXT'
+  if (IDENTITY.test(key)) return 'the nodes are determined by --nodes'
+  if (FOLDERS.test(key)) return '--data sets the data directory'
   return REPLICAS.test(key) && Number(value) > nodes ? `it needs --nodes ${value}` : null
 }

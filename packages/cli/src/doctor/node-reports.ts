@@ -4,7 +4,7 @@ import type { HttpEndpoint } from '../http-endpoints.ts'
 
 const TIMEOUT_MS = 3_000
 
-/** Never rejects: a node that does not answer has a report without a clock, and no metrics. */
+/** Never rejects: a node that does not respond has a report without a clock, and no metrics. */
 export function askNodes(
   endpoints: readonly HttpEndpoint[],
 ): Promise<readonly (NodeReport & { readonly metrics: string })[]> {

@@ -9,7 +9,7 @@ export interface MigrateOptions extends ClusterOptions {
   readonly from?: string
 }
 
-/** A source that is lost must not hold up a command for long. Once it has answered, calls may wait for an election. */
+/** A source that is lost must not hold up a command for long. Once it has responded, calls may wait for an election. */
 const FIRST_ANSWER_MS = 5_000
 
 export async function withBoth(
@@ -22,12 +22,12 @@ export async function withBoth(
       'The source is missing.',
       'Give a properties file with its bootstrap.servers: --from kafka.properties',
     )
-  // Inside withClient a source that does not answer would get the advice for the cluster here.
+  // Inside withClient, an unreachable source would get the hint meant for the target cluster.
   await using source = await openSource(from)
   await withClient(options, (target) => use(source, target))
 }
 
-/** The environment has settings for the cluster here, so only those of the file count. Throws UNREACHABLE if the source does not answer. */
+/** The environment configures the target cluster, so only the file applies. Throws UNREACHABLE if the source does not respond. */
 export async function openSource(file: string): Promise<Client> {
   const { bootstrap, ...config } = await clientConfig(file)
   if (bootstrap === undefined)
@@ -39,18 +39,18 @@ export async function openSource(file: string): Promise<Client> {
     await source.admin.describeCluster({ timeoutMs: FIRST_ANSWER_MS })
     return source
   } catch (error) {
-    // It has answered. Each command says in its own way that it is too old.
+    // It has responded. Each command has its own message for a source that is too old.
     if (isUnsupported(error)) return source
     await source.close({ timeoutMs: 0 })
-    const message = `The source at ${bootstrap.join()} does not answer: ${(error as Error).message}`
+    const message = `The source at ${bootstrap.join()} does not respond: ${(error as Error).message}`
     throw new MillraceError('UNREACHABLE', message, {
       cause: error,
-      fix: `Correct ${file}. If the source is lost for good: millrace migrate promote --source-is-lost`,
+      fix: `Correct ${file}. If the source is permanently lost: millrace migrate promote --source-is-lost`,
     })
   }
 }
 
-/** The copies that these names and patterns stand for, or all. Throws if there is none: a command that has nothing to do must not look like a success. */
+/** The copies that these names and patterns match, or all. Throws if there is none: a command that has nothing to do must not look like a success. */
 export async function namedCopies(target: Client, patterns: readonly string[]): Promise<readonly MovedTopic[]> {
   const { topics, unknown } = matchingTopics(await movedTopics(target), patterns)
   if (unknown.length > 0)
@@ -59,7 +59,7 @@ export async function namedCopies(target: Client, patterns: readonly string[]): 
       'List the copies: millrace migrate status',
     )
   if (topics.length === 0)
-    throw new MillraceError('REQUEST_REFUSED', 'No topic here is a copy of one of another cluster.', {
+    throw new MillraceError('REQUEST_REFUSED', 'This cluster has no topics copied from another cluster.', {
       fix: 'Check that --bootstrap names the new cluster. To begin: millrace migrate start',
     })
   return topics

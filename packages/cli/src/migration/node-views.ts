@@ -4,7 +4,7 @@ import type { ConnectionSettings } from '../client-settings.ts'
 import { httpAccess } from '../http-access.ts'
 import { getJson, httpEndpoints, namedEndpoints } from '../http-endpoints.ts'
 
-/** What the nodes report about their copies. Null for a node whose HTTP endpoint does not answer. */
+/** What the nodes report about their copies. Null for a node whose HTTP endpoint does not respond. */
 export async function nodeViews(
   target: Client,
   connection: ConnectionSettings,

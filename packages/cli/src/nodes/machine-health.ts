@@ -4,7 +4,7 @@ import type { NodeProcess } from './node-process.ts'
 
 const JSON_TYPE = 'application/json; charset=utf-8'
 
-/** What `http.listener` answers for all nodes of this machine: their health together, and their metrics with the id of the node. */
+/** What `http.listener` serves for all nodes of this machine: their health together, and their metrics with the id of the node. */
 export class MachineHealth {
   private readonly nodes: readonly NodeProcess[]
 
@@ -13,19 +13,19 @@ export class MachineHealth {
   }
 
   async read(path: string, caller: HttpCaller | null): Promise<HttpResponse> {
-    // The supervisor starts ended nodes again, so a lost node is no reason to restart all of them.
+    // The supervisor restarts nodes that exit, so a lost node is no reason to restart all of them.
     if (path === '/livez') return json(200, { alive: true })
     if (path === '/readyz') return this.readiness()
     return (await this.refusalOf(caller)) ?? this.responseTo(path)
   }
 
-  /** The nodes know the users and the access rules, and each of them decides in the same way. */
+  /** The nodes know the users and the ACLs, and each of them decides in the same way. */
   private async refusalOf(caller: HttpCaller | null): Promise<HttpResponse | null> {
     for (const node of this.nodes) {
       const answer = await node.ask('/', caller)
       if (answer !== null) return answer.status === 200 ? null : answer
     }
-    return problem(503, 'NO_NODE_ANSWERS', 'No node of this machine answers. See their logs.')
+    return problem(503, 'NO_NODE_ANSWERS', 'No node on this machine responds. Check their logs.')
   }
 
   private responseTo(path: string): Promise<HttpResponse> | HttpResponse {

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 const ID_DISTANCE = 1_000
 const PORT_DISTANCE = 100
 const MAX_NODES = 64
-/** The folder in a log directory that has those of the further nodes. */
+/** The subdirectory of a log directory that holds the log directories of the additional nodes. */
 const NODES_FOLDER = 'nodes'
 
 /** One of several nodes that run with the same properties file. */
@@ -22,16 +22,16 @@ export interface MachineNode {
 
 /**
  * The settings of `count` nodes, derived from those of one. The first one keeps its id, its ports and its data, so that a node which was alone
- * before goes on. Only the first one is a controller. All have one rack, so that the replicas of a partition are on different machines.
+ * before keeps working. Only the first one is a controller. All have one rack, so that the replicas of a partition are on different machines.
  */
 export function machineNodes(config: NodeConfig, count: number): readonly MachineNode[] {
   const { nodeId, http } = config
   if (!config.broker) throw invalid('--nodes runs several brokers, but process.roles has no broker.', 'Run it alone.')
   if (nodeId >= ID_DISTANCE)
-    throw invalid(`--nodes derives the ids of further nodes from node.id, but ${nodeId} is too large.`, 'Use 0 to 999.')
+    throw invalid(`--nodes derives the ids of additional nodes from node.id, but ${nodeId} is too large.`, 'Use 0 to 999.')
   if (http === null)
     throw invalid(
-      '--nodes needs an address for the health of all nodes.',
+      '--nodes requires an HTTP listener for the combined health check.',
       'Set http.listener, such as http.listener=:8080',
     )
   refuseSharedPorts(config, http.bind, count)
@@ -87,8 +87,8 @@ function further(config: NodeConfig, at: number): readonly string[] {
 }
 
 /**
- * How many nodes `--nodes` means. `auto` is one for each core as far as the memory goes, but never fewer than have data here. Refuses a smaller number, because the records of
- * the others would be missing.
+ * The node count for `--nodes`. `auto` is one per core as far as memory allows, but never fewer than the nodes with data here. Rejects a smaller
+ * count, because the records of the other nodes would be missing.
  */
 export function nodeCount(
   wanted: string,
@@ -105,11 +105,11 @@ export function nodeCount(
   const last = nodeId + (existing - 1) * ID_DISTANCE
   throw invalid(
     `--nodes: there are ${existing} nodes with data on this machine, not ${count}.`,
-    `Start all of them, run "millrace cluster drain ${last} --remove", and delete its folders in ${logDirs.map((path) => join(path, NODES_FOLDER)).join(' and ')}.`,
+    `Start all of them, run "millrace cluster drain ${last} --remove", and delete its directories in ${logDirs.map((path) => join(path, NODES_FOLDER)).join(' and ')}.`,
   )
 }
 
-/** The number of nodes up to the last one that has a folder. */
+/** The number of nodes up to the last one that has a directory. */
 function existingNodes(logDirs: readonly string[], nodeId: number): number {
   const ids = logDirs.flatMap((path) => foldersIn(join(path, NODES_FOLDER))).map(Number)
   return Math.max(0, ...ids.map((id) => (id - nodeId) / ID_DISTANCE).filter(Number.isInteger)) + 1
@@ -127,7 +127,7 @@ function shifted(port: number, at: number): number {
   const own = port + at * PORT_DISTANCE
   if (own <= 65_535) return own
   throw invalid(
-    `--nodes: further nodes add ${PORT_DISTANCE} to each port, and ${port} is too large for that.`,
+    `--nodes: additional nodes add ${PORT_DISTANCE} to each port, and ${port} is too large for that.`,
     'Use a smaller port.',
   )
 }

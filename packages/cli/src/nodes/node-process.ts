@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import type { MachineNode } from './machine-nodes.ts'
 
 const MAIN = fileURLToPath(new URL('../main.js', import.meta.url))
-/** The pause before the next start, after one failure and at most. */
+/** The initial and maximum restart backoff. */
 const FIRST_PAUSE_MS = 1_000
 const LONGEST_PAUSE_MS = 30_000
 /** After this time a process counts as healthy, and its next failure as the first one. */
@@ -16,21 +16,21 @@ const STEADY_MS = 60_000
 const ASK_TIMEOUT_MS = 4_000
 const POLL_MS = 200
 
-/** The answer of a node's `/readyz`. */
+/** The response of a node's `/readyz`. */
 interface NodeReadiness {
   readonly ready: boolean
   readonly reasons: readonly { readonly reason: string; readonly message: string }[]
   readonly warnings: readonly { readonly reason: string; readonly message: string }[]
 }
 
-/** What the supervisor wants to know from a node: what its HTTP endpoint answers. The caller is null if the answer is for the supervisor itself. */
+/** A request from the supervisor to a node's HTTP endpoint. The caller is null if the supervisor asks on its own behalf. */
 export interface Question {
   readonly id: number
   readonly path: string
   readonly caller: HttpCaller | null
 }
 
-/** The answer to the question with this id; null if the node has not started yet. */
+/** The response to the request with this id; null if the node has not started yet. */
 export interface Answered {
   readonly id: number
   readonly answer: NodeAnswer | null
@@ -48,7 +48,7 @@ export interface Launch {
   readonly log: Logger
 }
 
-/** One node in a process of its own. It is started again whenever it ends by itself. */
+/** One node in a process of its own. It is restarted whenever it exits unexpectedly. */
 export class NodeProcess {
   node: MachineNode
   private readonly launch: Launch
@@ -106,8 +106,7 @@ export class NodeProcess {
   }
 
   /**
-   * Asks the node for what its HTTP endpoint answers to a caller. Null if there is no answer in time. The question goes over the channel between the
-   * processes, so it needs no credentials of its own.
+   * Forwards a caller's request to the node's HTTP endpoint. Null on timeout. The request uses the IPC channel, so it needs no credentials of its own.
    */
   async ask(path: string, caller: HttpCaller | null): Promise<NodeAnswer | null> {
     const { child } = this
@@ -126,11 +125,11 @@ export class NodeProcess {
     return answer
   }
 
-  /** What the node says of itself. A node that does not answer is not ready. */
+  /** The readiness that the node reports. A node that does not respond is not ready. */
   async readiness(): Promise<NodeReadiness> {
     const answer = await this.ask('/readyz', null)
     if (answer === null) {
-      const message = this.child === null ? 'The process has ended and will start again.' : 'The node does not answer.'
+      const message = this.child === null ? 'The process has exited and will be restarted.' : 'The node does not respond.'
       return { ready: false, reasons: [{ reason: 'unreachable', message }], warnings: [] }
     }
     const readiness = JSON.parse(answer.body.join('')) as NodeReadiness
@@ -152,7 +151,7 @@ export class NodeProcess {
     if (!this.hasServed && end.code !== null) return this.failedToStart(end.code)
     if (livedMs > STEADY_MS) this.pauseMs = FIRST_PAUSE_MS
     const { pauseMs } = this
-    this.launch.log.error({ node: id, ...end, pauseMs }, 'a node process ended; it starts again after a pause')
+    this.launch.log.error({ node: id, ...end, pauseMs }, 'a node process exited; restarting after a backoff')
     this.pauseMs = Math.min(LONGEST_PAUSE_MS, pauseMs * 2)
     await sleep(pauseMs)
     if (!this.stopping && this.child === null) this.start()

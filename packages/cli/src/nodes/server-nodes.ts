@@ -75,7 +75,7 @@ class Supervisor {
     this.health = new MachineHealth(this.nodes)
   }
 
-  /** Answers on `http.listener`, with the protection that the settings say. */
+  /** Serves `http.listener`, with the configured TLS and authentication. */
   async listen(config: NodeConfig): Promise<void> {
     const { bind } = config.http as NonNullable<NodeConfig['http']>
     const next = await protectedEndpoint(this.world, config, (path, caller) => this.health.read(path, caller))
@@ -115,7 +115,7 @@ class Supervisor {
     try {
       const config = configOf(this.options)
       const settings = machineNodes(config, this.nodes.length)
-      this.world.log.info({}, 'restarting the nodes one after the other')
+      this.world.log.info({}, 'starting a rolling restart of the nodes')
       for (const [at, node] of this.nodes.entries()) {
         // Another one may have failed meanwhile.
         if (!(await this.allReady())) return
@@ -128,7 +128,7 @@ class Supervisor {
       await this.listen(config)
       if (await this.allReady()) this.world.log.info({}, 'all nodes were restarted')
     } catch (error) {
-      this.world.log.error({ error }, 'cannot restart the nodes; they go on with their settings')
+      this.world.log.error({ error }, 'cannot restart the nodes; they keep running with their current settings')
     } finally {
       this.restarting = false
     }
@@ -142,7 +142,7 @@ class Supervisor {
   /** The log of the node, or its message, tells the reason. */
   private async giveUp(id: number, code: number): Promise<void> {
     if (this.stopped) return
-    this.world.log.error({ node: id, code }, 'a node cannot start; all nodes stop')
+    this.world.log.error({ node: id, code }, 'a node cannot start; stopping all nodes')
     await this.stop()
     process.exit(code === 0 ? 1 : code)
   }

@@ -6,7 +6,7 @@ import type { ServerSettings } from '../serving/server-settings.ts'
 const SUPER_USERS = 'super.users'
 const WITHOUT_RULES = 'allow.everyone.if.no.acl.found'
 
-/** What decides on the nodes beside their rules. Apache Kafka hides these settings, so the registry's own come first. */
+/** The authorizer settings that apply besides ACLs. Apache Kafka hides them, so the registry's own settings take precedence. */
 export async function authorizerSettings(
   client: Client,
   own: ServerSettings,
@@ -17,7 +17,7 @@ export async function authorizerSettings(
   if (hidden.length > 0)
     log.warn(
       { keys: hidden },
-      'the brokers do not show these settings to the registry, so only rules give rights; --config can set them',
+      'the brokers do not expose these settings to the registry, so only ACLs grant access; set them in --config',
     )
   const valueOf = (key: string): string => own.get(key) ?? ofNodes(key) ?? ''
   return {

@@ -11,7 +11,7 @@ export interface GivenOptions extends RegistryOptions {
   readonly reference?: readonly string[]
 }
 
-/** The schemas of a command with `SUBJECT FILE...` or `FOLDER`. */
+/** The schemas of a command with `SUBJECT FILE...` or `DIRECTORY`. */
 export function givenSchemas(
   command: string,
   first: string,
@@ -21,8 +21,8 @@ export function givenSchemas(
   if (files.length === 0 && isFolder(first)) {
     if (type === undefined && reference === undefined) return readSchemaFolder(first)
     throw new UsageError(
-      'A folder is given, so --type and --reference cannot be used.',
-      'Types follow from the endings of the files, and references from what the schemas use.',
+      '--type and --reference cannot be used with a directory.',
+      'Types are inferred from file extensions, and references from the schemas.',
     )
   }
   if (files.length === 0)
@@ -35,14 +35,14 @@ export function givenSchemas(
   const folder = files.find(isFolder)
   if (folder !== undefined)
     throw new UsageError(
-      `${folder} is a folder.`,
-      `Give it alone, and each file in it belongs to the subject that it is named after: ${command} ${commandText(folder)}`,
+      `${folder} is a directory.`,
+      `Pass it as the only argument, and each file name is used as the subject: ${command} ${commandText(folder)}`,
     )
   const references = referencesOf(reference)
   return files.map((path) => ({ ...readSchemaFile(path, type), subject: first, references }))
 }
 
-/** `versions` has those that the schemas of a folder got so far, by their subjects. */
+/** `versions` has those that the schemas of a directory got so far, by their subjects. */
 export function toRegister(
   { type, schema, references }: FolderSchema,
   versions: ReadonlyMap<string, number>,

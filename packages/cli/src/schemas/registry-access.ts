@@ -8,9 +8,9 @@ import { shown, watchReader } from '../output.ts'
 
 /** The options of every command that asks a schema registry. */
 export interface RegistryOptions {
-  /** The address of any registry with Confluent's API, or several of one cluster. */
+  /** The URL of any registry with Confluent's API, or several of one cluster. */
   readonly registry?: string
-  /** A properties file of Kafka's clients, which may have the registry and its login, too. */
+  /** A properties file of Kafka's clients, which may have the registry and its credentials, too. */
   readonly commandConfig?: string
   readonly json?: boolean
 }
@@ -33,7 +33,7 @@ export async function withRegistry<T>(
 
 type Settings = Readonly<Record<string, string>>
 
-/** Reads where the registry is and how to log in. The names are those of Confluent's serializers, which have some of them with a prefix, too. */
+/** Reads the registry URL and credentials. The names are those of Confluent's serializers, which have some of them with a prefix, too. */
 export async function openRegistry({ registry, commandConfig }: RegistryOptions): Promise<SchemaRegistry> {
   const settings = givenSettings(commandConfig)
   const url = (registry ?? settings['schema.registry.url'] ?? DEFAULT_REGISTRY)
@@ -43,8 +43,8 @@ export async function openRegistry({ registry, commandConfig }: RegistryOptions)
     .map(addressOf)
   if (url.length === 0 || !url.every((one) => URL.canParse(one) && /^https?:/.test(one)))
     throw new UsageError(
-      `--registry: "${registry ?? url.join()}" is no address.`,
-      'Use the address of a schema registry, such as http://127.0.0.1:8081.',
+      `--registry: "${registry ?? url.join()}" is not a valid URL.`,
+      'Use the URL of a schema registry, such as http://127.0.0.1:8081.',
     )
   const auth = await authOf(settings)
   const tls = url.some((one) => one.startsWith('https:')) ? await tlsOf(settings) : null
@@ -59,7 +59,7 @@ function addressOf(text: string): string {
 
 const OWN_TLS = 'schema.registry.ssl.'
 
-/** Whom to trust: the settings for the registry, or those for the brokers, because both often have certificates of the same authority. */
+/** The truststore of the registry, or else that of the brokers, because both often have certificates from the same CA. */
 async function tlsOf(settings: Settings): Promise<TlsOptions | null> {
   const prefix = Object.keys(settings).some((key) => key.startsWith(OWN_TLS)) ? OWN_TLS : 'ssl.'
   const own = Object.entries(settings).filter(([key]) => key.startsWith(prefix))
@@ -67,11 +67,11 @@ async function tlsOf(settings: Settings): Promise<TlsOptions | null> {
   const ssl = Object.fromEntries(own.map(([key, value]) => [`ssl.${key.slice(prefix.length)}`, value]))
   const { tls } = await clientConfig({ ...ssl, 'security.protocol': 'SSL' })
   if (typeof tls !== 'object' || tls === null) return null
-  // A registry on the internet has a certificate of a public authority.
+  // A registry on the internet has a certificate of a public CA.
   return tls.ca === undefined ? tls : { ...tls, ca: [...rootCertificates, tls.ca].flat() }
 }
 
-/** Null if the user is in the address, or nobody logs in. */
+/** Null if the credentials are in the URL, or there are none. */
 async function authOf(settings: Settings): Promise<RegistryAuth | null> {
   const get = (name: string): string | undefined => settings[`schema.registry.${name}`] ?? settings[name]
   const token = get('bearer.auth.token')
@@ -87,8 +87,8 @@ async function authOf(settings: Settings): Promise<RegistryAuth | null> {
 async function loginOfBrokers(settings: Settings): Promise<RegistryAuth> {
   const { sasl } = await clientConfig(settings)
   if (!sasl)
-    throw new MillraceError('CONFIG_INVALID', 'basic.auth.credentials.source is SASL_INHERIT, but there is no login.', {
-      fix: 'Set sasl.jaas.config, or write the user into basic.auth.user.info=USER:PASSWORD.',
+    throw new MillraceError('CONFIG_INVALID', 'basic.auth.credentials.source is SASL_INHERIT, but there are no SASL credentials.', {
+      fix: 'Set sasl.jaas.config, or set basic.auth.user.info=USER:PASSWORD.',
     })
   if (sasl.mechanism === 'OAUTHBEARER') return { token: sasl.token }
   const { username, password } = sasl
@@ -96,14 +96,14 @@ async function loginOfBrokers(settings: Settings): Promise<RegistryAuth> {
 }
 
 const LOGIN_FIX =
-  'Put the user into the address, as in http://USER:PASSWORD@HOST:8081, or into a file for --command-config: basic.auth.user.info=USER:PASSWORD, or basic.auth.credentials.source=SASL_INHERIT for the login of the brokers.'
+  'Put the credentials in the URL, as in http://USER:PASSWORD@HOST:8081, or in a file for --command-config: basic.auth.user.info=USER:PASSWORD, or basic.auth.credentials.source=SASL_INHERIT to reuse the SASL credentials.'
 
-/** Advice for a user of the command line; that of the package names options of programs. */
+/** Hints for CLI users; the package's own hints name API options. */
 const FIXES: Readonly<Partial<Record<number, string>>> = {
   40401: 'List the subjects: millrace schema list.',
   40402: 'The latest version is shown without --version.',
   40403: 'Check that --registry is the one with which the records were written.',
-  40404: 'It is deleted already. To remove it for good, use --permanent.',
+  40404: 'It is already soft-deleted. To delete it permanently, use --permanent.',
   42206: 'Delete the schemas that refer to it first.',
 }
 
@@ -113,8 +113,8 @@ export function inOwnWords(error: unknown): unknown {
     return new MillraceError(error.code, shown(error.message), {
       cause: error,
       fix: /cert|verify|altname/i.test(error.message)
-        ? 'Name the certificate of its authority in a file for --command-config: schema.registry.ssl.truststore.location=ca.pem'
-        : 'Check that the registry is running, or give its address with --registry http://HOST:8081.',
+        ? 'Set its CA certificate in a file for --command-config: schema.registry.ssl.truststore.location=ca.pem'
+        : 'Check that the registry is running, or specify its URL with --registry http://HOST:8081.',
     })
   if (error instanceof SchemaError) return new MillraceError('REQUEST_REFUSED', shown(error.message), withFlags(error))
   if (!(error instanceof RegistryError)) return error

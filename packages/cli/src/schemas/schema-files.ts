@@ -32,7 +32,7 @@ export interface SchemaFile {
   readonly references: readonly SchemaReference[]
 }
 
-/** Reads a schema. Its language follows from the ending of the file, unless `type` gives it. */
+/** Reads a schema. Its type is inferred from the file extension, unless `type` gives it. */
 export function readSchemaFile(path: string, type?: string): SchemaFile {
   const schema = textIn(path)
   const known = type === undefined ? typeByEnding(path, schema) : schemaTypeOf('--type', type)
@@ -54,8 +54,8 @@ function typeByEnding(path: string, schema: string): SchemaType {
   const type = ENDINGS[extname(path).toLowerCase()]
   if (type === undefined)
     throw new UsageError(
-      `The language of ${path} is unknown.`,
-      'Name it with --type avro, protobuf or json-schema, or call the file .avsc, .proto or .json.',
+      `The schema type of ${path} is unknown.`,
+      'Specify --type avro, protobuf or json-schema, or use the extension .avsc, .proto or .json.',
     )
   // Many keep Avro schemas in .json files.
   return type === 'JSON' && isAvro(schema) ? 'AVRO' : type
@@ -69,14 +69,14 @@ function isAvro(schema: string): boolean {
   }
 }
 
-/** The schemas in a folder and those below it. */
+/** The schemas in a directory and its subdirectories. */
 export function schemaFilesIn(folder: string): readonly string[] {
   const paths = readdirSync(folder, { recursive: true, encoding: 'utf8' })
   const found = paths.filter(
     (path) => ENDINGS[extname(path).toLowerCase()] !== undefined && !/(?:^|[\\/])(?:\.|node_modules[\\/])/.test(path),
   )
   if (found.length === 0)
-    throw new UsageError(`${folder} has no schemas.`, 'Files with schemas end in .avsc, .proto or .json.')
+    throw new UsageError(`${folder} has no schemas.`, 'Schema files have the extension .avsc, .proto or .json.')
   return found.filter((path) => !isFolder(join(folder, path))).toSorted()
 }
 

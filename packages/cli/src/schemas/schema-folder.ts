@@ -3,7 +3,7 @@ import { join, posix } from 'node:path'
 import { UsageError } from '../failure.ts'
 import { readSchemaFile, type SchemaFile, schemaFilesIn, subjectOfFile } from './schema-files.ts'
 
-/** A file of a folder, with the subject that it is named after. */
+/** A file of a directory, with the subject that it is named after. */
 export interface FolderSchema extends SchemaFile {
   readonly subject: string
 }
@@ -15,7 +15,7 @@ interface Names {
   readonly used: readonly string[]
 }
 
-/** Reads the schemas of a folder. Those that others use come first, and the others refer to them. */
+/** Reads the schemas of a directory. Those that others use come first, and the others refer to them. */
 export function readSchemaFolder(folder: string): readonly FolderSchema[] {
   const files = schemaFilesIn(folder).map((path) => {
     const file = readSchemaFile(join(folder, path))
@@ -33,7 +33,7 @@ export function readSchemaFolder(folder: string): readonly FolderSchema[] {
   const add = ({ names, ...file }: (typeof files)[number]): void => {
     if (ordered.some(({ path }) => path === file.path)) return
     if (open.has(file.path))
-      throw new UsageError(`${[...open].join(', ')} use each other in a circle.`, 'Put their schemas into one file.')
+      throw new UsageError(`${[...open].join(', ')} have a circular reference.`, 'Put their schemas into one file.')
     open.add(file.path)
     const references = names.used.flatMap((name): readonly SchemaReference[] => {
       const used = files.find((one) => one.type === file.type && one.path !== file.path && one.names.own.includes(name))

@@ -9,10 +9,10 @@ import type { Incompatibility, ResolvedReference } from '@millrace/registry-serv
 import { toRegister } from './given-schemas.ts'
 import type { FolderSchema } from './schema-folder.ts'
 
-/** The schemas of a folder by their subjects. */
+/** The schemas of a directory by their subjects. */
 export type Folder = ReadonlyMap<string, FolderSchema>
 
-/** Whether a schema uses others of its folder that are not registered as they are there, so that the registry cannot judge it. */
+/** Whether a schema uses others of its directory that are not registered as they are there, so that the registry cannot judge it. */
 export function usesUnregistered(
   { references }: FolderSchema,
   folder: Folder,

@@ -2,7 +2,7 @@ import { propertyText } from '@millrace/base'
 import type { KeyPair } from '@millrace/certificates'
 import { EXTERNAL, type NodePlace } from './places.ts'
 
-/** The user who may do everything, from the first start on. */
+/** The initial super user. */
 export interface Administrator {
   readonly name: string
   readonly password: string
@@ -12,7 +12,7 @@ export interface SecuredNode {
   readonly place: NodePlace
   readonly places: readonly NodePlace[]
   readonly keys: KeyPair
-  /** The certificate of the authority. */
+  /** The CA certificate. */
   readonly authority: string
   readonly administrator: Administrator
 }
@@ -50,7 +50,7 @@ export function nodeProperties({ place, places, keys, authority, administrator }
     `default.replication.factor=${replicas}`,
     `min.insync.replicas=${Math.max(1, replicas - 1)}`,
     '',
-    '# Clients log in with SCRAM. The administrator can do so before there are other users.',
+    '# Clients authenticate with SCRAM. The administrator can do so before any other user exists.',
     `sasl.enabled.mechanisms=SCRAM-SHA-256,${MECHANISM}`,
     ...clients.map(
       ({ listener }) =>
@@ -59,7 +59,7 @@ export function nodeProperties({ place, places, keys, authority, administrator }
     'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     `super.users=User:${administrator.name}`,
     '',
-    '# Nodes recognise each other by the names in their certificates.',
+    '# Nodes authenticate each other by the names in their certificates.',
     `peer.principals=${places.map((one) => `User:CN=${nodeName(one.id)}`).join(';')}`,
     'ssl.truststore.type=PEM',
     `ssl.truststore.certificates=${inline(authority)}`,
@@ -83,7 +83,7 @@ export function withNewCertificates(present: string, fresh: string): string | nu
 
 const KEYSTORE = ['ssl.keystore.certificate.chain', 'ssl.keystore.key']
 
-/** The `present` settings that also trust the authority of the `fresh` ones. Others stay, because there are certificates of them. */
+/** The `present` settings with the CA of the `fresh` ones added to the truststore. Other CAs stay, because certificates issued by them are in use. */
 export function withAuthority(present: string, fresh: string): string {
   const [old, next] = [present, fresh].map((text) => settingIn(text, 'ssl.truststore.certificates')) as [string, string]
   const added = next.slice(next.indexOf('=') + 1)

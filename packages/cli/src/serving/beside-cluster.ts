@@ -11,18 +11,18 @@ const RETRY_MS = 500
 export function addressIn(text: string, usual: string): Address {
   const address = parseAddress(/^\d+$/.test(text) ? `127.0.0.1:${text}` : text)
   if (address === null)
-    throw new UsageError(`--listener: "${text}" is not host:port.`, `Write it as in --listener ${usual}.`)
+    throw new UsageError(`--listener: "${text}" is not host:port.`, `Use the form --listener ${usual}.`)
   return address.host === '' ? { ...address, host: '0.0.0.0' } : address
 }
 
 /** Says which option chooses another port, if this one is taken. */
 export function withListenerOption(error: unknown): unknown {
   if (!(error instanceof MillraceError) || error.code !== 'PORT_TAKEN') return error
-  const fix = 'Stop the other program, or choose another port: --listener HOST:PORT'
+  const fix = 'Stop the other process, or choose another port: --listener HOST:PORT'
   return new MillraceError(error.code, error.message, { cause: error, fix })
 }
 
-/** Waits for a cluster that does not run yet, because both are often started at the same time. Rejects if it refuses the login. */
+/** Waits for a cluster that does not run yet, because both are often started at the same time. Rejects if authentication fails. */
 export async function clusterIdOf(client: Client, log: Logger): Promise<string> {
   let toldAt = -Infinity
   for (;;)
@@ -31,7 +31,7 @@ export async function clusterIdOf(client: Client, log: Logger): Promise<string> 
     } catch (error) {
       if (!isRetriable(error)) throw error
       if (performance.now() - toldAt > REMINDER_MS) {
-        log.warn({ error: (error as Error).message }, 'the cluster cannot be reached yet, trying again')
+        log.warn({ error: (error as Error).message }, 'the cluster cannot be reached yet, retrying')
         toldAt = performance.now()
       }
       await sleep(RETRY_MS)

@@ -11,7 +11,7 @@ const RENEWAL_MS = 60_000
 const CLIENT_AUTH = 'ssl.client.auth'
 const OWN_KEYS = ['ssl.keystore.location', 'ssl.keystore.key', 'ssl.keystore.certificate.chain']
 
-/** Serves with TLS if the settings have a key, as those of a listener of a node; null without one. New keys in the same files count within a minute. */
+/** Serves TLS if the settings have a keystore, as for a node's listener; otherwise null. Changed files are reloaded within a minute. */
 export async function secureServe(
   settings: ServerSettings,
   log: Logger,
@@ -23,7 +23,7 @@ export async function secureServe(
   if (clients.requestCert && keys.ca === undefined)
     throw invalid(
       `${CLIENT_AUTH} needs ssl.truststore.location`,
-      'Write the file with the authority of the clients there.',
+      'Set it to the CA certificate of the clients.',
     )
   return async (server, { host, port }) => {
     const { requestTimeout, keepAliveTimeout } = server
@@ -37,10 +37,10 @@ export async function secureServe(
       if (JSON.stringify(present) === JSON.stringify(keys)) return
       secure.setSecureContext(present)
       keys = present
-      log.info({}, 'new keys are in use')
+      log.info({}, 'reloaded the keystore')
     }
     const timer = setInterval(() => {
-      renew().catch((error: unknown) => log.warn({ error }, 'new keys cannot be used, the old ones stay'))
+      renew().catch((error: unknown) => log.warn({ error }, 'cannot reload the keystore; the previous one stays in use'))
     }, renewalMs)
     secure.once('close', () => clearInterval(timer))
     secure.listen(port, host)
@@ -82,7 +82,7 @@ function clientsIn(settings: ServerSettings): {
 } {
   const wanted = settings.get(CLIENT_AUTH)?.toLowerCase() ?? ''
   if (!['', 'none', 'requested', 'required'].includes(wanted))
-    throw invalid(`${CLIENT_AUTH} cannot be ${wanted}`, 'Write required or none.')
+    throw invalid(`${CLIENT_AUTH} cannot be ${wanted}`, 'Use required or none.')
   return { requestCert: wanted === 'required', rejectUnauthorized: wanted === 'required' }
 }
 

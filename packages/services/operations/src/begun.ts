@@ -12,7 +12,7 @@ export interface FinishOptions {
   readonly waiting: (moves: readonly BegunMove[]) => void
 }
 
-/** Ends the moves that began earlier, so that new ones can be planned, and returns the cluster as it is then. */
+/** Completes the reassignments in progress, so that new ones can be planned, and returns the cluster as it is then. */
 export async function finishBegun(
   { admin }: Client,
   mover: Mover,
@@ -35,12 +35,12 @@ export async function cancelMoves(
   meant: (move: PlannedMove) => boolean,
   cancelled: (move: PlannedMove) => void = () => undefined,
 ): Promise<number> {
-  // Their sizes do not matter, and a broker that has just stopped would not tell them.
+  // Their sizes do not matter, and a broker that has just stopped would not report them.
   const moves = (await admin.reassignments(undefined, LONG_TIMEOUT)).map((one) => plannedMove(one, null)).filter(meant)
   for (const move of moves) {
     const { topic, partition } = move
     await admin.reassign(topic, [{ partition, replicas: null }], LONG_TIMEOUT).catch((error: unknown) => {
-      // It has ended meanwhile.
+      // It has completed meanwhile.
       if (!(error instanceof KafkaError && error.code === ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)) throw error
     })
     cancelled(move)

@@ -33,13 +33,13 @@ export interface ChangeRecord {
   readonly changes: readonly Change[]
 }
 
-/** Reads the records of a consumer of `__changes` to their end, the oldest first, and counts those that no node has written. */
+/** Reads the records of a consumer of `__changes` to their end, the oldest first, and counts those that are not valid change records. */
 export async function readChangeRecords(
   consumer: Consumer,
 ): Promise<{ readonly records: readonly ChangeRecord[]; readonly unreadable: number }> {
   const all: (ChangeRecord | null)[] = []
   for await (const batch of consumer.batches()) for (const record of batch) all.push(changeRecordIn(record))
-  // Nodes write at the same time, and later what they could not write at once.
+  // Nodes write concurrently, and retry failed writes later.
   const records = all.filter((one) => one !== null).sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
   return { records, unreadable: all.length - records.length }
 }

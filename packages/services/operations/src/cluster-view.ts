@@ -20,7 +20,7 @@ export const METADATA_DELAY_MS = 1_000
 /** The brokers and partitions of a cluster, as plans need them. */
 export interface ClusterView {
   readonly brokers: readonly (PlannedBroker & BrokerDescription)[]
-  /** Those that are being moved have their new replicas, unless the move can't end. */
+  /** Those that are being moved have their new replicas, unless the move cannot complete. */
   readonly partitions: readonly PlannedPartition[]
   /** The moves in progress. */
   readonly moving: readonly BegunMove[]
@@ -81,7 +81,7 @@ export function plannedMove(
   }
 }
 
-/** The log directories of the brokers that answer, or only of some. */
+/** The log directories of the brokers that respond, or only of some. */
 export async function describeLogDirs(admin: Admin, brokers?: readonly number[]): Promise<readonly LogDir[]> {
   try {
     return await admin.logDirs.describe(brokers)

@@ -26,7 +26,7 @@ export function refuseStuck(view: ClusterView, id: number, { stuck }: Plan): voi
 
 /**
  * Throws if the broker may have partitions of topics that the user may not see. They would stay there, and their records would be lost with the broker. Of a broker that
- * does not answer nobody knows them, so then no topic may be hidden.
+ * does not respond nobody knows them, so then no topic may be hidden.
  */
 export async function refuseHidden({ admin }: Client, view: ClusterView, id: number): Promise<void> {
   let { topics, logDirs } = view
@@ -34,12 +34,12 @@ export async function refuseHidden({ admin }: Client, view: ClusterView, id: num
     if (looks === LOOKS)
       throw new MillraceError(
         'REQUEST_REFUSED',
-        `Broker ${id} can't be drained by you: it may have partitions of topics that you may not see.`,
+        `You cannot drain broker ${id}: it may host partitions of topics that you are not authorized to describe.`,
         {
-          fix: "Use a user who sees all topics, or allow it: millrace acl add --topic '*' --user NAME --allow describe",
+          fix: "Use a user with Describe on all topics, or grant it: millrace acl add --topic '*' --user NAME --allow describe",
         },
       )
-    // Topics that are created or deleted just now are not everywhere known.
+    // Topics that are being created or deleted are not yet known to every broker.
     await sleep(METADATA_DELAY_MS)
     ;({ topics, logDirs } = await viewCluster(admin))
   }
@@ -66,11 +66,11 @@ function refusal({ brokers }: ClusterView, id: number, stuck: readonly StuckRepl
   )
   if (stopped !== undefined)
     return refused(
-      `broker ${stopped.id}, which also has replicas of ${topicsOf(stuck)}, does not run`,
+      `broker ${stopped.id}, which also has replicas of ${topicsOf(stuck)}, is not running`,
       `Start broker ${stopped.id} first.`,
     )
   return refused(
-    `the others are too few for the replication factor of ${topicsOf(stuck)}`,
+    `too few brokers remain for the replication factor of ${topicsOf(stuck)}`,
     'Add a broker first, or lower the factor: millrace topic reassign TOPIC --partition N=BROKERS',
   )
 }
@@ -98,7 +98,7 @@ export async function emptyBroker({ admin }: Client, first: Plan, { id, mover, s
   }
 }
 
-/** Keeps new partitions away from a broker. Kafka knows the setting since 4.3; without it new partitions are moved away afterwards. */
+/** Cordons a broker, so that it gets no new partitions. Kafka has the setting since 4.3; without it new partitions are moved away afterwards. */
 export async function cordon({ admin }: Client, id: number): Promise<void> {
   const changes = { [CORDON]: '*' }
   await admin.configs.alter([{ type: 'broker', name: String(id), changes }], LONG_TIMEOUT).catch((error: unknown) => {

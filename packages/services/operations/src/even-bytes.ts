@@ -1,10 +1,10 @@
 import type { BrokerSlot, Layout, PartitionSlot } from './layout.ts'
 import type { Steps } from './steps.ts'
 
-/** How far a broker may be from the average before data is moved: this part of it, and at least so many bytes. */
+/** How far a broker may deviate from the average before data is moved: this fraction of it, with a minimum in bytes. */
 const SLACK = 0.1
 const MIN_SLACK_BYTES = 100e6
-/** An exchange must bring this part of the slack, or it is not worth its data. */
+/** An exchange must gain this fraction of the slack to be worth the copying. */
 const MIN_GAIN = 0.25
 /** With how many of the smallest replicas, and of the emptiest brokers, an exchange is tried. */
 const MAX_TRIED = 20

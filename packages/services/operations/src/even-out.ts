@@ -27,8 +27,7 @@ export function evenLeaders(layout: Layout): Steps {
 }
 
 /**
- * Gives from the brokers that have most to those that have least. If nothing can be given directly, it goes through other brokers, which then
- * have as much as before.
+ * Transfers from the most loaded brokers to the least loaded. If no direct transfer is possible, it goes through intermediate brokers, whose load stays the same.
  */
 function* evenOut(brokers: readonly BrokerSlot[], quantity: Quantity): Steps {
   for (let isEven = false; !isEven;) {
@@ -43,7 +42,7 @@ function* evenOut(brokers: readonly BrokerSlot[], quantity: Quantity): Steps {
   }
 }
 
-/** The brokers through which something is given. */
+/** The path of brokers along which a transfer goes. */
 interface Path {
   readonly brokers: readonly BrokerSlot[]
   /** What the first one gives, if that is known already. It takes long to find among many topics. */
@@ -79,11 +78,11 @@ interface Search {
   readonly ascending: readonly BrokerSlot[]
   readonly poorer: readonly BrokerSlot[]
   readonly quantity: Quantity
-  /** The brokers that an earlier search has reached. They have no more than its start, so there is nothing poorer for them either. */
+  /** Brokers visited by an earlier search. Their load is at most that of its start, so they cannot reach a less loaded broker either. */
   readonly tried: Set<BrokerSlot>
 }
 
-/** The shortest way to one of the poorer brokers. */
+/** The shortest path to a less loaded broker. */
 function detour(from: BrokerSlot, { ascending, poorer, quantity, tried }: Search): readonly BrokerSlot[] | null {
   const before = new Map<BrokerSlot, BrokerSlot | null>([[from, null]])
   for (const via of before.keys())
@@ -100,8 +99,8 @@ function detour(from: BrokerSlot, { ascending, poorer, quantity, tried }: Search
 }
 
 /**
- * The partition that is best given from one broker to the other: of the topic of which the other lacks most, and of the size that brings their
- * bytes together. Null if none can be given.
+ * The best partition to transfer between two brokers: from the topic that the receiver lacks most, and of the size that best evens out their bytes.
+ * Null if there is none.
  */
 function bestGift(from: BrokerSlot, to: BrokerSlot, quantity: Quantity): PartitionSlot | null {
   const [given, taken] = [quantity.of(from), quantity.of(to)]

@@ -1,6 +1,6 @@
 import type { PlannedMove } from './plan.ts'
 
-/** What a broker gets at most at once, so that little is unfinished when the command is stopped. */
+/** The maximum that a broker receives at once, so that little is unfinished when the command is stopped. */
 const GROUP_REPLICAS = 10
 const GROUP_BYTES = 1e9
 /** Partitions that only change their preferred leader. */

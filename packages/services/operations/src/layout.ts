@@ -16,7 +16,7 @@ export interface PlannedBroker {
   readonly isOpen: boolean
 }
 
-/** What a broker has to do. */
+/** The load of a broker. */
 export interface BrokerLoad {
   readonly id: number
   readonly replicas: number
@@ -184,7 +184,7 @@ export class Layout {
     )
   }
 
-  /** Whether all brokers of a partition run, apart from the one that it leaves. A move ends only when all its replicas are in sync. */
+  /** Whether all brokers of a partition run, apart from the one that it leaves. A move completes only when all its replicas are in sync. */
   canFinish({ replicas }: PartitionSlot, without?: number): boolean {
     return replicas.every((id) => id === without || this.isRunning(id))
   }

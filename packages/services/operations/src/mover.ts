@@ -42,7 +42,7 @@ export class Mover {
     this.parts = parts
   }
 
-  /** Makes the planned moves. Ends after the current group when it is stopped. */
+  /** Makes the planned moves. Returns after the current group when it is stopped. */
   async run(moves: readonly PlannedMove[]): Promise<void> {
     const { progress, stop, warn } = this.parts
     progress.expect(moves.length, copiedBytesOf(moves))
@@ -56,7 +56,7 @@ export class Mover {
     }
     if (changed > 0)
       warn(
-        `${changed} ${changed === 1 ? 'partition was' : 'partitions were'} not moved as planned, because somebody else has changed ${changed === 1 ? 'it' : 'them'} meanwhile.`,
+        `${changed} ${changed === 1 ? 'partition was' : 'partitions were'} not moved as planned, because another client changed ${changed === 1 ? 'it' : 'them'} meanwhile.`,
       )
   }
 
@@ -137,7 +137,7 @@ export class Mover {
     for (const id of targets) {
       if (running.includes(id) || this.warned.has(id)) continue
       this.warned.add(id)
-      this.parts.warn(`Moves wait for broker ${id}, which does not run. Start it, or cancel them with --cancel.`)
+      this.parts.warn(`Reassignments are waiting for broker ${id}, which is not running. Start it, or cancel them with --cancel.`)
     }
   }
 }

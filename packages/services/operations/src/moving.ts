@@ -5,7 +5,7 @@ import { LONG_TIMEOUT, nameOf } from './cluster-view.ts'
 const FIRST_POLL_MS = 50
 const SLOWEST_POLL_MS = 500
 
-/** Resolves when the moves of these partitions have ended. After each look it calls `watch` with those that have not. */
+/** Resolves when the moves of these partitions have completed. After each poll it calls `watch` with those that have not. */
 export async function movesEnded(
   { admin }: Client,
   partitions: readonly TopicPartition[],

@@ -16,7 +16,7 @@ export async function planOffsets(
 ): Promise<readonly (PlannedOffset | null)[]> {
   const atTime = async (): Promise<readonly (number | null)[]> =>
     typeof to === 'object' && 'timestamp' in to ? admin.partitionOffsets(places, to) : []
-  // Null means that there is no such record, or no leader. It counts only if it comes before and after a leader has answered.
+  // Null means either no such record or no leader. It is trusted only if it is returned both before and after a leader has responded.
   const found = await atTime()
   const [starts, ends] = await Promise.all([
     admin.partitionOffsets(places, 'earliest'),

@@ -43,7 +43,7 @@ export class MoveProgress {
     this.totalBytes += bytes
   }
 
-  /** Counts moves that have ended. */
+  /** Counts moves that have completed. */
   moved(partitions: number, bytes: number): void {
     this.done.partitions += partitions
     this.done.bytes += bytes

@@ -24,7 +24,7 @@ export interface QuorumMember {
   readonly idleMs: number | null
 }
 
-/** Running voters answer the active controller several times a second. */
+/** Running voters fetch from the active controller several times a second. */
 const SILENT_MS = 3_000
 const LOOK_AGAIN_MS = 1_000
 
@@ -66,14 +66,14 @@ export function isSilent({ idleMs }: QuorumMember): boolean {
   return (idleMs ?? 0) > SILENT_MS
 }
 
-/** The votes according to one answer of the active controller. */
+/** The votes according to one response of the active controller. */
 export function votesIn(quorum: QuorumDescription): Votes {
   const voters = quorumMembers(quorum).filter(({ role }) => role !== 'observer')
   const ids = (members: readonly QuorumMember[]): readonly number[] => members.map(({ id }) => id)
   return { activeId: quorum.leaderId, voters: ids(voters), silent: ids(voters.filter(isSilent)) }
 }
 
-/** How many more voters may fail; negative if too few answer. */
+/** How many more voters may fail; negative if too few respond. */
 export function sparesOf({ voters, silent }: Votes): number {
   const needed = Math.floor(voters.length / 2) + 1
   return voters.length - silent.length - needed
@@ -94,11 +94,11 @@ export function stopAdvice(
   const mayStop = sparesOf(votes) > 0
   const warning = mayStop
     ? `Node ${id} is also a controller. If it will not come back, remove its vote before you stop it: millrace quorum remove-controller ${id}`
-    : `Do not stop node ${id} yet: it is also a controller, and the cluster would lose the majority of its voters.`
+    : `Do not stop node ${id} yet: it is also a controller, and the cluster would lose its quorum.`
   return { mayStop, warning }
 }
 
-/** The votes that remain after a node is removed; null if it is not a voter. Throws if the others could not go on without it. */
+/** The votes that remain after a node is removed; null if it is not a voter. Throws if the others would have no majority without it. */
 export function votesWithout(votes: Votes | null, id: number): Votes | null {
   if (votes?.voters.includes(id) !== true) return null
   const voters = votes.voters.filter((voter) => voter !== id)
@@ -111,7 +111,7 @@ export function votesWithout(votes: Votes | null, id: number): Votes | null {
   if (sparesOf(rest) >= 0) return rest
   throw new MillraceError(
     'REQUEST_REFUSED',
-    `Broker ${id} can't be removed: it is also a controller, and of the others (${voters.join(', ')}) too many do not answer: ${silent.join(', ')}.`,
+    `Broker ${id} can't be removed: it is also a controller, and of the others (${voters.join(', ')}) too many do not respond: ${silent.join(', ')}.`,
     { fix: `Start them first, or remove them if they are gone: millrace quorum remove-controller ${silent[0]}` },
   )
 }

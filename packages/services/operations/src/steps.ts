@@ -1,4 +1,4 @@
-// Plans for large clusters need many seconds, so they are made in steps. A node or a server does other things between them.
+// Planning for a large cluster takes many seconds, so it is done in steps that yield to the event loop.
 import type { Steps } from '@millrace/base'
 
 export type { Steps }

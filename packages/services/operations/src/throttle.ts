@@ -7,7 +7,7 @@ type Admin = Client['admin']
 const RATES = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate'] as const
 const LEADERS = 'leader.replication.throttled.replicas'
 const FOLLOWERS = 'follower.replication.throttled.replicas'
-/** The settings of how many topics are read at once. */
+/** The number of topics per DescribeConfigs request. */
 const TOPICS_AT_ONCE = 200
 
 /** A partition that is being moved. */

@@ -18,9 +18,9 @@ export interface OpenTransaction {
 export interface CopiedPartition extends TopicPartition {
   readonly source: MirrorSource
   readonly logStart: number
-  /** Where the log ends. */
+  /** The log end offset. */
   readonly endOffset: number
-  /** Where it ends for readers. */
+  /** The high watermark. */
   readonly highWatermark: number
   /** Compaction removes records of the source, also its last ones. */
   readonly isCompacted: boolean
@@ -37,17 +37,17 @@ export interface CopiedPartition extends TopicPartition {
   deleteBefore(offset: number): void
 }
 
-/** What a node says about a copy. */
+/** What a node reports about a copy. */
 export interface CopyStatus extends TopicPartition {
   readonly source: string
   readonly state: 'copying' | 'in step' | 'stopped'
-  /** The end of the copy, and of the source when it last answered; null before. */
+  /** The end of the copy, and of the source when it last responded; null before. */
   readonly endOffset: number
   readonly sourceEnd: number | null
-  /** How long ago the copy had all that the source had, but not longer than this node leads it. What the source got since then may be missing. */
+  /** Time since the copy last caught up, capped at how long this node has led it. Records that the source received since may be missing. */
   readonly behindMs: number
   /** Why it stopped, or what fails at the moment; null if nothing does. */
   readonly problem: string | null
-  /** What the source removed before this leader could copy it; null if nothing. The copy goes on. */
+  /** What the source removed before this leader could copy it; null if nothing. The copy continues. */
   readonly warning: string | null
 }

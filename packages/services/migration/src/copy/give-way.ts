@@ -1,16 +1,16 @@
 import type { ClientWorld } from '@millrace/client'
 
-/** A client waits for at most about so much that was copied. */
+/** Roughly the most copied data that a client request waits behind. */
 const ROUND_BYTES = 1024 * 1024
-/** Copies rest so many times as long as a round took. Several nodes copy to the same followers, and most requests must still meet none of them. */
+/** Copies pause for this multiple of a round's duration. Several nodes copy to the same followers, and most requests must still avoid all of them. */
 const REST_FACTOR = 5
 const LOOK_MS = 2
 /** A partition whose followers are down must not stop the others. */
 const LONGEST_ROUND_MS = 200
 
 /**
- * Leaves most of the time of a node to its clients. While it has some, its copies write their backlog in rounds: after each they wait until the followers have
- * it, and then rest. So their speed follows from what the disks, the network and the processors can do at the moment.
+ * Throttles copies in favor of clients. While the node has clients, copies write their backlog in rounds: after each, they wait for the followers to
+ * replicate it and then pause. Their rate thus adapts to the current capacity of disks, network and CPUs.
  */
 export class GiveWay {
   private readonly clock: ClientWorld
@@ -23,7 +23,7 @@ export class GiveWay {
     this.isNeeded = isNeeded
   }
 
-  /** Null if a copy may go on with its backlog now. Otherwise it asks again after this pause, which all copies share. */
+  /** Null if a copy may continue with its backlog now. Otherwise it asks again after this pause, which all copies share. */
   wait(): Promise<void> | null {
     return this.pause
   }
@@ -48,23 +48,23 @@ export class GiveWay {
   }
 }
 
-/** What a source has got while the copy failed for so long belongs to the backlog. */
+/** Records that reach the source during a copy outage of this length count as backlog. */
 const OUTAGE_MS = 5_000
 
-/** Tells the backlog of a copy from what its source gets meanwhile. Only the backlog gives way: otherwise the copy of a busy topic would never be in step. */
+/** Separates a copy's backlog from new records at the source. Only the backlog is throttled: otherwise the copy of a busy topic would never catch up. */
 export class Backlog {
   /** Whether the copy works on its backlog at the moment. */
   isAtWork = false
-  /** So many offsets may be copied without giving way. */
+  /** The number of offsets that may be copied unthrottled. */
   private news = 0
   private last: { readonly sourceEnd: number; readonly atMs: number } | null = null
 
-  /** The copy has failed. Time alone shows no outage: among many partitions that give way, a turn can take as long. */
+  /** The copy has failed. Elapsed time alone does not indicate an outage: among many throttled partitions, a turn can take as long. */
   failed(atMs: number): void {
     if (this.last !== null && atMs - this.last.atMs >= OUTAGE_MS) this.last = null
   }
 
-  /** The source has answered, and the copy is about to go from one end to another. */
+  /** The source has responded, and the copy is about to go from one end to another. */
   advance({ from, to, sourceEnd }: { from: number; to: number; sourceEnd: number }, atMs: number): void {
     const { last } = this
     this.last = { sourceEnd, atMs }

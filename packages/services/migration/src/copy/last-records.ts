@@ -4,7 +4,7 @@ import type { CopiedPartition } from './copied-partition.ts'
 import { isFiller } from './lost-markers.ts'
 import { hasSameRecords, wholeBatches } from './same-records.ts'
 
-/** The offsets from `from` to the one before `to`. */
+/** The offsets from `from` to `to`, exclusive. */
 interface Range {
   readonly from: number
   readonly to: number
@@ -44,7 +44,7 @@ async function lastRecords({ from, to }: Range, read: Read): Promise<Uint8Array 
   return last
 }
 
-/** The last batch with records of the first answer that has any in the range. */
+/** The last batch with records of the first response that has any in the range. */
 async function someRecords({ from, to }: Range, read: Read): Promise<Uint8Array | null> {
   for (let offset = from; offset < to;) {
     const answer = await read(offset)

@@ -3,10 +3,10 @@ import { baseOffset, nextOffset, recordCount } from '@millrace/records'
 const TOMBSTONES =
   'the copy was behind for longer than delete.retention.ms while the source was compacted, so it may still have keys that were deleted there: run "millrace migrate verify"'
 
-/** What the source removed before a copy could read it. The copy goes on, because nothing brings it back, but its readers should know. */
+/** What the source removed before a copy could read it. The copy continues, because nothing brings it back, but its readers should know. */
 export class Losses {
   private readonly warn: (warning: string) => void
-  /** What was deleted before the copy began is no loss. Null until the source has told where it begins. */
+  /** Records deleted before the copy began are not a loss. Null until the source has reported its log start offset. */
   private countsFrom: number | null
   private deleted: { readonly from: number; readonly to: number; readonly count: number } | null = null
   private mayLackTombstones = false
@@ -49,7 +49,7 @@ export class Losses {
 }
 
 function markerText(offset: number): string {
-  return `the source has removed the marker of the transaction at offset ${offset}, so read_committed consumers here stop there until the promotion: to read on before, delete the copy and start again`
+  return `the source has removed the marker of the transaction at offset ${offset}, so read_committed consumers here stop there until the promotion: to read past it sooner, delete the copy and start again`
 }
 
 function deletedText({ from, to, count }: NonNullable<Losses['deleted']>): string {

@@ -16,7 +16,7 @@ import { gaps } from './take-batches.ts'
 
 type Log = Pick<CopiedPartition, 'logStart' | 'endOffset' | 'batchAt' | 'openTransactions'>
 
-/** What the source tells about the open transactions of a copy. */
+/** What the source reports about the open transactions of a copy. */
 interface Source {
   readonly logStart: number
   hasRecords(transaction: OpenTransaction): Promise<boolean>
@@ -25,11 +25,11 @@ interface Source {
 }
 
 /**
- * Ends the open transactions of a copy whose markers may have been in the gaps of the next batches. Otherwise `read_committed` consumers would stand still, or
- * the next marker of the producer would decide about them.
+ * Aborts the open transactions of a copy whose markers may have been in the gaps of the next batches. Otherwise `read_committed` consumers would stall, or
+ * the producer's next marker would decide their outcome.
  *
  * A source removes a marker only after all records of its transaction: they were aborted, replaced or deleted. So if `hasRecords` finds none there, an abort
- * shows consumers what the source shows. That is also true if the transaction goes on after the gap: its later records get their own marker.
+ * shows consumers what the source shows. That is also true if the transaction continues after the gap: its later records get their own marker.
  */
 export class LostMarkers {
   private readonly local: Log
@@ -43,7 +43,7 @@ export class LostMarkers {
     this.inheritedEnd = local.endOffset
   }
 
-  /** Throws `CopyStopped` if a producer goes on before its transaction has got an abort. */
+  /** Throws `CopyStopped` if a producer writes again before its transaction is aborted. */
   async restore(batches: readonly Uint8Array[], source: Source): Promise<readonly Uint8Array[]> {
     const open = this.local.openTransactions()
     if (open.length === 0) return batches

@@ -3,14 +3,14 @@ import type { CopiedPartition, OpenTransaction } from './copied-partition.ts'
 
 type Log = Pick<CopiedPartition, 'deleteRetentionMs' | 'writtenMs' | 'openTransactions'>
 
-/** Which leader of the source has answered, and when it was asked. */
+/** Which leader of the source has responded, and when it was asked. */
 interface Reading {
   readonly leaderEpoch: number
   readonly askedMs: number
 }
 
 /**
- * Tells which markers compaction cannot have removed yet: a replica of Apache Kafka keeps one for `delete.retention.ms` after it has removed the last record of
+ * Determines which markers compaction cannot have removed yet: a replica of Apache Kafka keeps one for `delete.retention.ms` after it has removed the last record of
  * its transaction. Millrace may remove a commit marker sooner, but neither an abort marker nor the last marker of a producer, so that does no harm.
  */
 export class MarkerAges {
@@ -25,7 +25,7 @@ export class MarkerAges {
     this.clock = clock
   }
 
-  /** Call it for each answer, before its batches are written. So a transaction that is new has come with the answer before. */
+  /** Call for each response, before its batches are written. A new transaction therefore came with the previous response. */
   answered(reading: Reading): void {
     const { readings, last } = this
     const open = this.local.openTransactions().map(({ txnStartOffset }) => txnStartOffset)
@@ -33,7 +33,7 @@ export class MarkerAges {
     this.last = reading
   }
 
-  /** Whether the replica that has answered last must still have the marker, once it is written. */
+  /** Whether the replica that responded last must still have the marker, once it is written. */
   isKept({ txnStartOffset, lastTimestamp }: OpenTransaction): boolean {
     const { deleteRetentionMs, writtenMs } = this.local
     // A record that was copied before its own time does not show its age.

@@ -15,7 +15,7 @@ export interface MirrorParts {
   readonly partitions: () => Iterable<CopiedPartition>
   /** How much all copies together may read now; may be infinite. */
   readonly bytesPerSecond: () => number
-  /** Whether the copies must leave room for clients of this cluster now. */
+  /** Whether the copies must yield to clients of this cluster now. */
   readonly givesWay: () => boolean
 }
 

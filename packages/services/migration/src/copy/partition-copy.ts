@@ -39,13 +39,13 @@ export interface CopyParts {
 
 const PAUSE = { first: 100, max: 5_000 }
 const BUSY_MS = 20
-/** A source that has no new records answers twice a second. */
+/** A source that has no new records responds twice a second. */
 const SILENT_MS = 5_000
-/** So much may wait for the followers before more is copied. */
+/** The maximum of unreplicated data before copying waits for the followers. */
 const MAX_UNCOMMITTED_BYTES = 32 * 1024 * 1024
-/** After so many answers without batches below the high watermark there are none: compaction has removed them. */
+/** After this many responses without batches below the high watermark there are none: compaction has removed them. */
 const EMPTY_ANSWERS = 3
-const FEW_REPLICAS = 'too few replicas here have what was copied: look for brokers that are down'
+const FEW_REPLICAS = 'too few replicas here have the copied records: check for brokers that are down'
 const UNKNOWN_TOPIC =
   'if it was deleted, or if migration.source.config names another cluster than --from did, delete the copy'
 
@@ -116,7 +116,7 @@ export class PartitionCopy {
           this.isStopped = true
           return
         }
-        // Meanwhile the source may have become another one.
+        // The source may have been replaced meanwhile.
         this.isProven = false
         this.backlog.failed(this.parts.clock.now())
         await this.pause(jitteredBackoff(PAUSE, this.failures++, () => this.parts.clock.random()))
@@ -127,13 +127,13 @@ export class PartitionCopy {
   private async step(): Promise<void> {
     const { local, parts } = this
     const askedMs = parts.clock.now()
-    // What follows in the answer that proves the copy belongs to it, whatever happens at the source later.
+    // What follows in the response that proves the copy belongs to it, whatever happens at the source later.
     const proof = this.isProven ? null : await this.prove()
     // The source may have deleted what comes next. Then its first batch tells how large the hole is.
     const from = proof === null ? Math.max(local.endOffset, this.sourceStart) : local.endOffset
     const answer = proof ?? (await this.read(from))
     const answeredMs = parts.clock.now()
-    // Others have their turn between the answers for two partitions.
+    // Others have their turn between the responses for two partitions.
     await new Promise<void>((resolve) => void parts.clock.afterReading(resolve))
     if (answer === null || this.isOver) return
     const { endOffset } = local
@@ -149,7 +149,7 @@ export class PartitionCopy {
     await this.write(whole)
     if (batches.length > 0) this.lastTaken = { endOffset: to, sourceEpoch }
     this.losses.passedDeleted(endOffset, Math.min(answer.logStart, local.endOffset))
-    // A large batch may leave no room for the next one in the answer with the proof. That one is known by its epoch.
+    // A large batch may leave no room for the next one in the response with the proof. That one is known by its epoch.
     this.sourceEpoch = (batches.length === 0 ? this.nextEpoch : null) ?? sourceEpoch
     this.nextEpoch = nextEpoch
     if (nextEpoch !== null || answer.highWatermark < endOffset) this.isProven = false
@@ -172,7 +172,7 @@ export class PartitionCopy {
   /** Null if the source has no such offset. */
   private async read(offset: number): Promise<StoredBatches | null> {
     const { reader, limit } = this.parts
-    // An answer would only wait in memory while the copy gives way.
+    // A response would only sit in memory while the copy is throttled.
     const wait = (): Promise<void> | null => limit.wait() ?? this.givingWay
     for (let pause = wait(); pause !== null && !this.isOver; pause = wait()) await pause
     if (this.isOver) return null
@@ -234,7 +234,7 @@ export class PartitionCopy {
     return null
   }
 
-  /** Whether the replica that gave an answer still has any of the records that the copy has of a transaction. */
+  /** Whether the replica that responded still has any of the records that the copy has of a transaction. */
   private async hasRecordsOf(transaction: OpenTransaction, { leaderEpoch }: StoredBatches): Promise<boolean> {
     const { endOffset } = this.local
     const isOfIt = (batch: Uint8Array): boolean =>
@@ -245,7 +245,7 @@ export class PartitionCopy {
     for (let offset = transaction.txnStartOffset; offset < endOffset;) {
       const answer = await this.batchesFrom(offset)
       // Another replica may have records and their marker where the first one has a gap.
-      if (answer !== null && answer.leaderEpoch !== leaderEpoch) throw new Error('the source has got another leader')
+      if (answer !== null && answer.leaderEpoch !== leaderEpoch) throw new Error('the leader at the source has changed')
       const batches = answer === null ? [] : wholeBatches(answer.bytes)
       if (batches.some(isOfIt)) return true
       const last = batches.at(-1)
@@ -309,8 +309,8 @@ export class PartitionCopy {
   }
 
   /**
-   * Whether there are no records from an offset on, after an answer without batches. Only compaction removes records at the end, and a source that is slow may
-   * answer without batches, too: so it must do so several times with the same end, and know of no record there.
+   * Whether there are no records from an offset on, after a response without batches. Only compaction removes records at the end, and a source that is slow may
+   * respond without batches, too: so it must do so several times with the same end, and know of no record there.
    */
   private async hasNothingFrom(offset: number, { wasFirst, highWatermark }: StoredBatches): Promise<boolean> {
     if (!this.local.isCompacted) return false
@@ -347,7 +347,7 @@ export class PartitionCopy {
     if (error.code === ErrorCode.UNKNOWN_TOPIC_ID)
       throw new Error(`the source does not know topic ${this.local.source.topic}: ${UNKNOWN_TOPIC}`, { cause: error })
     if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) throw error
-    // It may have grown again before it tells its end.
+    // It may have grown again before it reports its end.
     this.isProven = false
     await this.checkRange()
     return null

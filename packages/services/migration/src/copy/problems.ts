@@ -1,6 +1,6 @@
 import { baseOffset, crcMatches } from '@millrace/records'
 
-/** The copy of a partition must not go on by itself, because the source does not continue it. */
+/** The copy of a partition must not resume automatically, because the source does not continue it. */
 export class CopyStopped extends Error {
   override readonly name = 'CopyStopped'
 }
@@ -9,7 +9,7 @@ export function otherRecordsAt(offset: number): CopyStopped {
   return new CopyStopped(`the source has other records at offset ${offset} than were copied`)
 }
 
-/** Throws if a batch of the source was damaged on its way. It is asked for again. */
+/** Throws if a batch of the source was corrupted in transit. It is fetched again. */
 export function checkCrc(batch: Uint8Array): void {
   if (!crcMatches(batch, 0)) throw new Error(`the batch at offset ${baseOffset(batch, 0)} does not match its CRC`)
 }

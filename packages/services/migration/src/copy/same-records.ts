@@ -49,7 +49,7 @@ export function hasRecordsBefore(bytes: Uint8Array, offset: number): boolean {
   return wholeBatches(bytes).some((batch) => baseOffset(batch, 0) < offset && recordCount(batch, 0) > 0)
 }
 
-/** The batches of an answer, which may end with an incomplete one. */
+/** The batches of a response, which may end with an incomplete one. */
 export function wholeBatches(bytes: Uint8Array): readonly Uint8Array[] {
   const batches: Uint8Array[] = []
   for (let at = 0, size = wholeBatchBytes(bytes, 0); size > 0; at += size, size = wholeBatchBytes(bytes, at))

@@ -8,7 +8,7 @@ interface Question {
   readonly answer: Promise<readonly (number | null)[]>
 }
 
-/** Asks the source for offsets. Thousands of copies may begin at once, so their questions share requests. */
+/** Asks the source for offsets. Thousands of copies may begin at once, so their lookups are batched. */
 export class SourceOffsets {
   private readonly admin: Pick<Client['admin'], 'partitionOffsets'>
   private readonly clock: ClientWorld
@@ -27,7 +27,7 @@ export class SourceOffsets {
     return { earliest, latest }
   }
 
-  /** The offset of the record with the highest timestamp; null if there is none, or if the source is too old to tell. */
+  /** The offset of the record with the highest timestamp; null if there is none, or if the source is too old to report it. */
   async newestRecord(place: TopicPartition): Promise<number | null> {
     return this.ask(place, 'max-timestamp').catch((error: unknown) => {
       if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null

@@ -1,9 +1,9 @@
 import type { ClientWorld } from '@millrace/client'
 
-/** A new limit counts after this time at the latest. */
+/** A new limit takes effect after this time at the latest. */
 const LONGEST_PAUSE_MS = 500
 
-/** Limits the bytes that all copies of a node read. Nobody knows the size of an answer before it comes, so the next requests wait until it is paid for. */
+/** Throttles the bytes that all copies of a node read. The size of a response is not known in advance, so later requests wait until it is paid off. */
 export class SpeedLimit {
   private readonly clock: ClientWorld
   private readonly bytesPerSecond: () => number

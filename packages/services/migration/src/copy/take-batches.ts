@@ -34,12 +34,12 @@ export interface TakenBatches {
 /** A gap holds its length in 32 bits. */
 const LONGEST_GAP = 2 ** 31 - 1
 
-/** The batches of an answer of the source that continue a copy. Throws `CopyStopped` if the source has other records than the copy. */
+/** The batches of a response from the source that continue a copy. Throws `CopyStopped` if the source has other records than the copy. */
 export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: CopiedEnd): TakenBatches {
   const batches: Uint8Array[] = []
   let end = endOffset
   let epoch = sourceEpoch
-  /** Of the copied batches with which the answer begins. */
+  /** Of the copied batches with which the response begins. */
   let copiedEpoch: number | null = null
   for (let at = 0; ;) {
     const size = wholeBatchBytes(bytes, at)
@@ -48,7 +48,7 @@ export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: Copie
     const batch = bytes.subarray(at, at + size)
     at += size
     const base = baseOffset(batch, 0)
-    // An answer begins with the whole batch that has the offset.
+    // A response begins with the whole batch that has the offset.
     if (nextOffset(batch, 0) <= end) {
       copiedEpoch = leaderEpoch(batch, 0)
       continue
@@ -67,7 +67,7 @@ export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: Copie
 }
 
 const OLD_FORMAT =
-  'the source has records in a format from before Kafka 0.11; let a consumer and a producer copy this topic instead'
+  'the source has records in a format from before Kafka 0.11; copy this topic with a consumer and a producer instead'
 
 /** Batches without records that fill the offsets from `from` to the one before `to`. */
 export function gaps(from: number, to: number): readonly Uint8Array[] {
@@ -85,7 +85,7 @@ export function copiedId(id: number): number {
 
 /**
  * Changes the producer of a batch in place. Producers of the source and of this cluster may have the same ids. So copied transactions get other ids, and other
- * batches lose theirs: a leader would else take the first records of a new producer for a repetition.
+ * batches lose theirs: otherwise a leader would treat the first records of a new producer as duplicates.
  */
 function withCopiedProducer(batch: Uint8Array): Uint8Array {
   const id = producerId(batch, 0)

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { type Acl, type Client, type ClientQuotas, KafkaError } from '@millrace/client'
 
-/** What the last look has found. A part is missing until it could be read once. */
+/** What the last poll has found. A part is missing until it could be read once. */
 export interface SeenAccess {
   readonly acls?: SeenAcls | undefined
   readonly quotas?: SeenQuotas | undefined
@@ -30,15 +30,15 @@ interface SeenQuota extends Quota {
 }
 
 export interface CopiedAccess extends SeenAccess {
-  /** What either cluster has refused. */
+  /** What either cluster has rejected. */
   readonly problems: readonly string[]
 }
 
 /**
- * Copies ACLs and quotas. Those that only this cluster has stay, unless they were there at the last look (`before`) and were removed at the source since.
- * What was revoked or changed here since then stays so: where two sites copy each other, the source has only a copy of it, which will follow.
- * The first look copies everything. Later an ACL or a value comes only when two looks in a row have seen it: by then the site where it was set has seen it,
- * too, and does not take its copy for news. Removals do not wait. What is refused does not hold up the rest. Returns `before` for the next look.
+ * Copies ACLs and quotas. Those that only this cluster has stay, unless they existed at the last poll (`before`) and have since been removed at the source.
+ * Local revocations and changes since then also stay: when two sites copy each other, the source holds only a copy, which will follow.
+ * The first poll copies everything. Later, an ACL or value is copied only after two consecutive polls have seen it: by then its site of origin has seen it
+ * too, and does not mistake the copy for a change. Removals apply at once. A rejection does not block the rest. Returns `before` for the next poll.
  */
 export async function copyAccess(source: Client, target: Client, before: SeenAccess = {}): Promise<CopiedAccess> {
   const problems: string[] = []
@@ -54,10 +54,10 @@ export async function copyAccess(source: Client, target: Client, before: SeenAcc
   return { acls, quotas, problems }
 }
 
-/** The same for a promotion, which goes on without ACLs and quotas. Returns why these could not be copied, or null. */
+/** The same for a promotion, which proceeds without ACLs and quotas. Returns why these could not be copied, or null. */
 export async function tryCopyAccess(source: Client, target: Client): Promise<string | null> {
   const { problems } = await copyAccess(source, target)
-  return problems.length === 0 ? null : `Rules and quotas were not copied: ${problems.join('; ')}`
+  return problems.length === 0 ? null : `ACLs and quotas were not copied: ${problems.join('; ')}`
 }
 
 async function aclsOf({ admin }: Client): Promise<readonly Acl[] | null> {
@@ -98,7 +98,7 @@ async function followQuotas({ source, target, succeeds }: Look, before: SeenQuot
   for (const [key, now] of sideBySide(wanted, own)) {
     const last = before?.get(key) ?? { theirs: null, own: null, isWaiting: false }
     const isChanged = now.theirs !== last.theirs
-    // What has changed here since the last look stays, unless it has only followed the source, as through another node.
+    // What has changed here since the last poll stays, unless it has only followed the source, as through another node.
     const isUntouched = now.own === last.own || (last.isWaiting && now.own === last.theirs)
     const isNews = (isChanged || last.isWaiting) && isUntouched
     const isWaiting = now.theirs !== now.own && (before === undefined ? isChanged : isNews)

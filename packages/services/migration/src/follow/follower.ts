@@ -16,11 +16,11 @@ export interface FollowerParts {
 
 const GROUPS_MS = 5_000
 const SHORTEST_PAUSE_MS = 1_000
-/** So many looks at groups come between two looks at settings, rules and quotas. */
+/** The number of group polls between two polls of settings, ACLs and quotas. */
 const SETTINGS_EVERY = 6
 const RENEWAL_MS = 3_600_000
 
-/** Keeps the offsets of groups, the settings of topics, rules and quotas as they are at the source. */
+/** Keeps the offsets of groups, the settings of topics, ACLs and quotas as they are at the source. */
 export class Follower {
   private readonly parts: FollowerParts
   private timer: ClientTimer
@@ -35,7 +35,7 @@ export class Follower {
     this.timer = this.later(GROUPS_MS)
   }
 
-  /** What has failed at the last look; null if nothing has. */
+  /** What has failed at the last poll; null if nothing has. */
   get problem(): string | null {
     const [first = null] = this.problems.values()
     return first
@@ -60,7 +60,7 @@ export class Follower {
     if (isThorough && copies !== null)
       await this.attempt('settings', async () => copySettings(await this.clusters(copies)))
     if (isThorough) await this.followAccess()
-    // Who moves a group waits for the next look, however long one takes.
+    // An operator who moves a group waits for the next poll, however long a poll takes.
     if (!this.isOver) this.timer = this.later(Math.max(SHORTEST_PAUSE_MS, GROUPS_MS - (clock.now() - began)))
   }
 
@@ -74,12 +74,12 @@ export class Follower {
     })
   }
 
-  /** Every node does this. Only one that has seen a rule at the source can tell that it was revoked, and any single node may be restarted just then. */
+  /** Every node does this. Only one that has seen an ACL at the source can tell that it was revoked, and any single node may be restarted just then. */
   private followAccess(): Promise<void> {
-    return this.attempt('rules and quotas', async () => {
+    return this.attempt('ACLs and quotas', async () => {
       const { problems, ...seen } = await copyAccess(this.parts.source, this.parts.target, this.seen)
       this.seen = seen
-      return problems.map((problem) => `rules and quotas: ${problem}`)
+      return problems.map((problem) => `ACLs and quotas: ${problem}`)
     })
   }
 

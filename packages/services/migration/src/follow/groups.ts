@@ -10,7 +10,7 @@ import {
 } from '@millrace/client'
 import { type Clusters, outcomes } from '../clusters.ts'
 
-/** Offsets of these groups are committed by their members. Those of share groups are no positions. */
+/** Offsets of these groups are committed by their members. Those of share groups are not positions. */
 export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
 const AT_ONCE = 20
 /** The offsets of a group that still reads at the source change at every pass. */
@@ -79,7 +79,7 @@ export async function copyOffsets(clusters: Clusters, isRenewal = false): Promis
   return (await copyOnce(clusters, isRenewal)).groups
 }
 
-/** The last copy before a promotion. A node may write older offsets at the same time, and nobody would correct them, so it repeats until nothing has changed. */
+/** The last copy before a promotion. A node may write older offsets at the same time, and nobody would correct them, so it retries until nothing has changed. */
 export async function copyLastOffsets(clusters: Clusters): Promise<CopiedGroups> {
   for (let pass = 1; ; pass++) {
     const { groups, hasWritten } = await copyOnce(clusters, false)
@@ -164,7 +164,7 @@ function nextCopy(
   present: MarkedOffset | undefined,
 ): OffsetCopy[] {
   if (end === undefined) return []
-  // Above the end a consumer would begin anew, or skip what is written next.
+  // Above the end, a consumer would reset its offset or skip the next records.
   const offset = Math.min(wanted.offset, end)
   return [{ ...wanted, offset, copies: (present?.copies ?? 0) + 1 }]
 }

@@ -64,7 +64,7 @@ async function alterSettings(
 
 type Settings = readonly ConfigEntry[] | Error
 
-/** What has to change so that a topic has the settings of another one. What this cluster does not know or refuses is left out. */
+/** What has to change so that a topic has the settings of another one. What this cluster does not know or rejects is left out. */
 export function settingChanges(
   wanted: readonly ConfigEntry[],
   present: readonly ConfigEntry[],

@@ -8,11 +8,11 @@ import { returningId, returnRecords } from './return-records.ts'
 import { QUIET_MS, Sides, type Sleep } from './sides.ts'
 import { hasMembers } from './status.ts'
 
-/** What went back to the source. */
+/** What was copied back to the source. */
 export interface GoneBack {
   /** New records of promoted topics, which have the same offsets there now. */
   readonly records: number
-  /** Groups that go on at the source where they were here. */
+  /** Groups that resume at the source where they were here. */
   readonly groups: readonly string[]
   /** Groups that still have members here. Their offsets stay here until these have stopped. */
   readonly reading: readonly string[]
@@ -20,19 +20,19 @@ export interface GoneBack {
 }
 
 export interface BackOptions {
-  /** Is told the number of records each time that some have gone back. */
+  /** Called with the number of records each time some are copied back. */
   readonly onRecords?: (records: number) => void
   /** For how long promoted topics must stay unchanged, so that a producer that still writes here is noticed. Default 3 s. */
   readonly quietMs?: number
-  /** Waits in another way than with a timer of this process. */
+  /** Replaces the default timer. */
   readonly sleep?: Sleep
 }
 
 const AT_ONCE = 16
 
 /**
- * Brings a move back: the source gets the records that were written here after the promotion, and the offsets of the groups that have moved. No producer may write
- * to the source meanwhile. It can be repeated, also after the producers have gone back, as long as the source has the last record from here.
+ * Fails a migration back: the source gets the records written here since the promotion, and the offsets of the migrated groups. No producer may write to
+ * the source meanwhile. Safe to rerun, even after the producers have moved back, as long as the source has the last record from here.
  */
 export async function moveBack(
   { source, target }: { readonly source: Client; readonly target: Client },
@@ -71,7 +71,7 @@ class WayBack implements GoneBack {
   readonly reading: string[] = []
   readonly problems: string[] = []
   private readonly parts: WayBackParts
-  /** Up to where both sides have the same records, by the names of partitions here. A partition that has gone apart is not among them. */
+  /** Up to where both sides have the same records, by the names of partitions here. A partition that has diverged is not among them. */
   private readonly common = new Map<string, number>()
   /** The names of the partitions that have a problem. */
   private readonly stuck = new Set<string>()
@@ -115,16 +115,16 @@ class WayBack implements GoneBack {
     const { sides } = this.parts
     const last = Math.min(from, to) - 1
     if (!(await sides.agreeBefore(place, last + 1)))
-      throw new Error(`the two sides have gone apart: offset ${last} is not the same record`)
+      throw new Error(`the two sides have diverged: offset ${last} is not the same record`)
     const promotedAt = place.topic.promotedAt[place.partition] ?? null
     if (promotedAt === null) {
       if (place.topic.isPromoted && from > to && (await sides.isGoneAtSource(place, last)))
         throw new Error(
-          `the source has got other records, and has removed offset ${last}: nobody can tell whether it had those from here`,
+          `the source has received other records, and has removed offset ${last}: it is unknown whether it had those from here`,
         )
     } else if (last >= promotedAt && !(await this.hasGoneBack(place, last)))
       throw new Error(
-        `both sides have got records since the promotion at offset ${promotedAt}, and one has removed offset ${last}: nobody can tell whether the source had those from here`,
+        `both sides have received records since the promotion at offset ${promotedAt}, and one has removed offset ${last}: it is unknown whether the source had those from here`,
       )
   }
 
@@ -137,7 +137,7 @@ class WayBack implements GoneBack {
     return (ours !== null && ours !== 'deleted') || theirs.producerId === returningId(place)
   }
 
-  /** Whoever started the producers at the source now would leave their last records here. */
+  /** Starting the producers at the source now would strand their last records here. */
   async findProducers(before: readonly PartitionEnds[]): Promise<void> {
     const now = await this.parts.target.admin.partitionOffsets(before.map(ownPlace), 'latest')
     for (const [at, ends] of before.entries()) {
@@ -191,7 +191,7 @@ class WayBack implements GoneBack {
       const topic = names.get(name) ?? name
       // Above the common records the group would skip others of the source.
       const offset = Math.min(wanted, common ?? -1)
-      // Since an earlier call the group may have gone on at the source.
+      // Since an earlier call the group may have advanced at the source.
       return offset > (there.get(`${topic}/${partition}`) ?? -1) ? [{ topic, partition, offset, metadata }] : []
     })
     if (offsets.length > 0) await groups.alterOffsets(group, offsets)

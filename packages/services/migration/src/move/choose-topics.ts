@@ -1,16 +1,16 @@
 import type { Client } from '@millrace/client'
 import { type TopicWithSettings, withSettings } from './moved-topics.ts'
 
-/** What some names and patterns stand for. */
+/** What some names and patterns match. */
 export interface Chosen<T> {
   readonly topics: readonly T[]
-  /** The names and patterns that stand for nothing. */
+  /** The names and patterns that match nothing. */
   readonly unknown: readonly string[]
 }
 
 /** The topics of the source that a command is about. */
 export interface ChosenTopics extends Chosen<TopicWithSettings> {
-  /** Topics that the patterns stand for, but that are copied only on request. */
+  /** Topics that the patterns match, but that are copied only on request. */
   readonly leftOut: readonly string[]
 }
 
@@ -20,7 +20,7 @@ const OF_BROKERS = /^__(consumer_offsets|transaction_state|share_group_state|clu
 const RESERVED = /^(__|_confluent)/
 
 /**
- * The topics of the source that the patterns stand for, with their settings. Like a hidden file in a shell, a topic with a reserved name is chosen only by a
+ * The topics of the source that the patterns match, with their settings. Like a hidden file in a shell, a topic with a reserved name is chosen only by a
  * pattern that begins in the same way.
  */
 export async function chooseTopics(source: Client, patterns: readonly string[]): Promise<ChosenTopics> {

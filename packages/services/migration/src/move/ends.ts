@@ -64,7 +64,7 @@ function identified(topic: MovedTopic, found: TopicMetadata | undefined): TopicM
   const otherwise = topic.sourceClusterId === null ? ', or --from names another cluster' : ''
   if (found === undefined) return `the source has no topic ${source}: it was deleted${otherwise}`
   if (sourceId === ZERO_UUID || found.topicId === sourceId) return found
-  return `topic ${source} of the source is not the one that was copied: it was created again${otherwise}`
+  return `topic ${source} of the source is not the one that was copied: it was recreated${otherwise}`
 }
 
 export function partitionsOf(topics: readonly MovedTopic[]): readonly MovedPartition[] {

@@ -2,26 +2,26 @@ import { ErrorCode, MillraceError } from '@millrace/base'
 import { type Client, KafkaError } from '@millrace/client'
 import { type MovedTopic, valuesOf } from './moved-topics.ts'
 
-/** The first version with DescribeCluster and with topic ids. All other requests that a move needs are older. */
+/** The first version with DescribeCluster and with topic ids. All other requests that a migration needs are older. */
 const OLDEST_KAFKA = '2.8'
 
 /** The settings of each running broker, by its id. */
 export type BrokerSettings = ReadonlyMap<number, ReadonlyMap<string, string>>
 
-/** Brokers that have `migration.source.config` report it; without a value if the source has not answered them. */
+/** Brokers that have `migration.source.config` report it; without a value if the source has not responded to them. */
 export const SOURCE_OF_BROKER = 'migration.source.cluster.id'
-export const SAME_CLUSTER = 'Let --from and migration.source.config name the same cluster.'
+export const SAME_CLUSTER = 'Point --from and migration.source.config at the same cluster.'
 
 /** Enough for a broker that runs. */
 const ANSWER_MS = 5_000
 
-/** Throws `MillraceError` if the source is too old to tell. */
+/** Throws `MillraceError` if the source is too old to report its cluster id. */
 export async function clusterIdOf({ admin }: Client): Promise<string> {
   try {
     return (await admin.describeCluster()).clusterId
   } catch (error) {
     if (!isUnsupported(error)) throw error
-    throw new MillraceError('REQUEST_REFUSED', 'The source lacks the API DescribeCluster, which a move needs.', {
+    throw new MillraceError('REQUEST_REFUSED', 'The source lacks the API DescribeCluster, which a migration requires.', {
       cause: error,
       fix: `Upgrade it to Apache Kafka ${OLDEST_KAFKA} or newer.`,
     })
@@ -39,7 +39,7 @@ export function otherCluster({ sourceClusterId }: MovedTopic, clusterId: string)
   return `it is a copy from cluster ${sourceClusterId}, but --from names cluster ${clusterId}`
 }
 
-/** Leaves out the brokers that do not answer. */
+/** Leaves out the brokers that do not respond. */
 export async function brokerSettings({ admin }: Client): Promise<BrokerSettings> {
   const { brokers } = await admin.describeCluster()
   const found = await Promise.all(
@@ -65,7 +65,7 @@ export function otherSource(brokers: BrokerSettings, clusterId: string): string 
   return null
 }
 
-/** Whether a controller of an earlier version, which does not know this setting, has refused it. That happens during a rolling upgrade. */
+/** Whether a controller of an earlier version, which does not know this setting, has rejected it. That happens during a rolling upgrade. */
 export function isUnknownSetting(error: unknown, name: string): boolean {
   return error instanceof Error && error.message.includes(`unknown topic setting "${name}"`)
 }

@@ -14,23 +14,23 @@ import { groupProgress } from './status.ts'
 export interface PromoteOptions {
   /** The names of topics here; none for all that are still copied. */
   readonly topics: readonly string[]
-  /** Only finds out what is in the way. */
+  /** Only reports what blocks the promotion. */
   readonly isDryRun?: boolean
   /** For how long the source must stay unchanged, so that a producer that still writes there is noticed. Default 3 s. */
   readonly quietMs?: number
-  /** Waits in another way than with a timer of this process. */
+  /** Replaces the default timer. */
   readonly sleep?: Sleep
 }
 
 export interface Promotion {
-  /** What is in the way. Nothing was promoted if there is anything. */
+  /** What blocks the promotion. If non-empty, nothing was promoted. */
   readonly problems: readonly string[]
   readonly promoted: readonly string[]
-  /** Groups that go on here at the offsets of the source. */
+  /** Groups that resume here at the offsets of the source. */
   readonly groups: readonly string[]
-  /** What has failed without preventing the promotion, such as the copy of rules; null if nothing has. */
+  /** What has failed without preventing the promotion, such as the copy of ACLs; null if nothing has. */
   readonly note: string | null
-  /** The topics are promoted, but it has to be repeated: `note` says why. */
+  /** The topics are promoted, but the command must be rerun: `note` says why. */
   readonly isUnfinished?: true
 }
 
@@ -38,7 +38,7 @@ const NOTHING: Promotion = { problems: [], promoted: [], groups: [], note: null 
 /** Topics in one request. */
 const AT_ONCE = 2_000
 
-/** Ends the copies, so that clients can write, if nothing is missing here. It can be repeated. */
+/** Promotes the copies, so that clients can write, if nothing is missing here. Idempotent. */
 export async function promote(source: Client, target: Client, options: PromoteOptions): Promise<Promotion> {
   const all = await chosen(target, options.topics)
   const topics = all.filter(({ isPromoted }) => !isPromoted)
@@ -48,7 +48,7 @@ export async function promote(source: Client, target: Client, options: PromoteOp
   return abortCopiedTransactions(target, all).then(
     () => done,
     ({ message }: Error) => {
-      const note = `Run this again, or read_committed consumers may stand still. Open transactions could not be ended: ${message}`
+      const note = `Run this again, or read_committed consumers may stall. Open transactions could not be aborted: ${message}`
       return { ...done, note: done.note === null ? note : `${done.note} ${note}`, isUnfinished: true }
     },
   )
@@ -63,7 +63,7 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   const names = new Map<string, string[]>()
   for (const { source: name, name: copy } of topics) names.set(name, [...(names.get(name) ?? []), copy])
   const clusters = { source, target, topics: names }
-  // Producers wait, so new partitions of the source are not left to the next look of the brokers.
+  // Producers wait, so new partitions of the source are not left to the next poll of the brokers.
   const [refused] = await Promise.all([isDryRun ? tryGroups(move) : copyRest(clusters), wait(quietMs)])
   const problems = [
     ...refused,
@@ -71,7 +71,7 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
     ...(await unlistedGroups(source, 'at the source')),
   ]
   if (problems.length > 0 || isDryRun) return { ...NOTHING, problems }
-  // After the checks, which a wrong source fails unless its topics are empty: its rules would stay here for ever.
+  // After the checks, which a wrong source fails unless its topics are empty: its ACLs would stay here for ever.
   const note = await tryCopyAccess(source, target)
   const { copied, failed } = await copyLastOffsets(clusters)
   // Many groups take long, and a producer may have written meanwhile.
@@ -82,7 +82,7 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note }
 }
 
-/** Settings and partitions; returns what was refused. A topic whose settings are refused might delete what the source has kept. */
+/** Settings and partitions; returns what was rejected. A topic whose settings are rejected might delete what the source has kept. */
 async function copyRest(clusters: Clusters): Promise<readonly string[]> {
   const problems = await copySettings(clusters)
   // A broker may be about to write offsets that it has read long ago. After this renewal, only those that were read since the command began can be written.
@@ -112,7 +112,7 @@ export async function promoteWithoutSource(target: Client, names: readonly strin
   return copied.map(({ name }) => name)
 }
 
-/** Also for topics that an earlier call has promoted, because that may have been cut off. The transactions of clients here go on. */
+/** Also for topics that an earlier call has promoted, because that may have been interrupted. Transactions of local clients are not affected. */
 async function abortCopiedTransactions({ admin }: Client, topics: readonly MovedTopic[]): Promise<void> {
   const open = await admin.transactions.openIn(partitionsOf(topics).map(ownPlace))
   const left = open.filter(({ producerId }) => producerId >= COPIED_IDS)
@@ -164,7 +164,7 @@ async function obstacles({ source, target, topics }: Move, first: Ends, wait: Sl
   const agree = await Promise.all(ends.map((now) => sides.agreeBefore(now, Math.min(now.own ?? 0, now.source ?? 0))))
   return ends.flatMap((now, at) => {
     if (agree[at] === false)
-      return [`${nameOf(now)}: the source has other records than the copy: delete the copy, and begin anew`]
+      return [`${nameOf(now)}: the source has other records than the copy: delete the copy, and start again`]
     // After the promotion they would be here for ever.
     const hasDeleted = (ownStarts[at] ?? 0) < (starts[at] ?? 0)
     return hasDeleted
@@ -173,7 +173,7 @@ async function obstacles({ source, target, topics }: Move, first: Ends, wait: Sl
   })
 }
 
-/** What has changed between two looks, or is missing. Without `stable`, transactions are not looked at. */
+/** What has changed between two polls, or is missing. Without `stable`, transactions are not looked at. */
 function endProblems(before: Ends, after: Ends, stable: readonly (number | null)[] = []): readonly string[] {
   const seen = new Map(before.ends.map((one) => [nameOf(one), one.source]))
   const problems = after.ends.flatMap((now, at) =>
@@ -193,7 +193,7 @@ function orphanProblems({ orphans }: Ends): readonly string[] {
 function problemOf(now: PartitionEnds, before: number | null, stable: number | null): readonly string[] {
   const { source, own } = now
   const name = nameOf(now)
-  // Without the first look nobody knows whether a producer still writes.
+  // Without the first poll nobody knows whether a producer still writes.
   if (source === null || before === null || stable === null) return [`${name} has no leader at the source`]
   if (own === null) return [`${name} has no leader here, or was not created yet`]
   if (source > before) return [`${name}: a producer still writes to the source`]

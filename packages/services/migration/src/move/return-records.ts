@@ -25,8 +25,8 @@ const REPEATED: ReadonlySet<number> = new Set([
 /**
  * Writes records to the source at the offsets that they have here, and yields how many each time. Throws at the first that cannot have its offset.
  *
- * Every run writes as the same idempotent producer, and a record's sequence number is its offset. So the source itself refuses a record that it has already, from
- * a second command or from one that was cut off before its answer.
+ * Every run writes as the same idempotent producer, and a record's sequence number is its offset. So the source itself rejects duplicates, whether from a
+ * second command or from one that was interrupted before its response.
  */
 export async function* returnRecords(source: Client, wanted: NewRecords): AsyncGenerator<number, void, undefined> {
   const producerId = returningId(wanted)

@@ -17,7 +17,7 @@ export interface CopyEnds {
 const SETTLE_MS = 30_000
 const LOOK_MS = 250
 
-/** The ends of these copies, in their order, as soon as all are settled or when the time is over. */
+/** The ends of these copies, in their order, as soon as all are settled or on timeout. */
 export async function settledEnds(
   target: Client,
   topics: readonly MovedTopic[],

@@ -27,9 +27,9 @@ export interface StoredRecord extends BatchRecord {
 
 /** For so long the commands watch whether a producer still writes. */
 export const QUIET_MS = 3_000
-/** After so many answers without batches, compaction has removed the last ones. */
+/** After this many responses without batches, compaction has removed the last ones. */
 const EMPTY_READS = 5
-/** Without compaction they are only late, as from remote storage. Each answer takes half a second. */
+/** Without compaction they are only late, as from remote storage. Each response takes half a second. */
 const LATE_READS = 60
 /** Enough for the election of a leader after its broker has died. */
 const FAILED_READS = 60
@@ -57,7 +57,7 @@ export class Sides implements Disposable {
     return new Side(this.ours, { ...ownPlace(place), topicId, isCompacted }, this.sleep)
   }
 
-  /** Whether both sides have the same record before `end`, as far as they still have it. Logs that have gone apart do not meet again. */
+  /** Whether both sides have the same record before `end`, as far as they still have it. Logs that have diverged never converge. */
   async agreeBefore(place: MovedPartition, end: number): Promise<boolean> {
     if (end === 0) return true
     const [theirs, ours] = await Promise.all([this.source(place).recordAt(end - 1), this.own(place).recordAt(end - 1)])

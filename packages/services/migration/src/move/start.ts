@@ -24,9 +24,9 @@ export interface Started {
   readonly leftOut?: readonly string[]
 }
 
-/** More than a cluster gives in its life. */
+/** More producer ids than a cluster ever allocates. */
 const IDS_OF_A_CLUSTER = 2 ** 40
-/** Stands for the first id of a source that does not tell it. Each move raises it by the ids of one cluster, and none has been through so many. */
+/** The assumed first producer id of a source that does not report it. Each migration raises it by one cluster's range, and none has had this many migrations. */
 const UNTOLD_FIRST_ID = 32 * IDS_OF_A_CLUSTER
 const TAKEN =
   'there is another topic with this name, or a copy of one that was deleted at the source: delete it, or give the copies a prefix'
@@ -34,7 +34,7 @@ const UNKNOWN = 'the source has no such topic, or it holds the state of its brok
 /** Topics in one request. */
 const AT_ONCE = 200
 
-/** Creates a copy for each topic. The brokers then begin to copy records, rules and quotas. It can be repeated: what is there already stays. Throws if the brokers copy from another cluster. */
+/** Creates a copy for each topic. The brokers then begin to copy records, ACLs and quotas. Idempotent: existing copies stay. Throws if the brokers copy from another cluster. */
 export async function startMove(
   source: Client,
   target: Client,
@@ -49,7 +49,7 @@ export async function startMove(
   if (missing.length > 0) await raiseProducerIds(source, target)
   const failures = await create(target, missing, { prefix, clusterId })
   const created = new Set(missing.map(({ name }) => prefix + name).filter((name) => !failures.has(name)))
-  // Only now: a second command may have created a copy meanwhile, or this one with a request whose answer was lost.
+  // Only now: a second command may have created a copy meanwhile, or this one with a request whose response was lost.
   const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
   const known: string[] = []
   const refused = unknown.map((topic) => ({ topic, problem: UNKNOWN }))

@@ -3,7 +3,7 @@ import type { CopyStatus } from '../copy/copied-partition.ts'
 import type { MovedTopic } from './moved-topics.ts'
 import type { GroupProgress, TopicProgress } from './status.ts'
 
-/** What a node answers at `/migration`. */
+/** What a node returns at `/migration`. */
 export interface NodeCopies {
   readonly node: number
   /** Why this node does not copy what it should, or cannot follow groups and settings; null if nothing is wrong. */
@@ -37,7 +37,7 @@ export interface MigrationState {
 /** It has `missing` and `problems` if it was compared with the source. */
 type Topic = Pick<MovedTopic, 'name' | 'source' | 'partitions' | 'isPromoted'> & Partial<TopicProgress>
 
-/** Combines what the nodes answer at `/migration`: null for no answer, and `{}` from a node that is starting. */
+/** Combines what the nodes return at `/migration`: null for no response, and `{}` from a node that is starting. */
 export function migrationState(
   topics: readonly Topic[],
   answers: readonly (Partial<NodeCopies> | null)[],
@@ -76,7 +76,7 @@ function copyState(topic: Topic, led: readonly CopyStatus[]): CopyState {
   const found = { ...copy, missing, behindMs, problems }
   if (led[0]?.state === 'stopped') return { ...found, state: 'stopped' }
   if (missing === null) return { ...found, state: 'unknown' }
-  // While producers write, some records are always on their way.
+  // While producers write, some records are always in flight.
   const isInStep = topic.missing === 0 || (led.length >= partitions && led.every(({ state }) => state === 'in step'))
   return { ...found, state: isInStep && problems.length === 0 ? 'in step' : 'copying' }
 }
@@ -101,6 +101,6 @@ export function nextStep(found: MigrationState): string {
     return 'Not all nodes report their progress. To ask the source: millrace migrate status --from kafka.properties'
   if (states.has('copying') || states.has('unknown')) return 'Wait until all copies are in step.'
   if (found.groups?.every(({ state }) => state === 'moved') === true)
-    return 'Give the producers the new address, and then: millrace migrate promote'
+    return 'Point the producers at this cluster, and then: millrace migrate promote'
   return 'Move the groups: stop one, wait until it is ready, and start it here. Then the producers, and: millrace migrate promote'
 }

@@ -44,8 +44,8 @@ function missingIn(ends: readonly PartitionEnds[] | undefined): number | null {
 export interface GroupProgress {
   readonly group: string
   /**
-   * `at the source`: it has members there. `copying`: it has none, but not all its offsets are here. `ready`: it would go on here exactly where it has stopped.
-   * `moved`: it has committed offsets here, or reads here. `further at the source`: it has read on there since its offsets were last copied, and they are not
+   * `at the source`: it has members there. `copying`: it has none, but not all its offsets are here. `ready`: it would resume here exactly where it has stopped.
+   * `moved`: it has committed offsets here, or reads here. `further at the source`: it has advanced there since its offsets were last copied, and they are not
    * copied any more. `set back at the source`: the same, but there it is behind them now. `unknown`: its offsets cannot be read.
    */
   readonly state:

@@ -27,14 +27,14 @@ export interface Verified extends TopicPartition {
 }
 
 export interface VerifyOptions {
-  /** Is told the number of records each time that some were compared. */
+  /** Called with the number of records each time some are compared. */
   readonly onRecords?: (records: number) => void
-  /** Waits in another way than with a timer of this process. */
+  /** Replaces the default timer. */
   readonly sleep?: Sleep
 }
 
 const AT_ONCE = 4
-/** A copy of a topic that is being written to gets so many chances to reach the end that its source had. */
+/** A copy of a topic that is being written to gets this many attempts to reach the end that its source had. */
 const LOOKS = 20
 const LOOK_MS = 250
 
@@ -146,7 +146,7 @@ class Comparison {
     if (open !== null) return `the transaction at offset ${open} is open here, but not at the source`
     const stray = await this.strayAtSource()
     if (stray !== null)
-      return `the source got the record at offset ${stray} after the promotion, and it is missing here`
+      return `the source received the record at offset ${stray} after the promotion, and it is missing here`
     const [theirs, ours] = await Promise.all([
       this.lastValues(source, sourcePlace(place)),
       this.lastValues(target, ownPlace(place)),
@@ -222,7 +222,7 @@ function checksumOf(value: Uint8Array, headers: ConsumedRecord['headers']): stri
   return hash('sha256', Buffer.concat([Buffer.from(JSON.stringify(texts)), value]), 'base64').slice(0, 12)
 }
 
-/** The producer and the leader epoch of a copied batch are others. */
+/** The producer and the leader epoch of a copied batch differ from the original. */
 function isSameBatch(one: Uint8Array, other: Uint8Array): boolean {
   return (
     [baseOffset, lastOffset, attributes, baseTimestamp, maxTimestamp].every((of) => of(one, 0) === of(other, 0)) &&

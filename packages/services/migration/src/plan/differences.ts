@@ -12,7 +12,7 @@ interface Compared extends SourceView {
 }
 
 const EVERYONE = 'allow.everyone.if.no.acl.found'
-/** Settings of brokers that clients notice and that no topic can take along. */
+/** Broker settings that are visible to clients and have no topic-level override. */
 const NOTICED = [
   'auto.create.topics.enable',
   'default.replication.factor',
@@ -43,7 +43,7 @@ const IAM = /AWS_MSK_IAM|software\.amazon\.msk\.auth\.iam|\bCLIENT_IAM/i
 /** Those of the brokers and of the commands, unless their files name another. */
 const OWN_CLIENT_IDS: readonly unknown[] = [undefined, null, 'millrace-migration', 'millrace-migrate']
 
-/** What the source has beside its topics that does not arrive, or works in another way here. */
+/** What the source has besides topics that is not migrated or behaves differently here. */
 export function differences(both: Compared): readonly PlanNote[] {
   return [aboutAcls, aboutDefaultAccess, aboutLogins, aboutBrokers, aboutGroups, aboutQuotas].flatMap((of) => of(both))
 }
@@ -57,7 +57,7 @@ function aboutAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
   if (!hasAuthorizer(here))
     return [
       attend(
-        `The source has access control (ACLs: ${acls.length}), but this cluster has none, so every client may do everything.`,
+        `The source has access control (ACLs: ${acls.length}), but this cluster has none, so every client has full access.`,
         'Set authorizer.class.name on all nodes.',
       ),
     ]
@@ -71,12 +71,12 @@ function aboutAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
   ]
 }
 
-/** Who gets in without an ACL. Apache Kafka shows that the settings of its authorizer are set, but not their values. */
+/** Who has access without an ACL. Apache Kafka shows that the settings of its authorizer are set, but not their values. */
 function aboutDefaultAccess({ acls, settings, hosts, here }: Compared): readonly PlanNote[] {
   if (!hasAuthorizer(here)) return []
   const isOpenHere = parseBoolean(here.get(EVERYONE) ?? '')
   const fix = `Add ACLs for them, or set ${EVERYONE}=true on all nodes.`
-  const refused = 'programs that have no ACL would be refused here'
+  const refused = 'clients without an ACL would be denied here'
   if (acls === 'no authorizer')
     return isOpenHere ? [] : [attend(`The source has no access control, so ${refused}.`, fix)]
   const entry = settings?.find(({ name }) => name === EVERYONE)
@@ -85,14 +85,14 @@ function aboutDefaultAccess({ acls, settings, hosts, here }: Compared): readonly
   const notes = aboutSuperUsers(settings ?? [], here)
   if (isUnknown) {
     const risk = isOpenHere
-      ? 'If it is false, programs may do more here'
+      ? 'If it is false, clients have more access here'
       : `If it is true, as on Amazon MSK, ${refused}`
     return [attend(`The source does not show its value of ${EVERYONE}. ${risk}.`, isOpenHere ? null : fix), ...notes]
   }
   if (parseBoolean(entry?.value ?? '') === isOpenHere) return notes
   const note = isOpenHere
     ? attend(
-        `Only this cluster has ${EVERYONE}=true, so everybody may use what no ACL names.`,
+        `Only this cluster has ${EVERYONE}=true, so any user can access resources that have no ACL.`,
         'Remove it on all nodes.',
       )
     : attend(`The source has ${EVERYONE}=true, so ${refused}.`, fix)
@@ -101,7 +101,7 @@ function aboutDefaultAccess({ acls, settings, hosts, here }: Compared): readonly
 
 function aboutSuperUsers(settings: readonly ConfigEntry[], here: Properties): readonly PlanNote[] {
   const value = settings.find(({ name }) => name === 'super.users')?.value
-  const fix = 'Add those that programs use to super.users on all nodes, or give them ACLs.'
+  const fix = 'Add those that applications use to super.users on all nodes, or give them ACLs.'
   if (value === null) return [attend('The source has super.users, which it does not show. They are not copied.', fix)]
   const usersIn = (text = ''): string[] => text.split(';').flatMap((one) => one.trim() || [])
   const own = usersIn(here.get('super.users'))
@@ -115,17 +115,17 @@ function aboutLogins({ settings, hosts, scramUsers }: Compared): readonly PlanNo
   const given = (settings ?? []).filter(({ source }) => source !== 'default')
   const has = (rule: RegExp): boolean => given.some(({ name, value }) => rule.test(`${name}=${value ?? ''}`))
   const isMsk = hosts.some((host) => MSK_HOST.test(host))
-  const instead = 'Give these programs SCRAM users, certificates or OAUTHBEARER tokens, and ACLs.'
+  const instead = 'Give these applications SCRAM users, certificates or OAUTHBEARER tokens, and ACLs.'
   const notes: PlanNote[] = []
   if (isMsk || has(IAM))
     notes.push(
       attend(
-        'Programs that use IAM authentication (AWS_MSK_IAM) at the source cannot authenticate here, and IAM policies are not copied.',
+        'Clients that use IAM authentication (AWS_MSK_IAM) at the source cannot authenticate here, and IAM policies are not copied.',
         instead,
       ),
     )
   if (has(/sasl\.enabled\.mechanisms=.*GSSAPI/))
-    notes.push(attend('Programs that use Kerberos (GSSAPI) at the source cannot authenticate here.', instead))
+    notes.push(attend('Clients that use Kerberos (GSSAPI) at the source cannot authenticate here.', instead))
   if (has(/^delegation\.token\.(secret|master)\.key=/))
     notes.push(attend('The delegation tokens of the source are not valid here.', instead))
   if (has(/sasl\.enabled\.mechanisms=.*(PLAIN|OAUTHBEARER)/))
@@ -140,7 +140,7 @@ function aboutLogins({ settings, hosts, scramUsers }: Compared): readonly PlanNo
     const dump = isZooKeeper ? 'what kafka-configs.sh --zookeeper prints' : 'a dump of its metadata log'
     const fix = isMsk
       ? 'Set the passwords that AWS Secrets Manager has for them: millrace user add'
-      : `Bring them over from ${dump}: millrace user import`
+      : `Import them from ${dump}: millrace user import`
     notes.push(attend(`The source has SCRAM users (${scramUsers}), whose passwords no client can read.`, fix))
   }
   return notes
@@ -163,11 +163,11 @@ function aboutBrokers({ settings, here }: Compared): readonly PlanNote[] {
     notes.push(
       attend(
         `These settings of brokers are not copied: ${different.join('; ')}.`,
-        'Set those on which programs rely on all nodes.',
+        'Set those on which applications rely on all nodes.',
       ),
     )
   if (plugins.length > 0)
-    notes.push(attend(`What these plugins of the source decide does not apply here: ${plugins.join(', ')}.`))
+    notes.push(attend(`These plugins of the source do not apply here: ${plugins.join(', ')}.`))
   return notes
 }
 
@@ -177,14 +177,14 @@ function aboutGroups({ groups, configuredGroups }: Compared): readonly PlanNote[
   return [
     ...about(
       idsOf((type) => type !== '' && !GROUPS_WITH_OFFSETS.includes(type)),
-      (list) => attend(`This cluster has no share groups, so these cannot move: ${list}.`),
+      (list) => attend(`This cluster has no share groups, so these cannot be migrated: ${list}.`),
     ),
     ...about(
       idsOf((type) => type === 'streams'),
       (list) =>
         attend(
           `The offsets of these streams groups are copied, but this cluster does not have their protocol: ${list}.`,
-          'Start their programs here with group.protocol=classic.',
+          'Start their applications here with group.protocol=classic.',
         ),
     ),
     ...about(configuredGroups, (list) =>
@@ -201,7 +201,7 @@ function aboutQuotas({ quotas }: Compared): readonly PlanNote[] {
   const lowest = rates.reduce((one, other) => Math.min(one, other))
   return [
     attend(
-      `The source has a consumer_byte_rate quota of ${lowest} bytes per second. If it applies to the user of the move, the copy and verify take longer than this plan says.`,
+      `The source has a consumer_byte_rate quota of ${lowest} bytes per second. If it applies to the migration user, the copy and verify take longer than this plan says.`,
       'Give that user a higher quota at the source.',
     ),
   ]

@@ -1,6 +1,6 @@
-/** What somebody should know before a move. */
+/** What an operator should know before a migration. */
 export interface PlanNote {
-  /** `blocks`: this topic, or the whole move, will not work. `attend`: it works, but needs attention. */
+  /** `blocks`: this topic, or the whole migration, will not work. `attend`: it works, but needs attention. */
   readonly kind: 'blocks' | 'attend'
   readonly message: string
   readonly fix: string | null

@@ -19,14 +19,14 @@ import { aboutChoice, aboutSettings, oldFormats, takenNames } from './topics.ts'
 export interface MovePlan {
   readonly topics: number
   readonly partitions: number
-  /** Of one replica of each partition; null if the source does not tell. */
+  /** Of one replica of each partition; null if the source does not report it. */
   readonly bytes: number | null
   /** How long the copy takes at the speed that was assumed. */
   readonly seconds: number | null
   readonly notes: readonly PlanNote[]
 }
 
-/** A careful guess for each broker here: what a small machine copied in tests beside other work. */
+/** A conservative estimate per broker: the rate measured on a small, busy machine. */
 const BYTES_PER_SECOND = 30_000_000
 const NOTHING = { topics: 0, partitions: 0, bytes: null, seconds: null }
 
@@ -90,13 +90,13 @@ function withoutRoom(
 ): readonly PlanNote[] {
   const replicas = mostReplicas(topics)
   if (bytes === null)
-    return [attend('The source does not tell the size of its topics, so the room on the disks here was not checked.')]
+    return [attend('The source does not report the size of its topics, so the free disk space here was not checked.')]
   if (room === null || bytes * replicas < room) return []
   const needed = Math.ceil((bytes * replicas) / 1e9)
   return [
     blocks(
       `The copies need about ${needed} GB, but the disks here have ${Math.floor(room / 1e9)} GB free.`,
-      'Move fewer topics at a time, or add disks.',
+      'Migrate fewer topics at a time, or add disks.',
     ),
   ]
 }
@@ -119,7 +119,7 @@ function aboutBrokers(ids: readonly number[], brokers: BrokerSettings, clusterId
   return [
     ...silent.map((id) =>
       attend(
-        `Broker ${id} is down or does not show its settings, so these and its disks were not looked at.`,
+        `Broker ${id} is down or does not show its settings, so these and its disks were not checked.`,
         'Start it, or give this user DescribeConfigs on the cluster.',
       ),
     ),
@@ -131,8 +131,8 @@ function aboutBrokers(ids: readonly number[], brokers: BrokerSettings, clusterId
     ),
     ...about(alone, (list) =>
       attend(
-        `${have(alone, list)} not reported an answer of the cluster in migration.source.config.`,
-        'Run this again in some seconds. If this note stays, check that file and the network.',
+        `${have(alone, list)} not reported a response from the cluster in migration.source.config.`,
+        'Run this again in a few seconds. If this note persists, check that file and the network.',
       ),
     ),
     ...(wrong === null ? [] : [blocks(wrong, SAME_CLUSTER)]),

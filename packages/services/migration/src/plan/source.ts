@@ -12,7 +12,7 @@ import { GROUPS_WITH_OFFSETS } from '../follow/groups.ts'
 import { isUnsupported } from '../move/identity.ts'
 import { about, attend, blocks, type PlanNote } from './notes.ts'
 
-/** What the source has beside its topics. A part is null if it does not tell. */
+/** What the source has beside its topics. A part is null if it does not report it. */
 export interface SourceView {
   readonly hosts: readonly string[]
   /** Of one broker. */
@@ -27,7 +27,7 @@ export interface SourceView {
   readonly notes: readonly PlanNote[]
 }
 
-/** A request that a move sends to the source, the first version of Apache Kafka that has it, and what follows without it. */
+/** A request that a migration sends to the source, the first version of Apache Kafka that has it, and what follows without it. */
 type Need = readonly [api: string, since: string, note: typeof attend, consequence: string]
 
 const NEEDS = {
@@ -35,10 +35,10 @@ const NEEDS = {
   acls: ['DescribeAcls', '2.0', attend, 'its ACLs are not copied'],
   quotas: ['DescribeClientQuotas', '2.6', attend, 'its quotas are not copied'],
   groups: ['ListGroups', '0.9', blocks, 'the offsets of its groups cannot be copied'],
-  users: ['DescribeUserScramCredentials', '2.7', attend, 'nobody can tell whether it has SCRAM users'],
+  users: ['DescribeUserScramCredentials', '2.7', attend, 'it is unknown whether it has SCRAM users'],
 } satisfies Record<string, Need>
 
-/** Sends the requests themselves, because managed services lack or refuse some whatever their version. */
+/** Sends the requests themselves, because managed services lack or reject some whatever their version. */
 export async function lookAt({ admin }: Client): Promise<SourceView> {
   const notes: PlanNote[] = []
   const ask = <T>(need: Need, call: Promise<T>): Promise<T | null> =>
@@ -60,7 +60,7 @@ export async function lookAt({ admin }: Client): Promise<SourceView> {
   }
 }
 
-/** Who may describe the cluster is told of all groups, but not of their offsets. Nobody knows then whether they read the copied topics. */
+/** Describe on the cluster lists all groups, but does not grant access to their offsets. It is then unknown whether they read the copied topics. */
 export async function closedGroups({ admin }: Client, { groups }: SourceView): Promise<readonly PlanNote[]> {
   const ids = (groups ?? [])
     .filter(({ type }) => type === '' || GROUPS_WITH_OFFSETS.includes(type.toLowerCase()))
@@ -72,7 +72,7 @@ export async function closedGroups({ admin }: Client, { groups }: SourceView): P
     ids.filter((_, at) => isDenied(offsets[at])),
     (list) =>
       blocks(
-        `The source does not show the offsets of these groups, so promote would refuse: ${list}.`,
+        `The source does not show the offsets of these groups, so promote would fail: ${list}.`,
         'Give its user Describe on all groups.',
       ),
   )
@@ -88,7 +88,7 @@ function withoutAnswer([api, since, note, consequence]: Need, error: Error): Pla
     return note(`The source lacks the API ${api}, which Apache Kafka has since ${since}, so ${consequence}.`)
   const isDenied = error instanceof KafkaError && error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
   return note(
-    `The source has not answered ${api}, so ${consequence}: ${error.message}`,
+    `The source did not respond to ${api}, so ${consequence}: ${error.message}`,
     isDenied ? 'Give its user Describe and DescribeConfigs on the cluster.' : null,
   )
 }

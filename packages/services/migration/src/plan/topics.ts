@@ -8,7 +8,7 @@ import { movedTopics, type TopicWithSettings, valuesOf } from '../move/moved-top
 import { isCopyOf, type StartOptions } from '../move/start.ts'
 import { about, attend, blocks, type PlanNote } from './notes.ts'
 
-/** What producers send at once if nobody has told them otherwise, with its header. Of a large cluster not more should be read. */
+/** The default batch size of producers, plus its header. No more than that should be read from a large cluster. */
 const USUAL_BATCH_BYTES = 20_000
 /** In Apache Kafka, Confluent Platform and Redpanda. */
 const TIERING = ['remote.storage.enable', 'confluent.tier.enable', 'redpanda.remote.read']
@@ -20,7 +20,7 @@ export function aboutChoice({ topics, unknown, leftOut }: ChosenTopics): readonl
     ...(topics.length + unknown.length === 0 ? [blocks('The source has no topics.', fix)] : []),
     ...about(leftOut, (list) =>
       attend(
-        `These topics are left out, because their names begin with __ or _confluent: ${list}.`,
+        `These topics are skipped, because their names begin with __ or _confluent: ${list}.`,
         "If applications such as MSK Connect or ksqlDB keep their state there, choose them by such a name: '*' '_confluent-ksql*'",
       ),
     ),
@@ -28,8 +28,8 @@ export function aboutChoice({ topics, unknown, leftOut }: ChosenTopics): readonl
       topics.filter(({ topicId }) => topicId === ZERO_UUID).map(({ name }) => name),
       (list) =>
         attend(
-          `These topics have no ids, so a copy may take another topic with the same name for its source: ${list}.`,
-          'Do not delete them during the move, or raise inter.broker.protocol.version of the source to 2.8.',
+          `These topics have no ids, so a copy may mistake another topic with the same name for its source: ${list}.`,
+          'Do not delete them during the migration, or raise inter.broker.protocol.version of the source to 2.8.',
         ),
     ),
   ]
@@ -64,7 +64,7 @@ export async function oldFormats(source: Client, topics: readonly TopicWithSetti
       places.map(async (place, at) => {
         for (;;) {
           const { bytes, wasFirst } = await reader.read({ ...place, offset: starts[at] ?? 0 })
-          // An answer has no room for all partitions.
+          // One response has no room for all partitions.
           if (bytes.length > 0 || wasFirst) return wholeBatchBytes(bytes, 0) === MALFORMED ? [place.topic] : []
         }
       }),
@@ -136,7 +136,7 @@ function isTiered(values: Properties): boolean {
   return TIERING.some((name) => parseBoolean(values.get(name) ?? ''))
 }
 
-/** Whoever reads for longer than deletions are kept misses some, and keeps deleted keys. */
+/** A reader that takes longer than tombstones are retained misses some, and keeps deleted keys. */
 function losesDeletions(values: Properties, seconds: number): boolean {
   const isCompacted = (values.get('cleanup.policy') ?? '').includes('compact')
   return isCompacted && Number(values.get('delete.retention.ms') ?? Infinity) < 2_000 * seconds

@@ -82,7 +82,7 @@ function parsed(json: string, line: number): DumpedRecord {
   try {
     return JSON.parse(json) as DumpedRecord
   } catch {
-    throw new Error(`line ${line} is cut off`)
+    throw new Error(`line ${line} is truncated`)
   }
 }
 
@@ -123,7 +123,7 @@ function currentRecords(parts: readonly Part[]): readonly Part['records'][number
     .filter(({ isSnapshot }) => isSnapshot)
     .toSorted((one, other) => one.end - other.end)
     .at(-1)
-  if (snapshot?.isWhole === false) throw new Error('its snapshot is cut off')
+  if (snapshot?.isWhole === false) throw new Error('its snapshot is truncated')
   const segments = parts.filter(({ isSnapshot }) => !isSnapshot).toSorted((one, other) => one.start - other.start)
   if (snapshot !== undefined && segments.length === 0)
     throw new Error('it has only a snapshot, so later changes of users are missing')
@@ -157,7 +157,7 @@ function zooKeeperCredentials(line: string): readonly StoredScramCredential[] {
   const [, user = '', settings = ''] = USER.exec(line) ?? []
   return [...settings.matchAll(CREDENTIAL)].map(
     ([, mechanism, salt = '', storedKey = '', serverKey = '', iterations]) => {
-      if (iterations === undefined) throw new Error(`the credential of ${user} for ${mechanism} is cut off`)
+      if (iterations === undefined) throw new Error(`the credential of ${user} for ${mechanism} is truncated`)
       return {
         user,
         mechanism: mechanism as ScramMechanism,
