@@ -52,7 +52,7 @@ const QUESTIONS: readonly Question[] = [
   {
     question: 'What would a drain move?',
     clicks: ['Brokers', '3', 'Drain…'],
-    answer: [/too few for the replication factor of .*orders/],
+    answer: [/too few brokers remain for the replication factor of .*orders/],
   },
   {
     question: 'Where does the group restart if I rewind to a time?',

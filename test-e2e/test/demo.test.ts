@@ -36,7 +36,7 @@ it('the demo loses a broker and a program, but no position and no ride', async (
     'The service arrival restarts, N positions behind.',
     'After N s it has caught up.',
     'All faults have been injected. The ride company keeps running until you stop it.',
-    'Ending: the drivers go home, and the groups read what is left.',
+    'Stopping: the drivers go offline, and the groups consume the remaining records.',
   ])
   expect(lines.at(-1)).toEqual({ totals: expect.objectContaining({ isComplete: true }) })
 })

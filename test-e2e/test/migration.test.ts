@@ -102,7 +102,9 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
     const status = (): Promise<string> => millrace('migrate', 'status', '--from', from)
     await expect.poll(status, PATIENT).toMatch(/payments +payments +2 +0 .*in step\nprices +prices +1 +0 .*in step/)
     expect(await millrace('migrate', 'verify', '--from', from)).toContain('all are the same')
-    expect(await millrace('migrate', 'promote', '--from', from)).toContain('Promoted 2 topics. 1 group can go on here.')
+    expect(await millrace('migrate', 'promote', '--from', from)).toContain(
+      'Promoted 2 topics. 1 group can resume here.',
+    )
 
     const { client } = target
     const read: string[] = []
@@ -120,7 +122,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
 
     await target.send('prices', [{ key: 'pear', value: '4' }])
     await target.send('prices', [{ key: 'plum', value: '5' }])
-    expect(await millrace('migrate', 'back', '--from', from)).toContain('2 records went back.')
+    expect(await millrace('migrate', 'back', '--from', from)).toContain('2 records copied back.')
     expect(await millrace('migrate', 'verify', '--from', from)).toContain('all are the same')
     expect(await source.admin.offsets('prices', 0)).toMatchObject({ latest: 5 })
   })

@@ -73,7 +73,7 @@ describe('the only log of a partition', () => {
     const tried = await millrace('log', 'repair', folder, '--dry-run')
     expect(tried).toEqual({
       code: 0,
-      out: `orders-0 is damaged. A repair keeps all other records. These offsets have no records any more: ${BROKEN}.\n`,
+      out: `orders-0 is damaged. A repair keeps all other records. The records at these offsets are lost: ${BROKEN}.\n`,
       err: '',
     })
     const { out } = await millrace('log', 'repair', folder, '--json')

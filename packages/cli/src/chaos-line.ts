@@ -22,7 +22,7 @@ export class ChaosLine {
   private readonly isTerminal = this.stderr.isTTY
   private before = { elapsedMs: 0, operations: 0 }
   private perSecond = 0
-  private mostLateMs = 0
+  private maxLateMs = 0
   private shown = ''
   private timestampMs = 0
 
@@ -42,8 +42,8 @@ export class ChaosLine {
   /** Removes the changing line, and warns if this machine was too busy for a fair run. */
   end(): void {
     if (this.isTerminal) this.stderr.write('\r\x1b[K')
-    if (this.mostLateMs < BUSY_MS) return
-    const seconds = (this.mostLateMs / 1_000).toFixed(1)
+    if (this.maxLateMs < BUSY_MS) return
+    const seconds = (this.maxLateMs / 1_000).toFixed(1)
     this.stderr.write(
       `This machine was overloaded: the harness stalled for up to ${seconds} s. That may have caused violations of the timing invariants: no-progress, not-whole and unreadable.\n`,
     )
@@ -53,7 +53,7 @@ export class ChaosLine {
     const sinceMs = elapsedMs - this.before.elapsedMs
     if (sinceMs < TICK_MS / 2) return
     this.perSecond = Math.round(((operations - this.before.operations) * 1_000) / sinceMs)
-    this.mostLateMs = Math.max(this.mostLateMs, sinceMs - TICK_MS)
+    this.maxLateMs = Math.max(this.maxLateMs, sinceMs - TICK_MS)
     this.before = { elapsedMs, operations }
   }
 }

@@ -51,7 +51,7 @@ function fileSettings(path: string | undefined): Readonly<Record<string, string>
     return Object.fromEntries(parseProperties(readText(path)).map(({ key, value }) => [key, value]))
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `${path} cannot be read: ${(error as Error).message}`, {
-      fix: 'Give a properties file with --command-config, such as client.properties.',
+      fix: 'Specify a properties file with --command-config, such as client.properties.',
     })
   }
 }

@@ -10,7 +10,7 @@ export interface HttpAccess {
   readonly authorization: string | null
 }
 
-export interface HttpAnswer {
+export interface EndpointResponse {
   readonly status: number
   readonly date: string | undefined
   readonly body: string
@@ -26,7 +26,7 @@ export async function httpAccess({ tls, sasl }: ConnectionSettings): Promise<Htt
 }
 
 /** Rejects with the error of the connection. */
-export function httpGet(url: string, access: HttpAccess, timeoutMs: number): Promise<HttpAnswer> {
+export function httpGet(url: string, access: HttpAccess, timeoutMs: number): Promise<EndpointResponse> {
   const { checkName = true, ...tls } = access.tls ?? {}
   const options: RequestOptions = {
     headers: access.authorization === null ? {} : { authorization: access.authorization },

@@ -52,7 +52,7 @@ export function namedEndpoints(text: string, access: HttpAccess): readonly HttpE
 type Coordinator = Pick<HttpEndpoint, 'node' | 'url'>
 
 /** The error that an endpoint returned. */
-export class HttpRefusal extends MillraceError {
+export class HttpRejection extends MillraceError {
   readonly error: string
   /** The coordinator of the group, if the response has it. */
   readonly coordinator: Coordinator | null
@@ -72,7 +72,7 @@ interface Refused {
   readonly coordinator?: Coordinator | null
 }
 
-/** Throws `HttpRefusal`, or `MillraceError` UNREACHABLE. */
+/** Throws `HttpRejection`, or `MillraceError` UNREACHABLE. */
 export async function getJson<T>(endpoint: HttpEndpoint, path: string): Promise<T> {
   return read(endpoint, path, (body) => JSON.parse(body) as T)
 }
@@ -91,12 +91,12 @@ async function read<T>(
   if (failure !== undefined)
     throw new MillraceError('UNREACHABLE', `${who} did not report its HTTP endpoint: ${shown(failure.message)}`, {
       cause: failure,
-      fix: 'Check that the node is running, and see its log.',
+      fix: 'Check that the node is running, and check its log.',
     })
   if (url === null) throw new MillraceError('UNREACHABLE', `${who} has no HTTP endpoint.`, { fix: NO_ENDPOINT_FIX })
   try {
     const { status, body } = await httpGet(`${url}${path}`, access, TIMEOUT_MS)
-    if (status < 200 || status >= 300) throw new HttpRefusal(JSON.parse(body) as Refused)
+    if (status < 200 || status >= 300) throw new HttpRejection(JSON.parse(body) as Refused)
     return parse(body)
   } catch (error) {
     if (error instanceof MillraceError) throw error

@@ -2,7 +2,7 @@ const PEER_DISTANCE = 10_000
 const HTTP_DISTANCE = 20_000
 const SPARE_DISTANCE = 30_000
 
-/** The port for connections between nodes, at a fixed distance from the one for clients, on which programs rely. */
+/** The port for connections between nodes, at a fixed distance from the one for clients, on which clients rely. */
 export function peerPort(port: number): number {
   return atDistance(port, PEER_DISTANCE)
 }

@@ -23,7 +23,7 @@ export interface SettingsOptions {
 
 /** The settings of a node from all sources. */
 export interface NodeSettings extends ReadConfig {
-  /** Environment variables that look like settings but are not, each with advice. */
+  /** Environment variables that look like settings but are not, each with a hint. */
   readonly ignoredVariables: readonly string[]
 }
 
@@ -51,33 +51,33 @@ export function invalidSettings({ problems }: Pick<ReadConfig, 'problems'>, conf
 function inFile(path: string): readonly Property[] {
   try {
     const file = readFileSync(path)
-    const settings = withUsedFolders(parseProperties(file), file)
+    const settings = withUsedDirectories(parseProperties(file), file)
     return settings.map((one) => ({ ...one, origin: `${path}:${one.line}` }))
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `${path} cannot be read: ${(error as Error).message}`, {
       cause: error,
-      fix: 'Give a properties file with --config.',
+      fix: 'Specify a properties file with --config.',
     })
   }
 }
 
-const FOLDERS = ['log.dirs', 'log.dir', 'metadata.log.dir']
+const DIRECTORY_KEYS = ['log.dirs', 'log.dir', 'metadata.log.dir']
 
 /**
  * Earlier versions read all files as UTF-8. A node whose file is in Latin-1 has its data in directories with the replacement character in their names, and
  * keeps using them.
  */
-function withUsedFolders(settings: readonly Property[], file: Buffer): readonly Property[] {
+function withUsedDirectories(settings: readonly Property[], file: Buffer): readonly Property[] {
   if (isUtf8(file)) return settings
   const before = parseProperties(file.toString('utf8'))
   return settings.map((one, at) => {
     const used = before[at]?.value.split(',') ?? []
-    const folders = one.value.split(',').map((folder, index) => {
+    const dirs = one.value.split(',').map((dir, index) => {
       const other = used[index]?.trim() ?? ''
-      return !existsSync(join(folder.trim(), 'meta.properties')) && existsSync(join(other, 'meta.properties'))
+      return !existsSync(join(dir.trim(), 'meta.properties')) && existsSync(join(other, 'meta.properties'))
         ? other
-        : folder
+        : dir
     })
-    return FOLDERS.includes(one.key) ? { ...one, value: folders.join() } : one
+    return DIRECTORY_KEYS.includes(one.key) ? { ...one, value: dirs.join() } : one
   })
 }

@@ -19,17 +19,17 @@ afterAll(() => cluster?.close())
 describe('millrace acl', () => {
   it('adds rules, lists those that apply to a resource, and removes them', async () => {
     const rule = ['--topic', 'ord', '--prefixed', '--user', 'ann', '--allow', 'read,write']
-    expect(await acl('add', ...rule)).toEqual({ code: 0, stdout: '2 rules were added.\n', stderr: '' })
+    expect(await acl('add', ...rule)).toEqual({ code: 0, stdout: '2 ACLs were added.\n', stderr: '' })
     await acl('add', '--cluster', '--user', '*', '--deny', 'alter', '--host', '10.0.0.1')
     const orders = { resourceType: 'topic', resourceName: 'ord', patternType: 'prefixed', principal: 'User:ann' }
     expect(jsonLines(await acl('list', '--topic', 'orders', '--json'))).toMatchObject([orders, orders])
     expect((await acl('list')).stdout).toMatch(
       /^RESOURCE +NAME .*\ncluster +kafka-cluster +User:\* +deny +alter +10\.0\.0\.1\ntopic +ord… +User:ann +allow +read +\*\n/,
     )
-    expect((await acl('remove', ...rule)).stdout).toBe('2 rules were removed.\n')
-    expect((await acl('remove', ...rule)).stdout).toBe('There is no such rule.\n')
+    expect((await acl('remove', ...rule)).stdout).toBe('2 ACLs were removed.\n')
+    expect((await acl('remove', ...rule)).stdout).toBe('No matching ACL was found.\n')
     const none = ['list', '--user', 'ann']
-    expect(await acl(...none)).toEqual({ code: 0, stdout: '', stderr: 'No rules were found.\n' })
+    expect(await acl(...none)).toEqual({ code: 0, stdout: '', stderr: 'No ACLs were found.\n' })
     expect(await acl(...none, '--json')).toEqual({ code: 0, stdout: '', stderr: '' })
   })
 

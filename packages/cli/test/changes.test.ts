@@ -27,7 +27,11 @@ describe('millrace changes', () => {
       { user: null, changes: [{ action: 'create' }] },
       { user: null, changes: [{ action: 'alter', settings: [{ name: 'retention.ms', from: null, to: '1000' }] }] },
     ])
-    expect(await changes('--user', 'alice')).toEqual({ code: 0, stdout: '', stderr: 'There are no such changes.\n' })
+    expect(await changes('--user', 'alice')).toEqual({
+      code: 0,
+      stdout: '',
+      stderr: 'No matching changes were found.\n',
+    })
   })
 
   it('still lists the changes when a program has written something else into the topic', async () => {

@@ -12,10 +12,10 @@ describe('millrace chaos', () => {
     [['--faults', 'wiped'], /"wiped" is unknown[^]*The faults are kill, pause/],
     [['--faults', 'pauze'], /Did you mean pause/],
     [['--faults', ','], /--faults: "" is unknown/],
-    [['--nodes', '2'], /2 nodes cannot lose one[^]*--nodes 3/],
-    [['--minutes', '0'], /It must be a number above 0/],
+    [['--nodes', '2'], /2 nodes cannot tolerate a node failure[^]*--nodes 3/],
+    [['--minutes', '0'], /It must be a positive number/],
     [['--containers', 'a'], /Add -b host:port/],
-    [['-b', '127.0.0.1:1', '--in', 'processes'], /your cluster runs already/],
+    [['-b', '127.0.0.1:1', '--in', 'processes'], /your cluster is already running/],
     [['-b', '127.0.0.1:1', '--faults', 'kill'], /Name its containers with --containers/],
     [['--in', 'processes', '--faults', 'power-cut', '--out', folder], /power-cut is not possible in processes/],
   ])('refuses %j, and says what to do', async (args, problem) => {

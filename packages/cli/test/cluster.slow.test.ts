@@ -69,7 +69,7 @@ describe('millrace cluster', () => {
     expect(await command('drain', '1')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining(
-        'the others are too few for the replication factor of wide (3 replicas)',
+        'too few brokers remain for the replication factor of wide (3 replicas)',
       ) as string,
     })
 
@@ -133,7 +133,7 @@ describe('millrace cluster', () => {
     expect((await command('balance', '--dry-run')).stderr).toContain(
       'Broker 1 gets no partitions, because it was drained',
     )
-    expect((await command('drain', '1', '--cancel')).stdout).toBe('Broker 1 gets new partitions again.\n')
+    expect((await command('drain', '1', '--cancel')).stdout).toBe('Broker 1 accepts new partitions again.\n')
     expect((await command('balance')).stdout).toContain('The cluster is balanced')
     expect(spread((await loads(cluster)).map(({ replicas }) => replicas))).toBeLessThanOrEqual(1)
   })
@@ -181,7 +181,9 @@ describe('millrace cluster', () => {
     cluster.kill(4)
     await cluster.advance('10s')
     await until(async () => (await admin.describeCluster()).brokers.length === 3)
-    expect((await command('balance', '--dry-run')).stderr).toContain('Broker 4 does not run, so its partitions stay.')
+    expect((await command('balance', '--dry-run')).stderr).toContain(
+      'Broker 4 is not running, so its partitions are not moved.',
+    )
     expect((await command('drain', '4', '--remove')).stderr).toContain('has the records of single (1 replica)')
     await admin.deleteTopic('single')
     expect((await command('drain', '4', '--remove')).stdout).toMatch(/Broker 4 has no partitions.*\nRemoved broker 4/)
@@ -256,7 +258,7 @@ describe('millrace cluster', () => {
     const refused = await command('drain', '2', '--remove')
     expect(refused).toMatchObject({ code: 1, stdout: '' })
     expect(refused.stderr).toMatch(
-      /also a controller, and of the others \(1, 3\) too many do not answer: 3\.\nStart them/,
+      /also a controller, and of the others \(1, 3\) too many do not respond: 3\.\nStart them/,
     )
     const brokers = await cluster.client.admin.brokerConfigs(2)
     expect(brokers.find(({ name }) => name === 'cordoned.log.dirs')?.value).toBe('')

@@ -44,7 +44,7 @@ describe('millrace topic delete-records', () => {
     expect(await before('offset:1', '-p', '0')).toEqual(['3', '4'])
     expect(await before('latest')).toEqual([])
     const refused = await run(['topic', 'delete-records', topic, '--before', 'offset:1', ...at])
-    expect(refused.stderr).toContain('each of the 2 partitions has offsets of its own')
+    expect(refused.stderr).toContain('each of the 2 partitions has its own offsets')
   })
 })
 
@@ -243,7 +243,7 @@ describe('millrace consume', () => {
     expect(outside).toEqual({
       code: 0,
       stdout: '',
-      stderr: 'No records were read: offset 99 is after the end, which is offset 10.\n',
+      stderr: 'No records were read: offset 99 is beyond the end offset 10.\n',
     })
     expect((await run(['consume', topic, '-e', '-f', 'offset:10', ...at])).stderr).toBe('')
     expect((await run(['consume', topic, '-c', '3', ...at])).stdout).toBe('r0\nr1\nr2\n')

@@ -24,7 +24,7 @@ it('shows a cluster, also one that starts later or is away for a while', async (
   const url = await console.url()
   const page = async (): Promise<string> => (await fetch(`${url}/topics`)).text()
   await expect.poll(page).toContain('The cluster cannot be reached.')
-  await console.line('the cluster cannot be reached yet, trying again')
+  await console.line('the cluster cannot be reached yet, retrying')
   await cluster.start(1)
   await expect.poll(() => topicsAt(url)).toEqual(['orders'])
   const taken = await runProcess(['console', '-b', cluster.bootstrap.join(), '--listener', new URL(url).host])
@@ -75,5 +75,8 @@ it('lets people log in with their users of the cluster, and shows them what thes
 
 it('says what it needs for logins', async () => {
   const { code, stderr } = await run(['console', '--login', ...ANYWHERE])
-  expect([code, stderr]).toEqual([1, expect.stringMatching(/users log in with passwords[^]*--command-config/)])
+  expect([code, stderr]).toEqual([
+    1,
+    expect.stringMatching(/requires a cluster with password authentication[^]*--command-config/),
+  ])
 })

@@ -35,7 +35,7 @@ it.for(['verify', 'promote', 'back'])('%s fails in a cluster without copies', as
   expect(await migrate(command)).toMatchObject({
     code: 1,
     stdout: '',
-    stderr: expect.stringContaining('No topic here'),
+    stderr: expect.stringContaining('This cluster has no topics copied'),
   })
 })
 
@@ -66,8 +66,8 @@ it('moves topics and groups, verifies them, and brings new records back', async 
   await expect.poll(async () => (await without('status')).stderr).toMatch(/^Move the groups/)
   expect((await migrate('verify')).stdout).toBe('3 partitions with 43 records compared: all are the same.\n')
 
-  expect((await migrate('promote', '--dry-run')).stdout).toBe('Nothing is in the way.\n')
-  expect((await migrate('promote')).stdout).toBe('Promoted 2 topics. 1 group can go on here.\n')
+  expect((await migrate('promote', '--dry-run')).stdout).toBe('Nothing blocks the promotion.\n')
+  expect((await migrate('promote')).stdout).toBe('Promoted 2 topics. 1 group can resume here.\n')
   expect((await migrate('promote', 'ord*')).stdout).toBe('1 topic had been promoted before.\n')
   expect((await migrate('status')).stdout).toContain('promoted')
   const read: string[] = []
@@ -160,7 +160,7 @@ it('shows what the nodes know when the source does not answer', async () => {
   const [status, promote] = await Promise.all([without('status', '--from', down), without('promote', '--from', down)])
   expect(status).toMatchObject({
     code: 1,
-    stdout: expect.stringMatching(/\nalone [^]*\nThe source at .* does not answer/),
+    stdout: expect.stringMatching(/\nalone [^]*\nThe source at .* does not respond/),
   })
   expect(promote.stderr).toContain('millrace migrate promote --source-is-lost')
 })

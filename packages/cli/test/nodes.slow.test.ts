@@ -52,7 +52,10 @@ describe('millrace dev', () => {
     const [http, peer] = await freePorts(2)
     const others = ['--http-port', String(http), '--peer-port', String(peer)]
     const twice = await run(['dev', '-p', String(port), '-n', '2', '--http-port', String(port + 1)])
-    expect(twice).toMatchObject({ code: 2, stderr: expect.stringContaining(`port ${port + 1} has another use here`) })
+    expect(twice).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining(`port ${port + 1} is already assigned to another listener`),
+    })
     const child = startProcess('dev', '--json', '-p', String(port), '--topic', 'orders', ...ONLY_NODES, ...others)
     const [line] = (await once(child.stdout, 'data')) as [Buffer]
     expect(JSON.parse(line.toString())).toMatchObject({
@@ -112,7 +115,7 @@ describe('millrace dev', () => {
     const blocker = createServer()
     await new Promise<void>((resolve) => blocker.listen(port + 1, '127.0.0.1', resolve))
     const command = ['dev', '-n', '2', '--port', String(port)]
-    const message = `Port ${port + 1} on 127.0.0.1 is in use by another program.\nStop that program, or choose other ports: `
+    const message = `Port ${port + 1} on 127.0.0.1 is in use by another process.\nStop that process, or choose other ports: `
     const { code, stderr } = await run(command)
     expect(stderr).toMatch(new RegExp(`^${message}--port \\d+\\n$`))
     expect(code).toBe(1)

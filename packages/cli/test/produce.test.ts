@@ -102,8 +102,8 @@ describe('input that is not a record on each line', () => {
   it.each([
     ['[\n  {\n    "id": 1\n  }\n]\n \n', /one JSON array, and each of its lines .*jq -c '\.\[\]'/],
     ['[{"id":1},\n{"id":2}]', /one JSON array, and each of its lines/],
-    ['[{"id":1},{"id":2}]\n', /one JSON array, and it was taken for one record/],
-    ['{\n  "id": 1\n}\n', /spread over several lines.*jq -c \./],
+    ['[{"id":1},{"id":2}]\n', /one JSON array, and it became a single record/],
+    ['{\n  "id": 1\n}\n', /multi-line JSON.*jq -c \./],
     ['[1,2]\n[3,4]\n', /^2 records written in .*\n$/],
     ['[2026-01-31] started\n[INFO] port [9092]\n', /^2 records written in .*\n$/],
   ])('is named if it is one JSON document: %j', async (lines, said) => {
@@ -113,7 +113,7 @@ describe('input that is not a record on each line', () => {
 
   it('is named if --value leaves it unread', async () => {
     const args = ['produce', await newTopic(), '--value', 'x', ...at]
-    expect((await run(args, input({ file: import.meta.filename }))).stderr).toMatch(/not read, because --value/)
+    expect((await run(args, input({ file: import.meta.filename }))).stderr).toMatch(/ignored because --value/)
     expect((await run(args)).stderr).toBe('')
   })
 })

@@ -27,11 +27,11 @@ describe('millrace quorum', () => {
   it('adds a controller and removes it', async () => {
     expect(await quorum('add-controller', '2')).toEqual({
       code: 0,
-      stdout: 'Controller 2 is a voter now.\n',
+      stdout: 'Controller 2 is now a voter.\n',
       stderr: '',
     })
     // A command that was cut off is repeated.
-    const again = { code: 0, stdout: 'Controller 2 is a voter already.\n', stderr: '' }
+    const again = { code: 0, stdout: 'Controller 2 is already a voter.\n', stderr: '' }
     expect(await quorum('add-controller', '2')).toEqual(again)
     expect(jsonLines(await quorum('remove-controller', '2', '--json'))).toMatchObject([{ id: 2, removed: true }])
     expect(jsonLines(await quorum('remove-controller', '2', '--json'))).toMatchObject([{ id: 2, removed: false }])

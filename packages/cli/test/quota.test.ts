@@ -34,15 +34,15 @@ describe('millrace quota', () => {
     expect(await quota('remove', '--user', 'alice')).toEqual({
       code: 1,
       stdout: '',
-      stderr: 'There is no such quota for user alice.\nList those that exist: millrace quota list\n',
+      stderr: 'There is no such quota for user alice.\nList the quotas: millrace quota list\n',
     })
   })
 
   it.each([
-    [['set', 'producer_byte_rate=1'], 'Nobody was named'],
+    [['set', 'producer_byte_rate=1'], 'No quota entity was given'],
     [['set', '--ip', '10.0.0.1', 'speed=1'], 'There is no quota "speed"'],
-    [['set', '--user', 'a', 'producer_byte_rate=fast'], 'producer_byte_rate: "fast" is not a limit'],
-    [['set', '--user', 'a', 'request_percentage=0'], 'Give a number above 0.'],
+    [['set', '--user', 'a', 'producer_byte_rate=fast'], 'producer_byte_rate: "fast" is not a valid limit'],
+    [['set', '--user', 'a', 'request_percentage=0'], 'Give a positive number.'],
     [['list', '--user', 'a', '--user-defaults'], 'cannot be used with option'],
   ])('refuses %j and says why', async (args, reason) => {
     const { code, stderr } = await quota(...args)

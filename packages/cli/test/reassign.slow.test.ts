@@ -41,7 +41,7 @@ describe('millrace topic reassign', () => {
     const answer = await reassign('exact', '--partition', '0=3,1', '--partition', '1=2', '--wait')
     expect(answer).toEqual({ code: 0, stdout: 'Moved exact-0 to 3, 1.\nMoved exact-1 to 2.\n', stderr: '' })
     expect(await replicas('exact')).toEqual([[3, 1], [2]])
-    expect(await reassign('exact')).toEqual({ code: 0, stdout: '', stderr: 'No partition is being moved.\n' })
+    expect(await reassign('exact')).toEqual({ code: 0, stdout: '', stderr: 'No reassignments are in progress.\n' })
   })
 
   it('spreads partitions over brokers without changing their number of replicas', async () => {
@@ -72,7 +72,7 @@ describe('millrace topic reassign', () => {
       ])
       expect((await reassign('held', '--cancel')).stdout).toBe('Moving held-0 back.\n')
       expect(await replicas('held')).toEqual([[1]])
-      expect((await reassign('held', '--cancel')).stderr).toBe('No partition of held is being moved.\n')
+      expect((await reassign('held', '--cancel')).stderr).toBe('No reassignments of held are in progress.\n')
     } finally {
       cluster.network.heal('node1', 'node2')
     }
@@ -82,13 +82,13 @@ describe('millrace topic reassign', () => {
     [['--brokers', '1'], 'No topic was given.'],
     [['t', '--partition', '0'], null],
     [['t', '--partition', '0=1', '--cancel'], 'cannot be combined'],
-    [['t', '--partition', '0=1,1'], 'has a broker twice'],
+    [['t', '--partition', '0=1,1'], 'lists a broker twice'],
     [['t', '--partition', '0=x'], '"x" is not a number'],
     [['t', '--brokers', '1;2'], '"1;2" is not a number'],
   ])('says what is wrong with %j', async (args, problem) => {
     const { code, stderr } = await reassign(...args)
     expect(code).toBe(problem === null ? 0 : 2)
-    expect(stderr).toContain(problem ?? 'No partition is being moved.')
+    expect(stderr).toContain(problem ?? 'No reassignments are in progress.')
   })
 
   it.each([
@@ -129,7 +129,7 @@ describe('millrace topic elect', () => {
     await broken.advance('10s')
     await expect.poll(async () => (await there.describeTopic('torn')).partitions[0]?.leader).toBe(-1)
     const elected = await run(['topic', 'elect', 'torn', '--unclean', '-b', broken.bootstrap[0] as string])
-    expect(elected.stderr).toBe('Records of torn-0 that only brokers that do not run have (2) are lost for good.\n')
+    expect(elected.stderr).toBe('Records of torn-0 that only brokers that are offline have (2) are permanently lost.\n')
     expect(elected.stdout).toBe('Elected a leader of torn-0.\n')
   })
 

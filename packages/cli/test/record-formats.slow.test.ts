@@ -129,7 +129,7 @@ describe('a line in another encoding', () => {
     const line = Buffer.from('"M\u00fcller"\n', 'latin1')
     const { code, stderr } = await produce(topic, line, ...schema)
     expect(code).toBe(1)
-    expect(stderr).toMatch(/input line 1\.\nLine 1: the line is not in UTF-8\nName its encoding: --encoding/)
+    expect(stderr).toMatch(/input line 1\.\nLine 1: the line is not in UTF-8\nSpecify its encoding: --encoding/)
     await produce(topic, line, ...schema, '--encoding', 'windows-1252')
     expect(await consume(topic, '--registry', cluster.registry)).toBe('"M\u00fcller"\n')
   })

@@ -49,7 +49,7 @@ it('ends when its topic cannot be used', async () => {
     '--listener',
     '127.0.0.1:0',
   ])
-  expect(stdout + stderr).not.toContain('trying again')
+  expect(stdout + stderr).not.toContain('retrying')
   expect(stderr).toMatch(/^The topic parts of the schema registry has 2 partitions instead of one/)
   expect(code).toBe(1)
 })
@@ -58,11 +58,11 @@ it('waits for a cluster that does not run yet', async () => {
   const [port = 0] = await freePorts(1)
   {
     await using nowhere = new Running('registry', '-b', `127.0.0.1:${port}`, '--listener', '127.0.0.1:0')
-    await nowhere.line('the cluster cannot be reached yet, trying again')
+    await nowhere.line('the cluster cannot be reached yet, retrying')
   }
   await cluster.stop(1)
   await using early = new Running('registry', ...at, '--topic', 'early', '--listener', '127.0.0.1:0')
-  await early.line('the cluster cannot be reached yet, trying again')
+  await early.line('the cluster cannot be reached yet, retrying')
   await cluster.start(1)
   expect(await subjects(await early.url())).toEqual([])
 })

@@ -149,8 +149,8 @@ describe('schema check', () => {
     expect(await check('parcels', wrong)).toMatchObject({
       code: 1,
       stdout: [
-        'next.avsc cannot be registered for parcels, whose level is BACKWARD.',
-        'Version 1: Programs with the new schema cannot read the records that were written with version 1.',
+        'next.avsc cannot be registered for parcels, whose compatibility level is BACKWARD.',
+        'Version 1: Consumers with the new schema cannot read the records that were written with version 1.',
         "  /fields/1: the new schema's field note of Parcel has no default value and is missing in the old schema (READER_FIELD_MISSING_DEFAULT_VALUE)",
         '',
       ].join('\n'),
@@ -158,13 +158,13 @@ describe('schema check', () => {
     await level('parcels', 'FORWARD')
     expect((await check('parcels', wrong)).code).toBe(0)
     expect((await check('parcels', record('Parcel', NOTE))).stdout).toMatch(
-      /Programs with version 1 cannot read the records that are written with the new schema[^]*the old schema's field id of/,
+      /Consumers with version 1 cannot read the records that are written with the new schema[^]*the old schema's field id of/,
     )
     await level('parcels', 'FULL')
-    expect((await check('parcels', wrong)).stdout).toMatch(/Programs with the new schema cannot read/)
-    expect((await check('parcels', record('Parcel', NOTE))).stdout).toMatch(/cannot read all records of each other/)
+    expect((await check('parcels', wrong)).stdout).toMatch(/Consumers with the new schema cannot read/)
+    expect((await check('parcels', record('Parcel', NOTE))).stdout).toMatch(/cannot read all of each other’s records/)
     await level('parcels', 'NONE')
-    expect((await check('parcels', wrong)).stdout).toMatch(/its level is NONE/)
+    expect((await check('parcels', wrong)).stdout).toMatch(/its compatibility level is NONE/)
   })
 
   it('warns of another scale of a decimal, which registries take', async () => {
@@ -223,7 +223,7 @@ describe('schema check', () => {
       files({ ...parts, 'bags.proto': carts('import "item.proto"; message Bag { Item') }),
     )
     expect(bad.code).toBe(1)
-    expect(bad.stdout).toMatch(/bags\.proto cannot be registered for bags[^]*Programs with the new schema cannot read/)
+    expect(bad.stdout).toMatch(/bags\.proto cannot be registered for bags[^]*Consumers with the new schema cannot read/)
     // The new part has a further field, which the registered one lacks.
     await schema('register', files(parts))
     const changed = await schema('check', files({ ...parts, 'coin.avsc': money(NOTE) }))
@@ -266,7 +266,7 @@ describe('schema check', () => {
     const { stdout } = await run(['schema', 'check', 's', path, '--registry', url])
     server.close()
     expect(stdout.split('\n').slice(1)).toEqual([
-      'Version 1: Programs with version 1 and those with the new schema cannot read all records of each other.',
+      'Version 1: Clients with version 1 and clients with the new schema cannot read all of each other’s records.',
       "  The field 'note' at path '/fields/1' in the new schema has no default value and is missing in the old schema (READER_FIELD_MISSING_DEFAULT_VALUE)",
       "  The kind of a SCALAR field at path '#/3' in the new schema does not match its kind in the old schema (FIELD_SCALAR_KIND_CHANGED)",
       '  reader type: string not compatible with writer type: int',
@@ -289,7 +289,7 @@ describe('schema delete', () => {
     expect((await schema('show', '--id', `${id}`)).stdout).toBe('"long"\n')
     const again = await schema('delete', 'old')
     expect(again.code).toBe(1)
-    expect(again.stderr).toMatch(/deleted already[^]*use --permanent/)
+    expect(again.stderr).toMatch(/already soft-deleted[^]*use --permanent/)
     expect((await schema('delete', 'old', '--permanent')).stdout).toBe('Deleted old for good.\n')
     expect(await schema('delete', 'old', '--permanent')).toMatchObject({ code: 0, stdout: 'There is no old.\n' })
     expect((await schema('show', '--id', `${id}`)).code).toBe(1)
@@ -305,7 +305,9 @@ describe('schema delete', () => {
     // What it advises must not delete the other version, too.
     const { stderr } = await schema('delete', 'older', '--version', '2')
     expect(stderr).toMatch(/: millrace schema delete older --version 2 --permanent\n$/)
-    expect((await schema('delete', 'older', '--version', '2', '--permanent')).stdout).toMatch(/version 2 of older for/)
+    expect((await schema('delete', 'older', '--version', '2', '--permanent')).stdout).toMatch(
+      /version 2 of older permanently/,
+    )
     expect(jsonLines(await schema('show', 'older', '--json'))).toMatchObject([{ version: 1 }])
   })
 })
@@ -329,7 +331,7 @@ describe('schema types', () => {
     await schema('register', files({ 'odd-value.proto': 'syntax = "proto3"; message Odd { Nowhere x = 1; }' }))
     const odd = await schema('types', 'typed-key', 'odd-value')
     expect(odd).toMatchObject({ code: 1, stdout: expect.stringContaining("  'typed-key': string\n}\n") as string })
-    expect(odd.stderr).toMatch(/^odd-value is left out: .*Nowhere/)
+    expect(odd.stderr).toMatch(/^odd-value is skipped: .*Nowhere/)
     expect(await schema('types', 'nothing')).toMatchObject({ code: 1, stdout: '' })
     expect((await schema('types', '--output', '/nowhere/types.ts')).stderr).toMatch(
       /types\.ts cannot be written: ENOENT/,
@@ -409,9 +411,9 @@ describe('the registry', () => {
 it.each([
   [['register', 'orders-value'], /No file was given[^]*schema register orders-value order\.avsc/],
   [['register', '/dev/null'], /No subject was given[^]*schema register orders-value \/dev\/null/],
-  [['register', 's', '/dev'], /\/dev is a folder/],
+  [['register', 's', '/dev'], /\/dev is a directory/],
   [['register', 's', '/nowhere/x.avsc'], /\/nowhere\/x\.avsc cannot be read/],
-  [['register', 's', '/dev/null'], /language of \/dev\/null is unknown[^]*--type avro/],
+  [['register', 's', '/dev/null'], /schema type of \/dev\/null is unknown[^]*--type avro/],
   [['register', 's', '/dev/null', '--type', 'xml'], /--type: "xml" is unknown/],
   [['show'], /No subject was given/],
   [['show', 's', '--id', '1'], /--id cannot be combined/],

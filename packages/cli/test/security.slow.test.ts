@@ -110,7 +110,7 @@ describe('a cluster with logins', () => {
     await cluster.client.admin.scram.set([{ user: 'boss', mechanism: 'SCRAM-SHA-256', password: 'boss-secret' }])
     const { code, stderr } = await run(['user', 'remove', 'boss', '--command-config', own])
     expect(stderr).toMatch(
-      /^This command is logged in as boss\. No password of boss will be valid afterwards.*\nRemoved boss\.\n$/,
+      /^This command is authenticated as boss\. No password of boss will be valid afterwards.*\nRemoved boss\.\n$/,
     )
     expect(code).toBe(0)
   })
@@ -121,10 +121,7 @@ describe('a cluster with logins', () => {
     ['security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI', /sasl.mechanism cannot be GSSAPI/],
     ['security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config=X required password="hush"', /semicolon/],
     // Without the addresses the command would go to the cluster of this machine.
-    [
-      'bootstrap.server=127.0.0.1:1',
-      /bootstrap.server is not a setting of a properties file\nWrite bootstrap.servers=/,
-    ],
+    ['bootstrap.server=127.0.0.1:1', /bootstrap.server is not a setting of a properties file\nSet bootstrap.servers=/],
     ['{ "bootstrap.servers": "127.0.0.1:1" }', /wrong.properties: .* is not a setting/],
     ['bootstrap.servers="127.0.0.1:1"', /wrong.properties: bootstrap.servers: .* is not host:port/],
   ])('is not connected to with the settings %j', async (text, problem) => {

@@ -25,7 +25,7 @@ it('says whether a program can go on with the state of its application', async (
   await (await app.run({ brokers: cluster.bootstrap, stateDir: folder })).close()
   const file = join(folder, 'app.json')
   await writeFile(file, JSON.stringify(app.describe('json')))
-  expect(await check(file)).toMatchObject({ code: 0, stdout: 'revenue can go on with the state of version 1.\n' })
+  expect(await check(file)).toMatchObject({ code: 0, stdout: 'revenue can resume with the state of version 1.\n' })
 
   const refused = await check(EXAMPLE, '--json')
   expect(refused.code).toBe(1)

@@ -49,7 +49,7 @@ describe('millrace transaction', () => {
     expect(jsonLines(await transaction('describe', '--topic', 'orders:1', '--json'))).toMatchObject([
       { topic: 'orders', partition: 1, firstOffset: 0, transactionalId: 'billing', hangs: false },
     ])
-    expect((await transaction('describe', '--topic', 'orders:0')).stderr).toBe('No transaction is open there.\n')
+    expect((await transaction('describe', '--topic', 'orders:0')).stderr).toBe('No open transactions were found.\n')
   })
 
   it('gives the error of a single transactional id without counting, and what to do', async () => {
@@ -69,7 +69,7 @@ describe('millrace transaction', () => {
       code: 1,
       stdout: '',
       stderr:
-        'No transaction hangs there.\nTo abort one that its producer can still end: millrace transaction abort billing\n',
+        'No hanging transactions were found.\nTo abort one that its producer can still complete: millrace transaction abort billing\n',
     })
     expect(jsonLines(await transaction('list', '--json'))).toMatchObject([{ state: 'Ongoing' }])
   })
@@ -81,7 +81,7 @@ describe('millrace transaction', () => {
     expect(jsonLines(await transaction('describe', 'billing', '--json'))).toMatchObject([
       { state: 'Empty', startedAt: null, partitions: [] },
     ])
-    expect((await transaction('describe', '--topic', 'orders')).stderr).toBe('No transaction is open there.\n')
+    expect((await transaction('describe', '--topic', 'orders')).stderr).toBe('No open transactions were found.\n')
     expect(await transaction('abort', 'billing')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('No transaction of billing is open.'),

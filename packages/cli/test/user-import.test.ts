@@ -34,5 +34,5 @@ it('a second import names the users that the source has removed since the first'
   expect((await takeOver(FIRST)).stdout).toBe('Took over 3 users: ann, bob, cyd\n')
   const { stdout, stderr } = await takeOver([...FIRST, ...SECOND])
   expect(stdout).toBe('Took over 2 users: ann, dörte\n')
-  expect(stderr).toMatch(/^bob was removed at the source, but can log in here.*\ncyd was removed/)
+  expect(stderr).toMatch(/^bob was removed at the source, but can still authenticate here.*\ncyd was removed/)
 })

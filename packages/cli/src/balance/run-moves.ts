@@ -1,8 +1,8 @@
 import {
-  type BegunMove,
+  type OngoingMove,
   cancelMoves,
   type ClusterView,
-  finishBegun,
+  finishOngoing,
   type Mover,
   type PlannedMove,
   withMover,
@@ -55,7 +55,9 @@ export async function runMoves(
   onEndSignal((signal: EndSignal) => {
     commandProcess().exitCode = exitCodeOf(signal)
     stopping.abort()
-    warn('Stopping after the reassignments in progress. Press Ctrl-C again to exit now; the cluster will complete them.')
+    warn(
+      'Stopping after the reassignments in progress. Press Ctrl-C again to exit now; the cluster will complete them.',
+    )
   })
   const stop = stopping.signal
   await withMover({ client, bytesPerSecond: throttle ?? null, progress, stop, warn }, (mover) =>
@@ -66,9 +68,9 @@ export async function runMoves(
 
 /** Completes the reassignments of an earlier command, so that new ones can be planned, and returns the cluster as it is then. */
 export function finishEarlier(client: Client, { mover }: MoveRun, leaving?: number): Promise<ClusterView> {
-  const waiting = ({ length }: readonly BegunMove[]): void =>
+  const waiting = ({ length }: readonly OngoingMove[]): void =>
     note(`Finishing ${partitionsText(length)} of an earlier command first.`)
-  return finishBegun(client, mover, { leaving, waiting })
+  return finishOngoing(client, mover, { leaving, waiting })
 }
 
 /** Cancels those of the moves in progress that are `meant`, and prints them. */

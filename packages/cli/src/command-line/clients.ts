@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { whole, integer, collect, withCluster } from './options.ts'
+import { unsigned, integer, collect, withCluster } from './options.ts'
 
 export function addGroup(program: Command): void {
   const group = program
@@ -32,9 +32,7 @@ function addGroupLag(group: Command): void {
     'HTTP endpoints of the nodes (default: those that the brokers report)',
   ] as const
   withCluster(group.command('lag [groups...]'))
-    .description(
-      'show consumer lag in records and time, and when retention will delete unread records',
-    )
+    .description('show consumer lag in records and time, and when retention will delete unread records')
     .option(...http)
     .action(async (groups, options) => (await load()).groupLag(groups, options))
   withCluster(group.command('rebalances <group>'))
@@ -52,7 +50,7 @@ function addGroupReset(group: Command): void {
     .option('--to-earliest', 'reset to the earliest offset')
     .option('--to-latest', 'reset to the latest offset')
     .option('--to-current', 'keep the committed offset, or reset to the latest offset if there is none')
-    .option('--to-offset <offset>', 'reset to this offset', whole)
+    .option('--to-offset <offset>', 'reset to this offset', unsigned)
     .option('--shift-by <count>', 'shift the committed offset by this count, which may be negative', integer)
     .option('--by-duration <duration>', 'reset to the offset this long ago, such as 1h, 2d or PT1H')
     .option('--to-datetime <time>', 'reset to the first offset at or after a time, such as 2026-01-31T12:00:00Z')
@@ -80,7 +78,11 @@ export function addTransaction(program: Command): void {
     .action(async (ids, options) => (await load()).describeTransactions(ids, options))
   withCluster(transaction.command('abort [ids...]'))
     .description('abort the open transactions of transactional ids, or hanging transactions in partitions')
-    .option('--topic <name[:0,1]>', 'abort the hanging transactions in a topic: those unknown to any coordinator', collect)
+    .option(
+      '--topic <name[:0,1]>',
+      'abort the hanging transactions in a topic: those unknown to any coordinator',
+      collect,
+    )
     .action(async (ids, options) => (await load()).abortTransactions(ids, options))
 }
 
@@ -102,7 +104,11 @@ function withEntity(command: Command): Command {
   return command
     .addOption(new Option('--user <name>', 'user the quota applies to').conflicts('userDefaults'))
     .option('--user-defaults', 'default quota for all users')
-    .addOption(new Option('--client <id>', 'client id the quota applies to; can be combined with --user').conflicts('clientDefaults'))
+    .addOption(
+      new Option('--client <id>', 'client id the quota applies to; can be combined with --user').conflicts(
+        'clientDefaults',
+      ),
+    )
     .option('--client-defaults', 'default quota for all client ids')
     .addOption(new Option('--ip <address>', 'IP address the quota applies to').conflicts('ipDefaults'))
     .option('--ip-defaults', 'default quota for all IP addresses')
@@ -118,7 +124,7 @@ export function addAcl(program: Command): void {
       .option('--transactional-id <id>', "transactional id, or '*' for all ids")
       .option('--cluster', 'the cluster resource')
       .option('--user <name>', "principal, such as ann, or '*' for all users")
-  const forRule = (command: Command): Command =>
+  const forAcl = (command: Command): Command =>
     forResource(command)
       .option('--prefixed', 'match the resource name as a prefix')
       .option('--allow <operations>', 'operations to allow, such as read,write or all')
@@ -127,10 +133,10 @@ export function addAcl(program: Command): void {
   forResource(acl.command('list'))
     .description('list all ACLs, those of a user, or those that apply to a resource')
     .action(async (options) => (await load()).listAcls(options))
-  forRule(acl.command('add'))
+  forAcl(acl.command('add'))
     .description('add ACLs that allow or deny operations on a resource')
     .action(async (options) => (await load()).addAcls(options))
-  forRule(acl.command('remove'))
+  forAcl(acl.command('remove'))
     .description('remove the ACLs that were added with the same options')
     .action(async (options) => (await load()).removeAcls(options))
 }
@@ -139,10 +145,7 @@ export function addUser(program: Command): void {
   const user = program.command('user').description('list, add and remove SCRAM users')
   const load = () => import('../commands/user.ts')
   const mechanism = () =>
-    new Option('--mechanism <name>', 'SCRAM mechanism (default: both)').choices([
-      'SCRAM-SHA-256',
-      'SCRAM-SHA-512',
-    ])
+    new Option('--mechanism <name>', 'SCRAM mechanism (default: both)').choices(['SCRAM-SHA-256', 'SCRAM-SHA-512'])
   withCluster(user.command('list'))
     .description('list users and their SCRAM mechanisms')
     .action(async (options) => (await load()).listUsers(options))

@@ -1,18 +1,16 @@
 import type { Command } from 'commander'
 import { parseSize } from '../byte-sizes.ts'
-import { whole, withCluster } from './options.ts'
+import { unsigned, withCluster } from './options.ts'
 
 export function addCluster(program: Command): void {
-  const cluster = program
-    .command('cluster')
-    .description('describe brokers, balance partitions and drain a broker')
+  const cluster = program.command('cluster').description('describe brokers, balance partitions and drain a broker')
   withCluster(cluster.command('describe'))
     .description('show the state, replicas, leaders and data size of each broker')
     .action(async (options) => (await import('../commands/cluster-describe.ts')).describeBrokers(options))
   withMoves(withCluster(cluster.command('balance')))
     .description('reassign partitions to spread replicas, leaders and data evenly across brokers')
     .action(async (options) => (await import('../commands/cluster-balance.ts')).balance(options))
-  withMoves(withCluster(cluster.command('drain').argument('<id>', 'broker id', whole)))
+  withMoves(withCluster(cluster.command('drain').argument('<id>', 'broker id', unsigned)))
     .description('reassign all partitions of a broker so that it can be decommissioned')
     .option('--remove', 'then wait for the broker to stop, and unregister it')
     .action(async (id, options) => (await import('../commands/cluster-drain.ts')).drain(id, options))
@@ -32,11 +30,11 @@ export function addQuorum(program: Command): void {
     .description('show the voters and observers, and their lag')
     .action(async (options) => (await load()).describeQuorum(options))
   withCluster(quorum.command('add-controller'))
-    .argument('<id>', 'node id of a running controller', whole)
+    .argument('<id>', 'node id of a running controller', unsigned)
     .description('add a running controller to the voters')
     .action(async (id, options) => (await load()).addController(id, options))
   withCluster(quorum.command('remove-controller'))
-    .argument('<id>', 'node id of a voter, which may be down', whole)
+    .argument('<id>', 'node id of a voter, which may be down', unsigned)
     .description('remove a controller from the voters; a running one becomes an observer')
     .action(async (id, options) => (await load()).removeController(id, options))
 }
@@ -61,7 +59,10 @@ export function addDoctor(program: Command): void {
 export function addChanges(program: Command): void {
   withCluster(program.command('changes'))
     .description('show the audit log of changes to topics, settings, ACLs, users, quotas, groups and schemas')
-    .option('--since <time>', 'show only changes within a duration such as 1d, or since a time such as 2026-01-31T12:00:00Z')
+    .option(
+      '--since <time>',
+      'show only changes within a duration such as 1d, or since a time such as 2026-01-31T12:00:00Z',
+    )
     .option('--topic <name>', 'show only changes to this topic and its committed offsets')
     .option('--user <name>', 'show only changes made by this user')
     .action(async (options) => (await import('../commands/changes.ts')).listChanges(options))

@@ -30,9 +30,7 @@ export function addMigrate(program: Command): void {
     .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that the brokers report)')
     .action(async (topics, options) => (await load()).promoteTopics(topics, options))
   withSource(migrate.command('back [topics...]'))
-    .description(
-      'fail back: copy group offsets, and records written since the promotion, to the source',
-    )
+    .description('fail back: copy group offsets, and records written since the promotion, to the source')
     .action(async (topics, options) => (await load()).back(topics, options))
 }
 

@@ -1,17 +1,13 @@
 import { type Command, Option } from 'commander'
 import { parseSize } from '../byte-sizes.ts'
-import { alias, whole, positive, collect, withCluster } from './options.ts'
+import { alias, unsigned, positive, collect, withCluster } from './options.ts'
 
 export function addServer(program: Command): void {
   program
     .command('server')
     .description('run a node, configured by a properties file, environment variables and flags')
     .option('-c, --config <file>', 'properties file, such as Kafka’s server.properties')
-    .option(
-      '--override <key=value>',
-      'override a setting in the file or the environment; may be repeated',
-      collect,
-    )
+    .option('--override <key=value>', 'override a setting in the file or the environment; may be repeated', collect)
     .option(
       '--nodes <count>',
       'run several nodes with these settings, one process each; auto runs one per core, given 512 MiB each',
@@ -30,11 +26,11 @@ export function addDev(program: Command): void {
   program
     .command('dev')
     .description('run a local development cluster')
-    .option('-n, --nodes <count>', 'number of nodes; with more than one, each runs in its own process', whole, 1)
+    .option('-n, --nodes <count>', 'number of nodes; with more than one, each runs in its own process', unsigned, 1)
     .option(
       '-p, --port <port>',
       'client port of the first node; other nodes use consecutive ports; 0 picks free ports',
-      whole,
+      unsigned,
       9092,
     )
     .addOption(
@@ -52,25 +48,22 @@ export function addDev(program: Command): void {
     .option(
       '--http-port <port>',
       'HTTP port of the first node, for metrics and groups (default: --port + 20000, or a free port)',
-      whole,
+      unsigned,
     )
     .option(
       '--peer-port <port>',
       'inter-node port of the first node (default: --port + 10000, or a free port)',
-      whole,
+      unsigned,
     )
     .addOption(
-      new Option(
-        '--registry-port <port>',
-        'schema registry port (default: 8081, or a free port if that is in use)',
-      )
-        .argParser(whole)
+      new Option('--registry-port <port>', 'schema registry port (default: 8081, or a free port if that is in use)')
+        .argParser(unsigned)
         .conflicts('registry'),
     )
     .option('--no-registry', 'disable the schema registry')
     .addOption(
       new Option('--console-port <port>', 'console port (default: 8080, or the next free port)')
-        .argParser(whole)
+        .argParser(unsigned)
         .conflicts('console'),
     )
     .option('--no-console', 'disable the console')
@@ -80,11 +73,7 @@ export function addDev(program: Command): void {
       collect,
     )
     .option('--json', 'print the addresses as one line of JSON when the cluster is ready')
-    .option(
-      '--connect [port]',
-      'also run a connector worker, with its REST API on this port (default: 8083)',
-      whole,
-    )
+    .option('--connect [port]', 'also run a connector worker, with its REST API on this port (default: 8083)', unsigned)
     .option(
       '--connectors <file>',
       'JSON file with connectors to create, as [{ "name": …, "config": … }, …]; implies --connect',
@@ -95,20 +84,22 @@ export function addDev(program: Command): void {
 
 export function addDemo(program: Command): void {
   alias(program.command('demo'), '--bootstrap-server <host:port,...>', 'bootstrap')
-    .description('run a simulated ride-hailing workload on three nodes: thousands of records per second and three consumer groups')
+    .description(
+      'run a simulated ride-hailing workload on three nodes: thousands of records per second and three consumer groups',
+    )
     .option(
       '-b, --bootstrap <host:port,...>',
       'use an existing cluster without authentication; the demo topics are deleted on exit',
     )
-    .option('-p, --port <port>', 'client port of the first node; other nodes use consecutive ports', whole, 9092)
-    .option('--drivers <count>', 'number of drivers; each sends one position per second', whole, 3_000)
+    .option('-p, --port <port>', 'client port of the first node; other nodes use consecutive ports', unsigned, 9092)
+    .option('--drivers <count>', 'number of drivers; each sends one position per second', unsigned, 3_000)
     .option(
       '--break [seconds]',
       'inject faults: kill a broker, then stop an application, waiting this long before each step (default: 20)',
       positive,
     )
     .option('--seconds <number>', 'exit after this many seconds (default: run until Ctrl-C)', positive)
-    .option('--seed <number>', 'random seed for the simulated city', whole, 1)
+    .option('--seed <number>', 'random seed for the simulated city', unsigned, 1)
     .option('--json', 'print JSON, one value per line')
     .action(async (options) => (await import('../commands/demo.ts')).demo(options))
 }
@@ -167,8 +158,8 @@ export function addSecurity(program: Command): void {
     .description(
       'generate a CA, a certificate and properties file for each node, and client properties for an administrator',
     )
-    .option('-n, --nodes <count>', 'number of nodes (default: 3)', whole)
-    .option('-p, --port <port>', 'client port of the first node, if all nodes are local (default: 9092)', whole)
+    .option('-n, --nodes <count>', 'number of nodes (default: 3)', unsigned)
+    .option('-p, --port <port>', 'client port of the first node, if all nodes are local (default: 9092)', unsigned)
     .option(
       '--hosts <host,...>',
       'host name of each node, as used by clients and other nodes (default: all nodes are local)',
@@ -180,7 +171,7 @@ export function addSecurity(program: Command): void {
       'after',
       '\nIf the directory is already initialized, options default to its existing configuration,\nand the node certificates are renewed.',
     )
-    .action(async (folder, options) => (await import('../commands/security-init.ts')).initSecurity(folder, options))
+    .action(async (dir, options) => (await import('../commands/security-init.ts')).initSecurity(dir, options))
 }
 
 export function addLog(program: Command): void {
@@ -191,32 +182,28 @@ export function addLog(program: Command): void {
     .description('repair the corrupt log in a partition directory that has no other replica; stop the node first')
     .option('--dry-run', 'show what would be lost, without changing anything')
     .option('--json', 'print JSON')
-    .action(async (folder, options) => (await import('../commands/log-repair.ts')).repairLog(folder, options))
+    .action(async (dir, options) => (await import('../commands/log-repair.ts')).repairLog(dir, options))
 }
 
 export function addChaos(program: Command): void {
   alias(program.command('chaos'), '--bootstrap-server <host:port,...>', 'bootstrap')
-    .description(
-      'run a cluster and clients under fault injection; exit code 1 if acknowledged data is lost',
-    )
+    .description('run a cluster and clients under fault injection; exit code 1 if acknowledged data is lost')
     .option('-m, --minutes <number>', 'duration of fault injection, in minutes', positive, 10)
-    .option('--seed <number>', 'random seed, to replay the faults of an earlier run (default: random)', whole)
-    .option('-n, --nodes <count>', 'number of nodes (default: 3)', whole)
+    .option('--seed <number>', 'random seed, to replay the faults of an earlier run (default: random)', unsigned)
+    .option('-n, --nodes <count>', 'number of nodes (default: 3)', unsigned)
     .option('--faults <kinds>', 'fault types to inject, such as kill,pause (default: all that are available)')
     .addOption(
-      new Option('--in <where>', 'where to run the nodes (default: the environment that supports the most faults)').choices([
-        'containers',
-        'namespaces',
-        'processes',
-      ]),
+      new Option(
+        '--in <where>',
+        'where to run the nodes (default: the environment that supports the most faults)',
+      ).choices(['containers', 'namespaces', 'processes']),
     )
     .option('-o, --out <directory>', 'directory for the report and, after a violation, the logs and data of the nodes')
     .option('-b, --bootstrap <host:port,...>', 'test an existing cluster instead; you inject the faults')
     .addOption(
-      new Option(
-        '--command-config <file>',
-        'Kafka client properties file for the existing cluster',
-      ).env('MILLRACE_COMMAND_CONFIG'),
+      new Option('--command-config <file>', 'Kafka client properties file for the existing cluster').env(
+        'MILLRACE_COMMAND_CONFIG',
+      ),
     )
     .option('--containers <names>', 'containers of the existing cluster to kill, pause and restart')
     .option('--json', 'print the result as one line of JSON')

@@ -15,7 +15,7 @@ export function alias(
   })
 }
 
-export function whole(text: string): number {
+export function unsigned(text: string): number {
   const value = Number(text)
   if (!Number.isSafeInteger(value) || value < 0 || text.trim() === '')
     throw new InvalidArgumentError('It must be a non-negative integer.')
@@ -35,8 +35,8 @@ export function integer(text: string): number {
   return value
 }
 
-export function collectWhole(text: string, before: readonly number[] = []): readonly number[] {
-  return [...before, whole(text)]
+export function collectIntegers(text: string, before: readonly number[] = []): readonly number[] {
+  return [...before, unsigned(text)]
 }
 
 export function collect(text: string, before: readonly string[] = []): readonly string[] {

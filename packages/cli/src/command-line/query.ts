@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { parseSize } from '../byte-sizes.ts'
-import { collectWhole, registryOption, whole, withCluster } from './options.ts'
+import { collectIntegers, registryOption, unsigned, withCluster } from './options.ts'
 
 const DECODERS = ['avro', 'protobuf', 'json-schema', 'json', 'text', 'hex']
 const PLACE = 'offset:N, or a time such as 2026-01-31T12:00:00Z'
@@ -9,29 +9,30 @@ export function addQuery(program: Command): void {
   withCluster(program.command('query <statement>'))
     .description('run a SQL query on topics, by default on their last 10,000 records')
     .addOption(
-      new Option('--since <duration>', 'read only records within this duration, such as 10m, 2h or 1d').conflicts('from'),
+      new Option('--since <duration>', 'read only records within this duration, such as 10m, 2h or 1d').conflicts(
+        'from',
+      ),
     )
     .option('-f, --from <where>', `start position: earliest, ${PLACE}`)
     .option('--to <where>', `end position, exclusive: ${PLACE}`)
-    .option('-p, --partition <number>', 'read only this partition; may be repeated', collectWhole)
+    .option('-p, --partition <number>', 'read only this partition; may be repeated', collectIntegers)
     .option(
       '--limit <count>',
       'maximum records to read per topic: the first after --from, otherwise the last',
-      whole,
+      unsigned,
     )
     .option('--max-bytes <size>', 'maximum bytes to read per topic before the query fails (default: 1GB)', parseSize)
     .option('--max-time <duration>', 'query timeout', '1m')
     .addOption(
-      new Option('--follow', 'run the query continuously on new records; filters only').conflicts([
-        'to',
-        'limit',
-      ]),
+      new Option('--follow', 'run the query continuously on new records; filters only').conflicts(['to', 'limit']),
     )
     .addOption(new Option('--csv', 'print CSV').conflicts('json'))
     .addOption(
       new Option('--value-format <format>', 'format of all values (default: detected per record)').choices(DECODERS),
     )
-    .addOption(new Option('--key-format <format>', 'format of all keys (default: detected per record)').choices(DECODERS))
+    .addOption(
+      new Option('--key-format <format>', 'format of all keys (default: detected per record)').choices(DECODERS),
+    )
     .addOption(registryOption())
     .addHelpText('after', HELP)
     .action(async (statement, options) => (await import('../commands/query.ts')).query(statement, options))

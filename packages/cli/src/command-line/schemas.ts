@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { collect, registryOption, whole } from './options.ts'
+import { collect, registryOption, unsigned } from './options.ts'
 
 /** Options of the commands that call a schema registry. */
 function withRegistry(command: Command): Command {
@@ -24,8 +24,8 @@ export function addSchema(program: Command): void {
     .action(async (options) => (await load()).listSchemas(options))
   withRegistry(schema.command('show [subject]'))
     .description('print a schema, by default the latest version of a subject')
-    .option('--version <number>', 'version of the subject', whole)
-    .option('--id <number>', 'schema id, as found in the first bytes of a record', whole)
+    .option('--version <number>', 'version of the subject', unsigned)
+    .option('--id <number>', 'schema id, as found in the first bytes of a record', unsigned)
     .action(async (subject, options) => (await load()).showSchema(subject, options))
   withFiles(withRegistry(schema.command('register <subject> [files...]')))
     .description('register a schema file, or every schema in a directory with its file name as the subject')
@@ -43,7 +43,7 @@ export function addSchema(program: Command): void {
     )
   withRegistry(schema.command('delete <subject>'))
     .description('soft-delete a subject; its records remain readable')
-    .option('--version <number>', 'delete only this version', whole)
+    .option('--version <number>', 'delete only this version', unsigned)
     .option('--permanent', 'delete permanently; its records can no longer be decoded')
     .action(async (subject, options) => (await load()).deleteSchema(subject, options))
 }

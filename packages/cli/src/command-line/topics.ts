@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { alias, whole, collectWhole, collect, registryOption, withCluster } from './options.ts'
+import { alias, unsigned, collectIntegers, collect, registryOption, withCluster } from './options.ts'
 
 export function addTopic(program: Command): void {
   const topic = program
@@ -8,11 +8,11 @@ export function addTopic(program: Command): void {
   const load = () => import('../commands/topic.ts')
   withCluster(topic.command('create <name>'))
     .description('create a topic')
-    .option('-p, --partitions <count>', 'number of partitions (default: num.partitions on the broker)', whole)
+    .option('-p, --partitions <count>', 'number of partitions (default: num.partitions on the broker)', unsigned)
     .option(
       '-r, --replication-factor <count>',
       'replication factor (default: default.replication.factor on the broker)',
-      whole,
+      unsigned,
     )
     .option('--config <key=value>', 'topic setting, such as retention.ms=3d; may be repeated', collect)
     .option('--if-not-exists', 'do not fail if the topic already exists')
@@ -31,8 +31,8 @@ export function addTopic(program: Command): void {
     })
   withCluster(topic.command('alter <name>'))
     .description('change the settings or replication factor of a topic, or add partitions')
-    .option('-p, --partitions <count>', 'new number of partitions', whole)
-    .option('-r, --replication-factor <count>', 'new replication factor', whole)
+    .option('-p, --partitions <count>', 'new number of partitions', unsigned)
+    .option('-r, --replication-factor <count>', 'new replication factor', unsigned)
     .option('--config <key=value>', 'setting to change, such as retention.bytes=10GB; may be repeated', collect)
     .option('--delete-config <key>', 'setting to reset to its default; may be repeated', collect)
     .action(async (name, options) => (await load()).alterTopic(name, options))
@@ -49,8 +49,11 @@ export function addTopic(program: Command): void {
     .action(async (name, options) => (await import('../commands/reassign.ts')).reassign(name, options))
   withCluster(topic.command('elect [name]'))
     .description('run a preferred leader election, for this topic or all topics')
-    .option('-p, --partition <number>', 'only this partition; may be repeated', collectWhole)
-    .option('--unclean', 'run an unclean election for partitions without a leader; records missing on the elected replica are lost')
+    .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
+    .option(
+      '--unclean',
+      'run an unclean election for partitions without a leader; records missing on the elected replica are lost',
+    )
     .action(async (name, options) => (await import('../commands/topic-elect.ts')).electLeaders(name, options))
   withCluster(topic.command('delete-records <name>'))
     .description('delete the oldest records of a topic')
@@ -58,7 +61,7 @@ export function addTopic(program: Command): void {
       '--before <where>',
       'delete records before this position: latest (deletes all), offset:N, or a time such as 2026-01-31T12:00:00Z',
     )
-    .option('-p, --partition <number>', 'only this partition; may be repeated', collectWhole)
+    .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
     .action(async (name, options) => (await import('../commands/delete-records.ts')).deleteRecords(name, options))
   withCluster(topic.command('delete <name>'))
     .description('delete a topic and its records')
@@ -72,7 +75,11 @@ export function addProduce(program: Command): void {
     .description('produce one record per non-empty line of standard input, or a single record with --value')
     .option('-v, --value <text>', 'produce a single record with this value instead of reading standard input')
     .option('-k, --key <text>', 'key for the record given with --value')
-    .option('-H, --header <key=value>', 'header to add to every record; may be repeated, even with the same key', collect)
+    .option(
+      '-H, --header <key=value>',
+      'header to add to every record; may be repeated, even with the same key',
+      collect,
+    )
     .option('-K, --key-separator <text>', 'separator between key and value in each line; \\t is a tab')
     .option('--null <text>', 'marker for a null key or value, such as NULL; "" treats empty ones as null')
     .option(
@@ -83,15 +90,16 @@ export function addProduce(program: Command): void {
     .option('--key-format <type>', 'like --value-format, for keys')
     .option('--schema <file>', 'value schema to register and use (default: the latest schema of the topic)')
     .option('--key-schema <file>', 'like --schema, for keys')
-    .option('--reference <name=subject:version>', 'registered schema that --schema references; may be repeated', collect)
+    .option(
+      '--reference <name=subject:version>',
+      'registered schema that --schema references; may be repeated',
+      collect,
+    )
     .option('--message <name>', 'Protobuf message type (default: the first in the schema)')
     .addOption(registryOption())
-    .option('-p, --partition <number>', 'partition to produce to (default: chosen by key)', whole)
+    .option('-p, --partition <number>', 'partition to produce to (default: chosen by key)', unsigned)
     .addOption(
-      new Option(
-        '--acks <acks>',
-        'required acknowledgements: all in-sync replicas, the leader (1) or none (0)',
-      )
+      new Option('--acks <acks>', 'required acknowledgements: all in-sync replicas, the leader (1) or none (0)')
         .choices(['all', '1', '0'])
         .default('all'),
     )
@@ -110,10 +118,10 @@ export function addConsume(program: Command): void {
   const command = withCluster(program.command('consume <topic>'))
   alias(command, '--consumer.config <file>', 'commandConfig')
   alias(command, '--from-beginning', 'from', () => 'earliest')
-  alias(command, '--max-messages <number>', 'count', whole)
+  alias(command, '--max-messages <number>', 'count', unsigned)
   command
     .description('consume records from a topic, without a consumer group')
-    .option('-p, --partition <number>', 'read only this partition', whole)
+    .option('-p, --partition <number>', 'read only this partition', unsigned)
     .option(
       '-f, --from <where>',
       'start position: earliest, latest, offset:N, epoch milliseconds, or a time such as 2026-01-31T12:00:00Z',
@@ -121,12 +129,12 @@ export function addConsume(program: Command): void {
     )
     .addOption(
       new Option('--tail <count>', 'print the last records of the topic in timestamp order, then exit')
-        .argParser(whole)
+        .argParser(unsigned)
         .conflicts(['from', 'count']),
     )
     .option('--follow', 'with --tail: keep printing new records')
     .option('-e, --until-end', 'exit at the end offsets that the partitions had on startup')
-    .option('-c, --count <number>', 'exit after this many records', whole)
+    .option('-c, --count <number>', 'exit after this many records', unsigned)
     .option('-K, --key-separator <text>', 'print the key and this separator before the value; \\t is a tab')
     .option('--headers', 'print the headers first, as key=value,key=value and a tab')
     .option('--null <text>', 'text to print for a null key or value (default: nothing)')

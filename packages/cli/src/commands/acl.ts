@@ -32,12 +32,12 @@ export async function listAcls(options: AclOptions): Promise<void> {
     ...(resource === null ? {} : { ...resource, patternType: 'match' }),
     ...(options.user === undefined ? {} : { principal: principalOf(options.user) }),
   }
-  await withClient(options, async ({ admin }) => printRules(await admin.acls.list(filter), options))
+  await withClient(options, async ({ admin }) => printAcls(await admin.acls.list(filter), options))
 }
 
 /** Adds an ACL for each operation. */
 export async function addAcls(options: AclOptions): Promise<void> {
-  const acls = rulesOf(options)
+  const acls = aclsOf(options)
   await withClient(options, async ({ admin }) => {
     await admin.acls.create(acls)
     if (options.json === true) acls.forEach(printJson)
@@ -47,7 +47,7 @@ export async function addAcls(options: AclOptions): Promise<void> {
 
 /** Removes exactly the ACLs that the same options add. */
 export async function removeAcls(options: AclOptions): Promise<void> {
-  const acls = rulesOf(options)
+  const acls = aclsOf(options)
   await withClient(options, async ({ admin }) => {
     const removed = (await admin.acls.delete(acls)).flat()
     if (options.json === true) return removed.forEach(printJson)
@@ -56,7 +56,7 @@ export async function removeAcls(options: AclOptions): Promise<void> {
   })
 }
 
-function rulesOf(options: AclOptions): readonly Required<NewAcl>[] {
+function aclsOf(options: AclOptions): readonly Required<NewAcl>[] {
   const { allow, deny, user, host = '*', prefixed = false } = options
   const resource = resourceOf(options)
   if (resource === null)
@@ -90,11 +90,12 @@ function resourceOf({ topic, group, transactionalId, cluster }: AclOptions): Res
   const found = named.flatMap(([resourceType, resourceName]) =>
     resourceName === undefined ? [] : [{ resourceType, resourceName }],
   )
-  if (found.length > 1) throw new UsageError('An ACL applies to a single resource.', 'Run the command once for each resource.')
+  if (found.length > 1)
+    throw new UsageError('An ACL applies to a single resource.', 'Run the command once for each resource.')
   return found[0] ?? null
 }
 
-function printRules(acls: readonly Acl[], { json }: ClusterOptions): void {
+function printAcls(acls: readonly Acl[], { json }: ClusterOptions): void {
   if (json === true) return acls.forEach(printJson)
   if (acls.length === 0) return printError('No ACLs were found.\n')
   const nameOf = ({ resourceName, patternType }: Acl): string =>

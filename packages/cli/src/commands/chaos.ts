@@ -36,7 +36,8 @@ export interface ChaosCommandOptions {
 }
 
 const NODES = 3
-const OWN_FAULTS = 'Inject faults into your cluster now, and heal them before this run ends. Press Ctrl-C to stop early.\n'
+const OWN_FAULTS =
+  'Inject faults into your cluster now, and heal them before this run ends. Press Ctrl-C to stop early.\n'
 
 /** Runs a cluster and clients under faults, or only the clients against the user's own cluster. The exit code is 1 if something was violated. */
 export async function chaos(options: ChaosCommandOptions): Promise<void> {
@@ -109,7 +110,8 @@ async function environmentOf(options: ChaosCommandOptions, folder: string): Prom
 }
 
 function checkCombination({ nodes = NODES, bootstrap, containers, faults, in: kind }: ChaosCommandOptions): void {
-  if (nodes < NODES) throw new UsageError(`A cluster of ${nodes} nodes cannot tolerate a node failure.`, 'Use --nodes 3 or more.')
+  if (nodes < NODES)
+    throw new UsageError(`A cluster of ${nodes} nodes cannot tolerate a node failure.`, 'Use --nodes 3 or more.')
   if (bootstrap === undefined && containers !== undefined)
     throw new UsageError('--containers needs the address of the cluster.', 'Add -b host:port.')
   if (bootstrap !== undefined && kind !== undefined)
@@ -163,7 +165,7 @@ function printReport(report: ChaosReport, files: ReportFiles): void {
   ])
   if (rows.length > 0) printTable(['FAULT', 'TIMES', 'ACTIVE', 'OPERATIONS', 'LONGEST TIME WITHOUT A WRITE'], rows)
   for (const [reason, skipped] of Map.groupBy(report.skipped, (one) => one.reason))
-    print(`left out: ${skipped.map(({ kind }) => kind).join(', ')}, because ${reason}\n`)
+    print(`skipped: ${skipped.map(({ kind }) => kind).join(', ')}, because ${reason}\n`)
   const { violations } = report
   print(`\nviolations  ${violations.length === 0 ? 'none' : violations.length}\n`)
   for (const { message } of violations) print(`\n${message}\n`)

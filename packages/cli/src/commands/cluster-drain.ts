@@ -5,7 +5,7 @@ import {
   emptyBroker,
   LONG_TIMEOUT,
   quorumMembers,
-  refuseHidden,
+  rejectHidden,
   sparesText,
   stopAdvice,
   uncordon,
@@ -36,7 +36,7 @@ interface DrainOptions extends MoveOptions {
 
 const POLL_INTERVAL_MS = 500
 /** A broker is treated as stopped once it is missing from this many consecutive responses. */
-const STOPPED_LOOKS = 5
+const STOPPED_POLLS = 5
 
 /** Moves all replicas and leaderships off a broker. */
 export async function drain(id: number, options: DrainOptions): Promise<void> {
@@ -52,7 +52,7 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
         `The brokers are ${view.brokers.map((one) => one.id).join(', ')}.`,
       )
     if (options.cancel === true) return cancel(client, broker, options)
-    await refuseHidden(client, view, id)
+    await rejectHidden(client, view, id)
     const plan = drainOf(view, id)
     if (options.dryRun === true) return printPlan(plan, view, options.json)
     const hasVote = options.remove === true && (await announceRemoval(client, id))
@@ -128,7 +128,7 @@ async function remove({ admin }: Client, { stop, id, options }: Drain & { readon
     (await admin.describeCluster(LONG_TIMEOUT)).brokers.some((broker) => broker.id === id)
   const waiting = (await isRunning()) ? new WaitingLine(`Waiting for you to stop broker ${id}`) : null
   // A broker that only lost its connection for a moment is not stopped.
-  for (let looks = 0; looks < STOPPED_LOOKS && !stop.aborted; looks = (await isRunning()) ? 0 : looks + 1)
+  for (let looks = 0; looks < STOPPED_POLLS && !stop.aborted; looks = (await isRunning()) ? 0 : looks + 1)
     await sleep(POLL_INTERVAL_MS)
   waiting?.end()
   if (stop.aborted) return note(`Broker ${id} is still registered.`)
@@ -143,7 +143,8 @@ async function cancel(
   options: DrainOptions,
 ): Promise<void> {
   await cancelRunning(client, options, ({ replicas, to }) => replicas.includes(id) && !to.includes(id))
-  if (!isRunning) return note(`Broker ${id} is not running. Start it and run this again, so that it gets new partitions.`)
+  if (!isRunning)
+    return note(`Broker ${id} is not running. Start it and run this again, so that it gets new partitions.`)
   await uncordon(client, id)
   if (options.json === true) printJson({ event: 'open', broker: id })
   else print(`Broker ${id} accepts new partitions again.\n`)

@@ -58,7 +58,7 @@ function propertiesIn(config: string): readonly Property[] {
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `${config} cannot be read: ${(error as Error).message}`, {
       cause: error,
-      fix: 'Give a properties file with --config.',
+      fix: 'Specify a properties file with --config.',
     })
   }
 }

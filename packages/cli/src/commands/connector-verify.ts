@@ -48,8 +48,7 @@ async function verified(name: string, options: VerifyOptions): Promise<VerifyRep
     for await (const line of linesOf(body)) {
       timer.refresh()
       if ('report' in line) return line.report
-      if ('error' in line)
-        throw new MillraceError('REQUEST_REFUSED', `Verification failed: ${shown(line.error)}`)
+      if ('error' in line) throw new MillraceError('REQUEST_REFUSED', `Verification failed: ${shown(line.error)}`)
       tell(line.progress)
     }
   } finally {

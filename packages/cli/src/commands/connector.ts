@@ -204,7 +204,7 @@ function settingsOf(settings: readonly string[]): Readonly<Record<string, string
   )
 }
 
-interface Question {
+interface RestRequest {
   readonly method?: string
   readonly path: string
   readonly body?: object
@@ -212,21 +212,24 @@ interface Question {
 }
 
 /** Calls the REST API. Throws `MillraceError` with the worker's message. */
-async function ask<T>(options: WorkerOptions, question: Question): Promise<T> {
+async function ask<T>(options: WorkerOptions, question: RestRequest): Promise<T> {
   return (await jsonOf(await request(options, question))) as T
 }
 
-async function jsonOf(answer: Response): Promise<unknown> {
-  const text = await answer.text()
+async function jsonOf(response: Response): Promise<unknown> {
+  const text = await response.text()
   return text === '' ? null : JSON.parse(text)
 }
 
 /** Resolves with a response whose body is still unread. Throws `MillraceError` with the worker's message. */
-export async function request({ url }: WorkerOptions, question: Question): Promise<Response> {
+export async function request({ url }: WorkerOptions, question: RestRequest): Promise<Response> {
   const { method = 'GET', path, body, signal = AbortSignal.timeout(TIMEOUT_MS) } = question
   const base = url.includes('://') ? url : `http://${url}`
   if (!URL.canParse(base))
-    throw new UsageError(`--url: "${url}" is not a valid URL`, 'Use the URL of a worker, such as http://127.0.0.1:8083.')
+    throw new UsageError(
+      `--url: "${url}" is not a valid URL`,
+      'Use the URL of a worker, such as http://127.0.0.1:8083.',
+    )
   const parsed = new URL(base)
   const login = credentialsInUrl(parsed)
   const init = {
@@ -239,17 +242,17 @@ export async function request({ url }: WorkerOptions, question: Question): Promi
     ...(body !== undefined && { body: JSON.stringify(body) }),
   }
   const address = login === null ? base : parsed.href.replace(/\/\/[^/@]*@/, '//')
-  const answer = await fetch(address.replace(/\/+$/, '') + path, init).catch((error: unknown) => {
+  const response = await fetch(address.replace(/\/+$/, '') + path, init).catch((error: unknown) => {
     const { cause, message } = error as Error & { readonly cause?: { readonly code?: string } }
     throw new MillraceError('UNREACHABLE', `Cannot reach a worker at ${address}: ${cause?.code ?? message}`, {
       cause: error,
       fix: 'Start one with millrace dev --connect, or specify the URL of a worker with --url.',
     })
   })
-  if (answer.ok) return answer
-  const json = (await jsonOf(answer)) as { readonly message?: string } | null
-  throw new MillraceError('REQUEST_REFUSED', json?.message ?? `The worker responded with status ${answer.status}.`, {
-    ...(answer.status === 404 && { fix: 'List the connectors: millrace connector list.' }),
-    ...(answer.status === 401 && { fix: 'Specify credentials with --url http://USER:PASSWORD@HOST:PORT.' }),
+  if (response.ok) return response
+  const json = (await jsonOf(response)) as { readonly message?: string } | null
+  throw new MillraceError('REQUEST_REFUSED', json?.message ?? `The worker responded with status ${response.status}.`, {
+    ...(response.status === 404 && { fix: 'List the connectors: millrace connector list.' }),
+    ...(response.status === 401 && { fix: 'Specify credentials with --url http://USER:PASSWORD@HOST:PORT.' }),
   })
 }

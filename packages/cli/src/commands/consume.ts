@@ -30,7 +30,7 @@ export async function consume(topic: string, options: ConsumeOptions): Promise<v
   if (options.follow === true && options.tail === undefined)
     throw new UsageError(
       '--follow needs --tail.',
-      'Without --tail, new records are followed unless there is --until-end.',
+      'Without --tail, new records are followed unless --until-end is given.',
     )
   let left = options.count ?? Number.POSITIVE_INFINITY
   if (left === 0) return
@@ -80,7 +80,7 @@ async function reportBeyondEnd(
   const ends = await admin.partitionOffsets(position, 'latest')
   const end = Math.max(...ends.map((one) => one ?? Number.POSITIVE_INFINITY))
   if (end >= offset) return
-  printError(`No records were read: offset ${offset} is after the end, which is offset ${end}.\n`)
+  printError(`No records were read: offset ${offset} is beyond the end offset ${end}.\n`)
 }
 
 /** The client's hint names client options, which this command does not have. */

@@ -131,7 +131,7 @@ async function showSummaries(company: RideCompany, reporter: Reporter, signal: A
   }
 }
 
-interface Telling {
+interface Narration {
   readonly company: RideCompany
   /** Its address; null without one. */
   readonly console: string | null
@@ -140,7 +140,7 @@ interface Telling {
 }
 
 /** Resolves when all faults were caused, or when the demo ends before. */
-async function faultsIn(own: DevCluster | null, pause: true | number, telling: Telling): Promise<void> {
+async function faultsIn(own: DevCluster | null, pause: true | number, telling: Narration): Promise<void> {
   const { company, console, reporter, signal } = telling
   const pauseMs = 1_000 * (pause === true ? BREAK_SECONDS : pause)
   const say = (text: string, page?: string): void =>
@@ -169,7 +169,7 @@ function announced(
     `bootstrap  ${bootstrap.join(',')}`,
     `rides      ${withOwnName(`millrace consume city.rides${at}`)}`,
     `lag        ${withOwnName(`millrace group describe arrival${at}`)}`,
-    'end        Ctrl-C',
+    'stop       Ctrl-C',
   ]
   print(`${box(lines)}\n\n`)
   return new TextReporter(process.stdout)

@@ -28,7 +28,7 @@ export async function dev(options: DevOptions): Promise<void> {
   stopAtSignal(cluster, options)
   await cluster.ready
   const clusterId = await untilServing(place.local, (serving) => {
-    const logs = cluster.folder === null || options.nodes === 1 ? '' : `; their logs are in ${cluster.folder}`
+    const logs = cluster.dir === null || options.nodes === 1 ? '' : `; their logs are in ${cluster.dir}`
     if (waiting !== null) waiting.state = `${serving} of ${options.nodes} serve clients${logs}`
   })
   const topics = await createTopics(place.local, options)

@@ -18,10 +18,7 @@ interface DescribeOptions extends ClusterOptions {
  */
 export async function describeGroups(names: readonly string[], options: DescribeOptions): Promise<void> {
   if (names.length === 0 && options.all !== true)
-    throw new UsageError(
-      'No group was given.',
-      'Specify group names (see millrace group list), or use --all.',
-    )
+    throw new UsageError('No group was given.', 'Specify group names (see millrace group list), or use --all.')
   if (names.length > 0 && options.all === true)
     throw new UsageError('--all cannot be combined with group names.', 'Use one of them.')
   if (options.members === true && options.state === true)

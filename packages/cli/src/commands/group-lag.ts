@@ -11,7 +11,7 @@ import type {
 import { connectionSettings } from '../client-settings.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { httpAccess } from '../http-access.ts'
-import { getJson, type HttpEndpoint, httpEndpoints, HttpRefusal, namedEndpoints } from '../http-endpoints.ts'
+import { getJson, type HttpEndpoint, httpEndpoints, HttpRejection, namedEndpoints } from '../http-endpoints.ts'
 import { print, printError, printJson, printTable, shown, watchReader } from '../output.ts'
 import { secondsCell } from '../times.ts'
 
@@ -33,9 +33,9 @@ export async function groupLag(names: readonly string[], options: LagOptions): P
 
 /** Shows the last rebalances of a group: cause, duration, and the partitions that moved. */
 export async function groupRebalances(name: string, options: LagOptions & { readonly moves?: boolean }): Promise<void> {
-  const answer = await ofGroup<GroupRebalances>(await endpointsOf(options), name, '/rebalances')
-  if (options.json === true) return printJson(answer)
-  const { group, state, watchedSince, count, totalMs, reasons, rebalances } = answer
+  const response = await ofGroup<GroupRebalances>(await endpointsOf(options), name, '/rebalances')
+  if (options.json === true) return printJson(response)
+  const { group, state, watchedSince, count, totalMs, reasons, rebalances } = response
   const kinds = Object.entries(reasons).map(([reason, times]) => `${reason} ${times}`)
   const sum = count === 0 ? 'no rebalances' : `${countOf(count, 'rebalance')}, ${durationText(totalMs)} in all`
   print(`${shown(group)} is ${state}; ${sum} since ${watchedSince}${count === 0 ? '' : `: ${kinds.join(', ')}`}\n`)
@@ -86,9 +86,11 @@ async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions):
     endpoints.map((endpoint) => getJson<{ readonly groups: readonly GroupSummary[] }>(endpoint, '/groups')),
   )
   const groups = answers
-    .flatMap((answer) => (answer.status === 'fulfilled' ? answer.value.groups : []))
+    .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
     .toSorted((a, b) => (a.group < b.group ? -1 : 1))
-  const failed = answers.filter((answer) => answer.status === 'rejected').map(({ reason }) => reason as MillraceError)
+  const failed = answers
+    .filter((response) => response.status === 'rejected')
+    .map(({ reason }) => reason as MillraceError)
   const [first] = failed
   if (options.json === true) for (const group of groups) printJson(group)
   else if (groups.length > 0) printTable(SUMMARY, groups.map(summaryCells))
@@ -164,7 +166,7 @@ async function ofGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what
     try {
       return await ofCoordinator<T>(endpoints, path)
     } catch (error) {
-      const waits = error instanceof HttpRefusal && /^COORDINATOR_|^NOT_COORDINATOR/.test(error.error)
+      const waits = error instanceof HttpRejection && /^COORDINATOR_|^NOT_COORDINATOR/.test(error.error)
       if (!waits || tries === TRIES) throw error
       await sleep(PAUSE_MS)
     }
@@ -178,7 +180,7 @@ async function ofCoordinator<T>(endpoints: readonly HttpEndpoint[], path: string
       return await getJson<T>(endpoint, path)
     } catch (error) {
       failure = error
-      if (!(error instanceof HttpRefusal) || error.coordinator === null) continue
+      if (!(error instanceof HttpRejection) || error.coordinator === null) continue
       // Prefers the address that this machine has used already: the one that the node reports may be reachable only for other nodes.
       const { coordinator } = error
       const known = endpoints.find(({ node }) => node === coordinator.node)

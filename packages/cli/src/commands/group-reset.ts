@@ -23,7 +23,7 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
     throw new UsageError('--dry-run and --execute cannot be combined.', 'Use one of them.')
   await withClient(options, async ({ admin }) => {
     const [group] = await admin.groups.describe([groupId])
-    refuseActive(group as GroupDescription)
+    rejectActive(group as GroupDescription)
     const committed = await admin.groups.offsets(groupId)
     const places = scope === null ? [] : await placesIn(admin, groupId, { scope, committed })
     const plan = await planned(admin, target, { places, committed })
@@ -32,7 +32,7 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
   })
 }
 
-function refuseActive({ groupId, state, members }: GroupDescription): void {
+function rejectActive({ groupId, state, members }: GroupDescription): void {
   if (state === 'Empty' || state === 'Dead') return
   throw new MillraceError(
     'REQUEST_REFUSED',

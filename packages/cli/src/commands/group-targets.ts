@@ -142,14 +142,14 @@ function entryOf(line: string): (NewOffset & { readonly group: string | null }) 
     ([, quoted, plain = '']) => quoted?.replaceAll('""', '"') ?? plain,
   )
   const [topic = '', partition = '', offset = ''] = fields.slice(-3).map((field) => field.trim())
-  const place = { topic, partition: wholeIn(partition), offset: wholeIn(offset) }
+  const place = { topic, partition: integerIn(partition), offset: integerIn(offset) }
   if (topic === '' || fields.length < 3 || Number.isNaN(place.partition + place.offset)) return null
   // The id of a group may have commas, also without quotation marks.
   return { ...place, group: fields.length === 3 ? null : fields.slice(0, -3).join(',') }
 }
 
 /** Spreadsheets write 1234 as "1,234". */
-function wholeIn(text: string): number {
+function integerIn(text: string): number {
   return /^(\d{1,15}|\d{1,3}(,\d{3}){1,4})$/.test(text) ? Number(text.replaceAll(',', '')) : Number.NaN
 }
 

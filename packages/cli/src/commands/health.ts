@@ -51,7 +51,7 @@ async function nodeHealth(endpoint: string, json: boolean): Promise<void> {
   else if (readiness.ready) print('The node is ready.\n')
   if (readiness.ready) return
   throw new MillraceError('UNREACHABLE', readiness.reasons.map(({ message }) => message).join('\n'), {
-    fix: 'Wait, or see the log of the node.',
+    fix: 'Wait, or check the node log.',
   })
 }
 
@@ -63,7 +63,7 @@ async function ask(url: string): Promise<Readiness> {
   } catch (error) {
     throw new MillraceError('UNREACHABLE', `The node does not respond at ${url}.`, {
       cause: error,
-      fix: 'Check that it is running, and see its log.',
+      fix: 'Check that it is running, and check its log.',
     })
   }
 }

@@ -16,14 +16,14 @@ interface RepairOptions {
 /** Repairs the corrupt log in a partition directory. */
 export async function repairLog(given: string, { dryRun = false, json = false }: RepairOptions): Promise<void> {
   watchReader({ outlivesReader: true })
-  const folder = resolve(given)
-  const [name, topic, partition] = /^(.+)-(\d+)(?:\+[0-9a-f]+)?$/.exec(basename(folder)) ?? []
-  if (name === undefined || topic === undefined || !existsSync(folder))
+  const dir = resolve(given)
+  const [name, topic, partition] = /^(.+)-(\d+)(?:\+[0-9a-f]+)?$/.exec(basename(dir)) ?? []
+  if (name === undefined || topic === undefined || !existsSync(dir))
     throw new UsageError(
       `${given} is not a partition directory.`,
       'Specify a directory in log.dirs named TOPIC-PARTITION, such as data/orders-0.',
     )
-  const request = { disk: new NodeDisk(), dir: folder, dryRun, reads: showProgress }
+  const request = { disk: new NodeDisk(), dir, dryRun, reads: showProgress }
   const repair = await repairPartitionLog(request, lockDirectory)
   if (commandProcess().stderr.isTTY) commandProcess().stderr.write('\r\u001b[K')
   if (json) return printJson({ partition: name, dryRun, ...described(repair) })

@@ -33,7 +33,7 @@ interface PromoteOptions extends MigrateOptions {
 
 const MAX_PROBLEMS = 20
 /** A response from the source is in flight for a while before a leader records its time. */
-const ANSWER_MS = 1_000
+const RESPONSE_MS = 1_000
 
 export async function plan(topics: readonly string[], options: StartOptions): Promise<void> {
   await withBoth(options, async (source, target) => {
@@ -120,7 +120,9 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
   const groups = await groupProgress(source, target, topics).catch(() => [])
   for (const { group, state } of groups)
     if (state === 'at the source')
-      note(`Group ${group} has members at the source. Records that they consume after the promotion will be consumed again here.`)
+      note(
+        `Group ${group} has members at the source. Records that they consume after the promotion will be consumed again here.`,
+      )
     else if (state === 'further at the source')
       note(`Group ${group} is further at the source than here, so it will reprocess some records.`)
     else if (state === 'set back at the source')
@@ -162,7 +164,7 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
 }
 
 function lossBy({ missing, behindMs }: CopyState, askedMs: number): Pick<Loss, 'missing' | 'since'> {
-  return { missing, since: behindMs === null ? null : new Date(askedMs - behindMs - ANSWER_MS).toISOString() }
+  return { missing, since: behindMs === null ? null : new Date(askedMs - behindMs - RESPONSE_MS).toISOString() }
 }
 
 function lossText({ topic, ends, logEnds, isSettled, missing, since }: Loss): string {

@@ -50,14 +50,14 @@ async function cancellations(
   options: ReassignOptions,
 ): Promise<readonly PartitionMove[]> {
   const some =
-    options.partition?.map(whole) ?? (await client.admin.reassignments(topic)).map(({ partition }) => partition)
+    options.partition?.map(unsigned) ?? (await client.admin.reassignments(topic)).map(({ partition }) => partition)
   return some.map((partition) => ({ partition, replicas: null }))
 }
 
 async function wanted(client: Client, topic: string, options: ReassignOptions): Promise<readonly PartitionMove[]> {
   const { partition: named = [], brokers } = options
   if (brokers === undefined) return named.map(assignment)
-  const only = named.map(whole)
+  const only = named.map(unsigned)
   const ids = list(brokers)
   const { partitions } = await client.admin.describeTopic(topic)
   const under = new Map((await client.admin.reassignments(topic)).map((one) => [one.partition, one]))
@@ -89,16 +89,16 @@ function assignment(text: string): PartitionMove {
   const [partition = '', brokers = ''] = text.split('=')
   if (!text.includes('='))
     throw new UsageError(`"${text}" has no brokers`, 'Use the form PARTITION=BROKERS, as in 0=1,2,3.')
-  return { partition: whole(partition), replicas: list(brokers) }
+  return { partition: unsigned(partition), replicas: list(brokers) }
 }
 
 function list(text: string): readonly number[] {
-  const ids = text.split(',').map(whole)
+  const ids = text.split(',').map(unsigned)
   if (new Set(ids).size !== ids.length) throw new UsageError(`"${text}" lists a broker twice`, 'Give each broker once.')
   return ids
 }
 
-function whole(text: string): number {
+function unsigned(text: string): number {
   const trimmed = text.trim()
   if (!/^\d{1,9}$/.test(trimmed))
     throw new UsageError(`"${text}" is not a number`, 'Use partition numbers and broker ids.')
@@ -106,7 +106,7 @@ function whole(text: string): number {
 }
 
 function printReassignments(under: readonly Reassignment[], options: ReassignOptions): void {
-  const only = options.partition?.map(whole)
+  const only = options.partition?.map(unsigned)
   const shown = under.filter(({ partition }) => only === undefined || only.includes(partition))
   if (options.json === true) for (const one of shown) printJson(one)
   else if (shown.length === 0) printError('No reassignments are in progress.\n')

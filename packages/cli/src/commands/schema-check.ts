@@ -3,7 +3,7 @@ import { commandProcess } from '../command-process.ts'
 import { print, printJson } from '../output.ts'
 import { type GivenOptions, givenSchemas, toRegister } from '../schemas/given-schemas.ts'
 import { withRegistry } from '../schemas/registry-access.ts'
-import type { FolderSchema } from '../schemas/schema-folder.ts'
+import type { DirectorySchema } from '../schemas/schema-directory.ts'
 import { compareUnregistered, usesUnregistered, withUnregistered } from '../schemas/unregistered.ts'
 import { eachSchema } from './schema.ts'
 
@@ -27,22 +27,22 @@ interface Conflict {
 export async function checkSchemas(first: string, files: readonly string[], options: GivenOptions): Promise<void> {
   const given = givenSchemas('millrace schema check', first, files, options)
   await withRegistry(options, async ({ admin }) => {
-    const folder = new Map(given.map((one) => [one.subject, one]))
+    const dir = new Map(given.map((one) => [one.subject, one]))
     const known = new Map<string, number>()
     for (const one of given)
       await eachSchema(one, options, async () => {
         const { subject, path } = one
         const schema = toRegister(one, known)
         const level = await admin.compatibility(subject)
-        const comparesHere = usesUnregistered(one, folder, known)
+        const comparesHere = usesUnregistered(one, dir, known)
         const same = comparesHere ? null : await admin.find(subject, schema)
         if (same !== null) known.set(subject, same.version)
         const judge: Judge = comparesHere
-          ? (version) => compareUnregistered(admin, { schema: one, folder, version, level })
+          ? (version) => compareUnregistered(admin, { schema: one, dir, version, level })
           : (version) => judgedByRegistry(admin, { subject, schema, version })
         const all = same === null ? await versionsOf(admin, subject) : []
         const { versions, conflicts, warnings } = same === null ? await compared(all, level, judge) : NOTHING
-        await admin.checkUsable(withUnregistered(one, folder, known))
+        await admin.checkUsable(withUnregistered(one, dir, known))
         const compatible = conflicts.length === 0
         if (!compatible) commandProcess().exitCode = 1
         if (options.json === true)
@@ -135,7 +135,7 @@ function affectedBy(level: CompatibilityLevel, version: number, problems: readon
   const readers = new Set(problems.map(({ description }) => READER.exec(description)?.slice(1).find(Boolean)))
   if (readers.size === 1 && readers.has('new')) return newReaders
   if (readers.size === 1 && readers.has('old')) return oldReaders
-  return `Clients with version ${version} and clients with the new schema cannot read all of each other's records.`
+  return `Clients with version ${version} and clients with the new schema cannot read all of each other’s records.`
 }
 
 /** The side that reads, in the words of our registry and in those of Confluent's about missing defaults. */
@@ -147,7 +147,11 @@ function agreement(level: CompatibilityLevel, versions: readonly number[]): stri
   return `it is compatible with version${versions.length === 1 ? '' : 's'} ${versions.join(', ')} (${level})`
 }
 
-function refusal({ subject, path }: FolderSchema, level: CompatibilityLevel, conflicts: readonly Conflict[]): string {
+function refusal(
+  { subject, path }: DirectorySchema,
+  level: CompatibilityLevel,
+  conflicts: readonly Conflict[],
+): string {
   const parts = conflicts.flatMap(({ version, affected, problems }) => [
     `Version ${version}: ${affected}`,
     ...problems.map((problem) => `  ${problemText(problem)}`),

@@ -5,7 +5,7 @@ import { report, UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable, shown } from '../output.ts'
 import { type GivenOptions, givenSchemas, toRegister } from '../schemas/given-schemas.ts'
 import { inOwnWords, type RegistryOptions, withRegistry } from '../schemas/registry-access.ts'
-import type { FolderSchema } from '../schemas/schema-folder.ts'
+import type { DirectorySchema } from '../schemas/schema-directory.ts'
 
 /** Lists the subjects with their latest schema. */
 export async function listSchemas(options: RegistryOptions): Promise<void> {
@@ -97,7 +97,7 @@ export async function registerSchemas(first: string, files: readonly string[], o
 
 /** Does something with one of several schemas. If the registry rejects it the others still follow, and the exit code is 1. */
 export async function eachSchema(
-  { subject, path }: FolderSchema,
+  { subject, path }: DirectorySchema,
   { json }: RegistryOptions,
   use: () => Promise<void>,
 ): Promise<void> {
@@ -141,7 +141,7 @@ export async function deleteSchema(subject: string, options: DeleteOptions): Pro
     const what = version === undefined ? shown(subject) : `version ${version} of ${shown(subject)}`
     if (json === true) return printJson({ subject, ...(version !== undefined && { version }), permanent, deleted })
     if (!deleted) return print(`There is no ${what}.\n`)
-    if (permanent) return print(`Deleted ${what} for good.\n`)
+    if (permanent) return print(`Deleted ${what} permanently.\n`)
     print(`Deleted ${what}. Records that were written with it can still be read.\n`)
     const only = version === undefined ? '' : ` --version ${version}`
     note(`To delete it permanently: millrace schema delete ${commandText(subject)}${only} --permanent`)

@@ -23,7 +23,7 @@ import {
   nodeName,
   nodeProperties,
   PEERS,
-  withAuthority,
+  withCa,
   withNewCertificates,
 } from '../security/properties.ts'
 import { readText } from '../text-encoding.ts'
@@ -46,8 +46,8 @@ const MAX_NODES = 99
 const OWNER_ONLY = 0o600
 /** The user in a container is not the file's owner. The directory's mode keeps other users out. */
 const ALL = 0o644
-const AUTHORITY = 'authority.pem'
-const AUTHORITY_KEY = 'authority-key.pem'
+const CA_FILE = 'authority.pem'
+const CA_KEY_FILE = 'authority-key.pem'
 const ADMIN = 'admin.properties'
 const EXTERNAL_ADMIN = 'admin-external.properties'
 
@@ -55,26 +55,29 @@ const EXTERNAL_ADMIN = 'admin-external.properties'
  * Writes everything that a secured cluster needs into a directory. Rerunning it there, with the same options or none, renews the node certificates under the
  * same CA and keeps all other settings. If the nodes or the administrator differ, the files are regenerated and the old ones are kept as backups.
  */
-export function initSecurity(folder: string, options: InitOptions): void {
+export function initSecurity(dir: string, options: InitOptions): void {
   watchReader({ outlivesReader: false })
-  const path = resolve(folder)
+  const path = resolve(dir)
   const known = knownIn(path)
   const admin = options.admin ?? known?.administrator.name ?? 'admin'
   if (!/^[\w.-]+$/.test(admin))
-    throw new UsageError(`--admin: "${admin}" is not a valid user name`, 'Use letters, digits, dots, hyphens and underscores.')
+    throw new UsageError(
+      `--admin: "${admin}" is not a valid user name`,
+      'Use letters, digits, dots, hyphens and underscores.',
+    )
   const where = known === null ? options : { ...whereIn(known, options), ...options }
   const places = placesOf(where, path)
   mkdirSync(path, { recursive: true, mode: 0o700 })
   if (where.containers === true) chmodSync(path, 0o700)
-  const authority = authorityIn(path)
+  const authority = caIn(path)
   const [bootstrap, external] = [bootstrapOf(places), externalBootstrapOf(places)]
   const isRenewal = known?.administrator.name === admin && known.bootstrap === bootstrap && known.external === external
   const password = known?.administrator.name === admin ? known.administrator.password : newPassword()
   const administrator = { name: admin, password }
   const mode = where.containers === true ? ALL : OWNER_ONLY
   // Without its key a certificate could not be used by the next attempt, if this one is interrupted.
-  write(join(path, AUTHORITY_KEY), authority.key)
-  write(join(path, AUTHORITY), authority.certificate)
+  write(join(path, CA_KEY_FILE), authority.key)
+  write(join(path, CA_FILE), authority.certificate)
   const forAdmin = clientProperties(bootstrap, authority.certificate, administrator)
   // It names all nodes, so that the next attempt makes the rest of them, if this one is interrupted.
   const forExternal = clientProperties(external, authority.certificate, administrator)
@@ -88,14 +91,14 @@ export function initSecurity(folder: string, options: InitOptions): void {
   if (known !== null) notes.push(writeAdmin(join(path, ADMIN), forAdmin, isRenewal))
   if (external === '') rmSync(join(path, EXTERNAL_ADMIN), { force: true })
   else notes.push(writeAdmin(join(path, EXTERNAL_ADMIN), forExternal, isRenewal))
-  print(nextSteps(folder, places, where))
+  print(nextSteps(dir, places, where))
   printError(notes.join(''))
 }
 
 /** Writes the administrator's file again, and returns what there is to say about it. */
 function writeAdmin(file: string, fresh: string, isRenewal: boolean): string {
   const present = isRenewal && existsSync(file) ? readText(file) : null
-  const next = present === null ? fresh : withAuthority(present, fresh)
+  const next = present === null ? fresh : withCa(present, fresh)
   if (next !== present) write(file, next)
   return isRenewal && present === null
     ? `${basename(file)} was missing. It was recreated with the initial password, which may have been changed since.\n`
@@ -179,14 +182,14 @@ function listIn(text: string): string[] {
   return text.split(',').map((one) => one.trim())
 }
 
-function authorityIn(path: string): CertificateAuthority {
-  const [certificate, key] = [join(path, AUTHORITY), join(path, AUTHORITY_KEY)]
+function caIn(path: string): CertificateAuthority {
+  const [certificate, key] = [join(path, CA_FILE), join(path, CA_KEY_FILE)]
   if (!existsSync(certificate)) return createCa({ name: 'Millrace authority' })
   try {
     return loadCa({ certificate: pemText(readText(certificate)), key: pemText(readText(key)) })
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `The CA in ${path} cannot be used: ${(error as Error).message}`, {
-      fix: `Use another directory, or restore ${AUTHORITY_KEY} to issue new certificates.`,
+      fix: `Use another directory, or restore ${CA_KEY_FILE} to issue new certificates.`,
     })
   }
 }
@@ -252,21 +255,21 @@ function newPassword(): string {
   return randomBytes(24).toString('base64url')
 }
 
-function nextSteps(folder: string, places: readonly NodePlace[], { hosts, external = '', containers }: Where): string {
+function nextSteps(dir: string, places: readonly NodePlace[], { hosts, external = '', containers }: Where): string {
   const start =
     containers === true
       ? ['docker compose -f deploy/compose.secure.yaml up -d --wait']
-      : places.map(({ id }) => `millrace server --config ${commandText(`${folder}/${nodeName(id)}.properties`)}`)
+      : places.map(({ id }) => `millrace server --config ${commandText(`${dir}/${nodeName(id)}.properties`)}`)
   const where = hosts === undefined ? '' : ', each on its machine'
   return [
-    `${folder} has the settings of ${places.length} nodes and ${ADMIN} for the administrator. Keep it secret, especially ${AUTHORITY_KEY}.`,
+    `${dir} has the settings of ${places.length} nodes and ${ADMIN} for the administrator. Keep it secret, especially ${CA_KEY_FILE}.`,
     '',
     `Start the nodes${containers === true ? '' : where}:`,
     ...start.map((line) => `  ${line}`),
     'Use the cluster:',
-    `  export MILLRACE_COMMAND_CONFIG=${folder}/${ADMIN}`,
+    `  export MILLRACE_COMMAND_CONFIG=${dir}/${ADMIN}`,
     '  millrace topic create orders',
-    ...(external === '' ? [] : [`From the other network, use ${folder}/${EXTERNAL_ADMIN}.`]),
+    ...(external === '' ? [] : [`From the other network, use ${dir}/${EXTERNAL_ADMIN}.`]),
     '',
   ].join('\n')
 }

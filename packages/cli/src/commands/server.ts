@@ -5,7 +5,7 @@ import { removeNodeFiles } from '../dev/node-files.ts'
 import { UsageError } from '../failure.ts'
 import { fitInto, memoryLimit } from '../memory.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../node-settings.ts'
-import type { Answered, Question } from '../nodes/node-process.ts'
+import type { NodeReply, NodeRequest } from '../nodes/node-process.ts'
 import { onEndSignal, SHUTDOWN } from '../signals.ts'
 
 interface ServerOptions extends SettingsOptions {
@@ -23,7 +23,7 @@ export async function server(options: ServerOptions): Promise<void> {
   if (options.config === undefined && settings.size === 0 && read.problems.every(({ origin }) => origin === undefined))
     throw new UsageError(
       'There are no settings for the node.',
-      'Give a properties file with --config, or set environment variables such as MILLRACE_NODE_ID.',
+      'Specify a properties file with --config, or set environment variables such as MILLRACE_NODE_ID.',
     )
   if (config === null) throw invalidSettings(read, options.config)
   const world = productionWorld({ logger: { pretty: options.pretty === true }, node: config.nodeId })
@@ -40,7 +40,7 @@ export async function server(options: ServerOptions): Promise<void> {
   }
   const ending = new Ending(log, orphaned)
   let node: Node | null = null
-  process.on('message', (question) => void (question === SHUTDOWN || answer(node, question as Question)))
+  process.on('message', (question) => void (question === SHUTDOWN || response(node, question as NodeRequest)))
   node = await startNode(world, config, { lock: lockDirectory, isNew: options.temporary !== undefined })
   ending.started(node)
   await node.ready
@@ -68,10 +68,10 @@ function memoryUsers({ broker, controller, logDirs, listeners, registry, console
 }
 
 /** A node started by `--nodes` responds to its supervisor. */
-async function answer(node: Node | null, { id, path, caller }: Question): Promise<void> {
+async function response(node: Node | null, { id, path, caller }: NodeRequest): Promise<void> {
   const found = await node?.http?.read(path, caller).catch(() => undefined)
-  const answer = found === undefined ? null : { ...found, body: [...found.body] }
-  if (process.connected) process.send?.({ id, answer } satisfies Answered)
+  const response = found === undefined ? null : { ...found, body: [...found.body] }
+  if (process.connected) process.send?.({ id, response } satisfies NodeReply)
 }
 
 /** Handles signals: the first one stops the node cleanly, the second one ends the process at once. */

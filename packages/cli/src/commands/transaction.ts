@@ -119,11 +119,11 @@ async function abortHanging(admin: Admin, options: ChoiceOptions): Promise<void>
   const open = await openTransactions(admin, options)
   const unknown = open.filter(({ transactionalId }) => transactionalId === null)
   if (unknown.length === 0) throw nothingHangs(open)
-  const longestMs = await longestTimeoutMs(admin)
-  const hanging = unknown.filter(({ lastTimestamp }) => Date.now() - lastTimestamp > longestMs)
+  const maxTimeoutMs = await maxTransactionTimeoutMs(admin)
+  const hanging = unknown.filter(({ lastTimestamp }) => Date.now() - lastTimestamp > maxTimeoutMs)
   if (hanging.length === 0)
     throw new MillraceError('REQUEST_REFUSED', 'The hanging transaction is too recent to abort.', {
-      fix: `Wait until its last write is ${durationText(longestMs)} old (transaction.max.timeout.ms). Until then its coordinator may still be starting.`,
+      fix: `Wait until its last write is ${durationText(maxTimeoutMs)} old (transaction.max.timeout.ms). Until then its coordinator may still be starting.`,
     })
   await admin.transactions.abort(hanging)
   for (const { topic, partition, producerId, firstOffset } of hanging)
@@ -135,7 +135,7 @@ async function abortHanging(admin: Admin, options: ChoiceOptions): Promise<void>
 }
 
 /** No producer can commit a transaction that is older. */
-async function longestTimeoutMs(admin: Admin): Promise<number> {
+async function maxTransactionTimeoutMs(admin: Admin): Promise<number> {
   const { brokers } = await admin.describeCluster()
   const configs = await admin.brokerConfigs(brokers[0]?.id ?? 0)
   return Number(configs.find(({ name }) => name === 'transaction.max.timeout.ms')?.value ?? DEFAULT_TIMEOUT_MS)

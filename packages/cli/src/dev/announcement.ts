@@ -30,7 +30,7 @@ function forPrograms(ready: Ready, { host }: DevOptions): object {
     http: nodes.map(({ http }) => ownUrl(host, http)),
     peers: nodes.map(({ peer }) => addressText({ host: LOOPBACK, port: peer })),
     nodes: nodes.length,
-    data: cluster.folder,
+    data: cluster.dir,
     persistent: cluster.persistent,
     topic: topics.at(-1),
     topics,
@@ -51,7 +51,9 @@ function forPeople(ready: Ready, options: DevOptions): readonly string[] {
     '',
     ...(console === null ? [] : [`console    ${console} shows all of this in a browser`]),
     ...advertised.map((bootstrap, index) => `${index === 0 ? 'bootstrap' : 'or       '}  ${bootstrap}`),
-    ...(isLoopback(host) ? [] : [`open       on ${host} without authentication: anyone who can reach it has full access`]),
+    ...(isLoopback(host)
+      ? []
+      : [`open       on ${host} without authentication: anyone who can reach it has full access`]),
     ...(topics.length === 1 ? [] : [`topics     ${topics.join(', ')}`]),
     `data       ${dataText(cluster)}`,
     `produce    ${withOwnName(`millrace produce ${commandText(topic)}${at}`)} --value "hello"`,
@@ -65,9 +67,9 @@ function forPeople(ready: Ready, options: DevOptions): readonly string[] {
   ]
 }
 
-function dataText({ folder, persistent }: DevCluster): string {
-  if (folder === null) return 'in memory, lost on exit (--data DIR keeps it)'
-  return persistent ? `${folder}, persistent` : `${folder}, removed on exit (--data DIR keeps it)`
+function dataText({ dir, persistent }: DevCluster): string {
+  if (dir === null) return 'in memory, lost on exit (--data DIR keeps it)'
+  return persistent ? `${dir}, persistent` : `${dir}, removed on exit (--data DIR keeps it)`
 }
 
 function registryLine(url: string, { port, registryPort }: DevOptions): string {

@@ -72,7 +72,7 @@ export const CONSOLE_PORT = 8080
 /** A cluster that `millrace dev` runs. */
 export interface DevCluster {
   /** The data directory; null if it is in memory. */
-  readonly folder: string | null
+  readonly dir: string | null
   /** Whether the data is kept when the cluster stops. */
   readonly persistent: boolean
   /** Rejects when a node cannot start. */
@@ -93,8 +93,8 @@ export interface DevCluster {
   kill(): void
 }
 
-/** The `server.properties` of a node with its data in `folder`. */
-export function properties(id: number, ports: readonly NodePorts[], folder: string): string {
+/** The `server.properties` of a node with its data in `dir`. */
+export function properties(id: number, ports: readonly NodePorts[], dir: string): string {
   const { client, peer, http, registry, settings } = ports[id - 1] as NodePorts
   const replicas = Math.min(3, ports.length)
   const all = {
@@ -107,7 +107,7 @@ export function properties(id: number, ports: readonly NodePorts[], folder: stri
     ...(registry !== null && { 'schema.registry.listener': `${LOOPBACK}:${registry}` }),
     'controller.listener.names': 'CONTROLLER',
     'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    'log.dirs': folder,
+    'log.dirs': dir,
     'default.replication.factor': replicas,
     'min.insync.replicas': Math.max(1, replicas - 1),
     'num.partitions': 3,

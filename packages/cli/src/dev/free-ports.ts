@@ -143,7 +143,7 @@ async function isAlone(port: number): Promise<boolean> {
   return (await listenProblem('::', port)) !== 'EADDRINUSE'
 }
 
-/** macOS and Windows let a program listen on all interfaces while another one has the port on 127.0.0.1, and gets the connections to it. */
+/** macOS and Windows let a process listen on all interfaces while another one has the port on 127.0.0.1, and gets the connections to it. */
 async function problemAt(host: string, port: number): Promise<string | null> {
   return (await listenProblem(host, port)) ?? (ownHost(host) === host ? null : listenProblem(ownHost(host), port))
 }

@@ -14,23 +14,23 @@ import { withNeighbours } from './neighbours.ts'
 
 /** Runs one node in this process, with its data in memory or in the directory of --data. */
 export async function startInProcess(options: DevOptions, ports: NodePorts): Promise<DevCluster> {
-  const folder = options.data === undefined ? null : resolve(options.data)
+  const dir = options.data === undefined ? null : resolve(options.data)
   const { config, problems } = readNodeConfig(
-    properties(1, [ports], folder === null ? '/data' : join(folder, 'n1')),
+    properties(1, [ports], dir === null ? '/data' : join(dir, 'n1')),
     'localhost',
   )
   if (config === null) throw new MillraceError('CONFIG_INVALID', problems.map(({ message }) => message).join('\n'))
   const logger = { pretty: true, level: options.verbose === true ? ('info' as const) : ('warn' as const) }
-  const world = folder === null ? inMemory(logger) : productionWorld({ logger, node: 1 })
+  const world = dir === null ? inMemory(logger) : productionWorld({ logger, node: 1 })
   const { client: port, spare } = ports
   // Addresses that the user has chosen are advertised to all clients.
   const isChosen = options.advertise !== undefined || options.advertiseFile !== undefined
   const streams = spare === undefined || isChosen ? world.streams : withNeighbours(world.streams, { port, spare })
   const node = await startNode({ ...world, streams }, config, {
     isNew: true,
-    ...(folder !== null && { lock: lockDirectory }),
+    ...(dir !== null && { lock: lockDirectory }),
   })
-  return { folder, persistent: folder !== null, ready: node.ready, stop: () => node.stop(), kill: () => undefined }
+  return { dir, persistent: dir !== null, ready: node.ready, stop: () => node.stop(), kill: () => undefined }
 }
 
 function inMemory(logger: LoggerOptions): World {

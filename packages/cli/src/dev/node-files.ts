@@ -17,15 +17,15 @@ export interface NodeFiles {
   readonly data: string
 }
 
-export function nodeFiles(folder: string, id: number): NodeFiles {
-  const path = join(folder, `n${id}`)
+export function nodeFiles(dir: string, id: number): NodeFiles {
+  const path = join(dir, `n${id}`)
   return { properties: `${path}.properties`, log: `${path}.log`, data: path }
 }
 
 /** The nodes that belong to the cluster in this directory. */
-export function nodesWithData(folder: string): readonly number[] {
+export function nodesWithData(dir: string): readonly number[] {
   const ids = Array.from({ length: MAX_NODES }, (_, at) => at + 1)
-  return ids.filter((id) => existsSync(nodeFiles(folder, id).data) && !hasNeverJoined(nodeFiles(folder, id).data))
+  return ids.filter((id) => existsSync(nodeFiles(dir, id).data) && !hasNeverJoined(nodeFiles(dir, id).data))
 }
 
 /** A node that could not start, or was stopped before it joined the others, has no part in the cluster. */
@@ -38,13 +38,13 @@ function hasNeverJoined(data: string): boolean {
  * Resolves when no process uses the data of these nodes, or rejects with a `MillraceError` DIRECTORY_LOCKED if that takes too long. After a kill of
  * `millrace dev` its nodes end by themselves.
  */
-export async function untilNodesEnded(folder: string): Promise<void> {
-  const ids = nodesWithData(folder)
+export async function untilNodesEnded(dir: string): Promise<void> {
+  const ids = nodesWithData(dir)
   if (ids.length === 0) return
   const { lockDirectory } = await import('@millrace/runtime')
   const isFree = async (id: number, isLast: boolean): Promise<boolean> => {
     try {
-      await (await lockDirectory(nodeFiles(folder, id).data)).release()
+      await (await lockDirectory(nodeFiles(dir, id).data)).release()
       return true
     } catch (error) {
       if (isLast || !(error instanceof MillraceError) || error.code !== 'DIRECTORY_LOCKED') throw error
@@ -54,17 +54,16 @@ export async function untilNodesEnded(folder: string): Promise<void> {
   let left = ENDING_MS / POLL_INTERVAL_MS
   for (const id of ids)
     while (!(await isFree(id, left === 0))) {
-      if (left-- === ENDING_MS / POLL_INTERVAL_MS)
-        printError(`Waiting for the nodes that are still using ${folder}\n`)
+      if (left-- === ENDING_MS / POLL_INTERVAL_MS) printError(`Waiting for the nodes that are still using ${dir}\n`)
       await sleep(POLL_INTERVAL_MS)
     }
 }
 
 /** Deletes the files of a node, and the directory if it is empty then. */
-export function removeNodeFiles(folder: string, id: number): void {
-  for (const path of Object.values(nodeFiles(folder, id)) as string[]) rmSync(path, { recursive: true, force: true })
+export function removeNodeFiles(dir: string, id: number): void {
+  for (const path of Object.values(nodeFiles(dir, id)) as string[]) rmSync(path, { recursive: true, force: true })
   try {
-    rmdirSync(folder)
+    rmdirSync(dir)
   } catch {
     // The directory still has files of another node, or another node has just deleted it.
   }

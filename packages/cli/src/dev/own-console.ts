@@ -73,7 +73,7 @@ class OwnConsole {
         await once(this.front.listen(port, host), 'listening')
         return (this.front.address() as AddressInfo).port
       } catch (error) {
-        // Another program was faster to take the free port.
+        // Another process took the free port first.
         if (this.options.port !== undefined || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
       }
     }

@@ -16,7 +16,7 @@ import { SHUTDOWN } from '../signals.ts'
 /** Starts a process `millrace server` for each node. Its properties file is next to its data. */
 export async function startProcesses(options: DevOptions, ports: readonly NodePorts[]): Promise<DevCluster> {
   const persistent = options.data !== undefined
-  const folder = options.data === undefined ? mkdtempSync(join(tmpdir(), 'millrace-dev-')) : resolve(options.data)
+  const dir = options.data === undefined ? mkdtempSync(join(tmpdir(), 'millrace-dev-')) : resolve(options.data)
   const verbose = options.verbose === true
   const children: ChildProcess[] = []
   const killed = new Set<ChildProcess>()
@@ -25,11 +25,11 @@ export async function startProcesses(options: DevOptions, ports: readonly NodePo
   const startNode = (id: number): void => {
     if (stopping) return
     const keepsLog = children[id - 1] !== undefined
-    const child = startProcess(id, ports, { folder, persistent, verbose, keepsLog })
+    const child = startProcess(id, ports, { dir, persistent, verbose, keepsLog })
     children[id - 1] = child
     child.once('exit', (code) => {
       if (stopping || killed.has(child)) return
-      const fix = `See its log: ${nodeFiles(folder, id).log}`
+      const fix = `Check its log: ${nodeFiles(dir, id).log}`
       reject(new MillraceError('IO_FAILED', `Node ${id} exited with code ${code}.`, { fix }))
     })
   }
@@ -47,13 +47,13 @@ export async function startProcesses(options: DevOptions, ports: readonly NodePo
     // The log files are kept for the user.
     if (!persistent)
       for (const at of ports.keys())
-        rmSync(nodeFiles(folder, at + 1).data, { recursive: true, force: true, maxRetries: 10 })
+        rmSync(nodeFiles(dir, at + 1).data, { recursive: true, force: true, maxRetries: 10 })
     printError(`${(error as MillraceError).message} ${(error as MillraceError).fix}\n`)
     process.exit(1)
   })
   const remove = (): void => {
     // Retries, because a process that was just killed may still write a file.
-    if (!persistent) rmSync(folder, { recursive: true, force: true, maxRetries: 10 })
+    if (!persistent) rmSync(dir, { recursive: true, force: true, maxRetries: 10 })
   }
   const stop = async (): Promise<void> => {
     stopping = true
@@ -65,24 +65,19 @@ export async function startProcesses(options: DevOptions, ports: readonly NodePo
     for (const child of children) child.kill('SIGKILL')
     remove()
   }
-  return { folder, persistent, ready: Promise.resolve(), killNode, startNode, stop, kill }
+  return { dir, persistent, ready: Promise.resolve(), killNode, startNode, stop, kill }
 }
 
 function startProcess(
   id: number,
   ports: readonly NodePorts[],
-  {
-    folder,
-    persistent,
-    verbose,
-    keepsLog,
-  }: { folder: string; persistent: boolean; verbose: boolean; keepsLog: boolean },
+  { dir, persistent, verbose, keepsLog }: { dir: string; persistent: boolean; verbose: boolean; keepsLog: boolean },
 ): ChildProcess {
-  const files = nodeFiles(folder, id)
-  mkdirSync(folder, { recursive: true })
+  const files = nodeFiles(dir, id)
+  mkdirSync(dir, { recursive: true })
   writeFileSync(files.properties, properties(id, ports, files.data))
   const main = fileURLToPath(new URL('../main.js', import.meta.url))
-  const options = [...(verbose ? ['--pretty'] : []), ...(persistent ? [] : ['--temporary', folder])]
+  const options = [...(verbose ? ['--pretty'] : []), ...(persistent ? [] : ['--temporary', dir])]
   const { ofNode, ofServer } = memoryArguments(devShare(ports.length))
   // The IPC channel shows the node when this process has ended.
   const child = spawn(

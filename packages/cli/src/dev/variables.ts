@@ -12,7 +12,7 @@ export interface DevVariables {
 
 const SECURITY = /^(?:security\.|authorizer\.|super\.users$|allow\.everyone\.|peer\.principals$)/
 const IDENTITY = /^(?:process\.roles|(?:node|broker)\.id|controller\.quorum\.(?:voters|bootstrap\.servers))$/
-const FOLDERS = /^(?:metadata\.)?log\.dirs?$/
+const DIRECTORY_KEYS = /^(?:metadata\.)?log\.dirs?$/
 const REPLICAS = /(?:replication\.factor|min\.isr|min\.insync\.replicas)$/
 
 /**
@@ -41,8 +41,9 @@ export function devVariables(
 function obstacleTo({ key, value }: Property, nodes: number): string | null {
   if (isMeantForSecurity(key) || SECURITY.test(key))
     return 'a development cluster has no TLS, authentication or ACLs; millrace server has them'
-  if (key.includes('listener')) return 'the listeners are determined by --host, --port and --advertise, and are PLAINTEXT'
+  if (key.includes('listener'))
+    return 'the listeners are determined by --host, --port and --advertise, and are PLAINTEXT'
   if (IDENTITY.test(key)) return 'the nodes are determined by --nodes'
-  if (FOLDERS.test(key)) return '--data sets the data directory'
+  if (DIRECTORY_KEYS.test(key)) return '--data sets the data directory'
   return REPLICAS.test(key) && Number(value) > nodes ? `it needs --nodes ${value}` : null
 }

@@ -10,7 +10,7 @@ export interface MigrateOptions extends ClusterOptions {
 }
 
 /** A source that is lost must not hold up a command for long. Once it has responded, calls may wait for an election. */
-const FIRST_ANSWER_MS = 5_000
+const FIRST_RESPONSE_MS = 5_000
 
 export async function withBoth(
   options: MigrateOptions,
@@ -20,7 +20,7 @@ export async function withBoth(
   if (from === undefined)
     throw new UsageError(
       'The source is missing.',
-      'Give a properties file with its bootstrap.servers: --from kafka.properties',
+      'Specify a properties file with its bootstrap.servers: --from kafka.properties',
     )
   // Inside withClient, an unreachable source would get the hint meant for the target cluster.
   await using source = await openSource(from)
@@ -36,7 +36,7 @@ export async function openSource(file: string): Promise<Client> {
     })
   const source = createClient({ clientId: 'millrace-migrate', ...config, bootstrap })
   try {
-    await source.admin.describeCluster({ timeoutMs: FIRST_ANSWER_MS })
+    await source.admin.describeCluster({ timeoutMs: FIRST_RESPONSE_MS })
     return source
   } catch (error) {
     // It has responded. Each command has its own message for a source that is too old.

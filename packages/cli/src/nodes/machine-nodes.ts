@@ -9,7 +9,7 @@ const ID_DISTANCE = 1_000
 const PORT_DISTANCE = 100
 const MAX_NODES = 64
 /** The subdirectory of a log directory that holds the log directories of the additional nodes. */
-const NODES_FOLDER = 'nodes'
+const NODES_DIRECTORY = 'nodes'
 
 /** One of several nodes that run with the same properties file. */
 export interface MachineNode {
@@ -28,13 +28,16 @@ export function machineNodes(config: NodeConfig, count: number): readonly Machin
   const { nodeId, http } = config
   if (!config.broker) throw invalid('--nodes runs several brokers, but process.roles has no broker.', 'Run it alone.')
   if (nodeId >= ID_DISTANCE)
-    throw invalid(`--nodes derives the ids of additional nodes from node.id, but ${nodeId} is too large.`, 'Use 0 to 999.')
+    throw invalid(
+      `--nodes derives the ids of additional nodes from node.id, but ${nodeId} is too large.`,
+      'Use 0 to 999.',
+    )
   if (http === null)
     throw invalid(
       '--nodes requires an HTTP listener for the combined health check.',
       'Set http.listener, such as http.listener=:8080',
     )
-  refuseSharedPorts(config, http.bind, count)
+  rejectSharedPorts(config, http.bind, count)
   const rack = `broker.rack=${propertyText(config.rack ?? `machine-${nodeId}`)}`
   return Array.from({ length: count }, (_, at) => {
     const endpoint = { host: http.bind.host, port: shifted(http.bind.port, at + 1) }
@@ -47,8 +50,8 @@ export function machineNodes(config: NodeConfig, count: number): readonly Machin
   })
 }
 
-/** The start would otherwise fail with a port that another program seems to use. */
-function refuseSharedPorts(config: NodeConfig, http: Address, count: number): void {
+/** The start would otherwise fail with a port that another process seems to use. */
+function rejectSharedPorts(config: NodeConfig, http: Address, count: number): void {
   const { listeners, peer, registry, console, properties } = config
   const all = [http, registry, console].filter((address) => address !== null)
   for (let at = 0; at < count; at++) {
@@ -68,7 +71,7 @@ function refuseSharedPorts(config: NodeConfig, http: Address, count: number): vo
 function further(config: NodeConfig, at: number): readonly string[] {
   const { nodeId, listeners, logDirs, metadataDir, properties, peer } = config
   const id = nodeId + at * ID_DISTANCE
-  const folder = (path: string): string => propertyText(join(path, NODES_FOLDER, String(id)))
+  const dir = (path: string): string => propertyText(join(path, NODES_DIRECTORY, String(id)))
   const peerName = properties.get('peer.listener.name')
   const all = [...listeners, ...(peerName === undefined ? [] : [{ name: peerName, ...peer }])]
   const text = (of: 'bind' | 'advertised'): string =>
@@ -81,8 +84,8 @@ function further(config: NodeConfig, at: number): readonly string[] {
     'console.listener=',
     `listeners=${text('bind')}`,
     `advertised.listeners=${text('advertised')}`,
-    `log.dirs=${logDirs.map(folder).join(',')}`,
-    ...(properties.has('metadata.log.dir') ? [`metadata.log.dir=${folder(metadataDir)}`] : []),
+    `log.dirs=${logDirs.map(dir).join(',')}`,
+    ...(properties.has('metadata.log.dir') ? [`metadata.log.dir=${dir(metadataDir)}`] : []),
   ]
 }
 
@@ -105,17 +108,17 @@ export function nodeCount(
   const last = nodeId + (existing - 1) * ID_DISTANCE
   throw invalid(
     `--nodes: there are ${existing} nodes with data on this machine, not ${count}.`,
-    `Start all of them, run "millrace cluster drain ${last} --remove", and delete its directories in ${logDirs.map((path) => join(path, NODES_FOLDER)).join(' and ')}.`,
+    `Start all of them, run "millrace cluster drain ${last} --remove", and delete its directories in ${logDirs.map((path) => join(path, NODES_DIRECTORY)).join(' and ')}.`,
   )
 }
 
 /** The number of nodes up to the last one that has a directory. */
 function existingNodes(logDirs: readonly string[], nodeId: number): number {
-  const ids = logDirs.flatMap((path) => foldersIn(join(path, NODES_FOLDER))).map(Number)
+  const ids = logDirs.flatMap((path) => directoriesIn(join(path, NODES_DIRECTORY))).map(Number)
   return Math.max(0, ...ids.map((id) => (id - nodeId) / ID_DISTANCE).filter(Number.isInteger)) + 1
 }
 
-function foldersIn(path: string): readonly string[] {
+function directoriesIn(path: string): readonly string[] {
   try {
     return readdirSync(path)
   } catch {

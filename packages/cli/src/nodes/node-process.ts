@@ -10,7 +10,7 @@ import type { MachineNode } from './machine-nodes.ts'
 const MAIN = fileURLToPath(new URL('../main.js', import.meta.url))
 /** The initial and maximum restart backoff. */
 const FIRST_PAUSE_MS = 1_000
-const LONGEST_PAUSE_MS = 30_000
+const MAX_PAUSE_MS = 30_000
 /** After this time a process counts as healthy, and its next failure as the first one. */
 const STEADY_MS = 60_000
 const ASK_TIMEOUT_MS = 4_000
@@ -24,19 +24,19 @@ interface NodeReadiness {
 }
 
 /** A request from the supervisor to a node's HTTP endpoint. The caller is null if the supervisor asks on its own behalf. */
-export interface Question {
+export interface NodeRequest {
   readonly id: number
   readonly path: string
   readonly caller: HttpCaller | null
 }
 
 /** The response to the request with this id; null if the node has not started yet. */
-export interface Answered {
+export interface NodeReply {
   readonly id: number
-  readonly answer: NodeAnswer | null
+  readonly answer: NodeResponse | null
 }
 
-export interface NodeAnswer extends HttpResponse {
+export interface NodeResponse extends HttpResponse {
   readonly body: readonly string[]
 }
 
@@ -56,8 +56,8 @@ export class NodeProcess {
   private stopping = false
   private pauseMs = FIRST_PAUSE_MS
   private hasServed = false
-  private readonly waiting = new Map<number, (answer: NodeAnswer | null) => void>()
-  private lastQuestion = 0
+  private readonly waiting = new Map<number, (answer: NodeResponse | null) => void>()
+  private lastRequestId = 0
   private readonly failedToStart: (code: number) => void
 
   /** `failedToStart` is called if the process ends before it has served for the first time: then its settings are wrong. */
@@ -79,7 +79,7 @@ export class NodeProcess {
     const startedMs = performance.now()
     this.child = child
     child.on('message', (message) => {
-      const { id: question, answer } = message as Answered
+      const { id: question, answer } = message as NodeReply
       this.waiting.get(question)?.(answer)
     })
     child.once('exit', (code, signal) => {
@@ -108,15 +108,15 @@ export class NodeProcess {
   /**
    * Forwards a caller's request to the node's HTTP endpoint. Null on timeout. The request uses the IPC channel, so it needs no credentials of its own.
    */
-  async ask(path: string, caller: HttpCaller | null): Promise<NodeAnswer | null> {
+  async ask(path: string, caller: HttpCaller | null): Promise<NodeResponse | null> {
     const { child } = this
     if (child === null || !child.connected) return null
-    const id = ++this.lastQuestion
+    const id = ++this.lastRequestId
     let timeout: NodeJS.Timeout | undefined
-    const answer = await new Promise<NodeAnswer | null>((resolve) => {
+    const answer = await new Promise<NodeResponse | null>((resolve) => {
       this.waiting.set(id, resolve)
       timeout = setTimeout(() => resolve(null), ASK_TIMEOUT_MS)
-      child.send({ id, path, caller } satisfies Question, (error) => {
+      child.send({ id, path, caller } satisfies NodeRequest, (error) => {
         if (error !== null) resolve(null)
       })
     })
@@ -129,7 +129,8 @@ export class NodeProcess {
   async readiness(): Promise<NodeReadiness> {
     const answer = await this.ask('/readyz', null)
     if (answer === null) {
-      const message = this.child === null ? 'The process has exited and will be restarted.' : 'The node does not respond.'
+      const message =
+        this.child === null ? 'The process has exited and will be restarted.' : 'The node does not respond.'
       return { ready: false, reasons: [{ reason: 'unreachable', message }], warnings: [] }
     }
     const readiness = JSON.parse(answer.body.join('')) as NodeReadiness
@@ -152,7 +153,7 @@ export class NodeProcess {
     if (livedMs > STEADY_MS) this.pauseMs = FIRST_PAUSE_MS
     const { pauseMs } = this
     this.launch.log.error({ node: id, ...end, pauseMs }, 'a node process exited; restarting after a backoff')
-    this.pauseMs = Math.min(LONGEST_PAUSE_MS, pauseMs * 2)
+    this.pauseMs = Math.min(MAX_PAUSE_MS, pauseMs * 2)
     await sleep(pauseMs)
     if (!this.stopping && this.child === null) this.start()
   }

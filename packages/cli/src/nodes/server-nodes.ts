@@ -139,7 +139,7 @@ class Supervisor {
     return ready.every(Boolean)
   }
 
-  /** The log of the node, or its message, tells the reason. */
+  /** The log of the node, or its message, gives the reason. */
   private async giveUp(id: number, code: number): Promise<void> {
     if (this.stopped) return
     this.world.log.error({ node: id, code }, 'a node cannot start; stopping all nodes')

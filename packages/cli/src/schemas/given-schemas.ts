@@ -3,8 +3,8 @@ import type { SchemaToRegister } from '@millrace/registry'
 import { existsSync } from 'node:fs'
 import { UsageError } from '../failure.ts'
 import type { RegistryOptions } from './registry-access.ts'
-import { isFolder, readSchemaFile, referencesOf } from './schema-files.ts'
-import { type FolderSchema, readSchemaFolder } from './schema-folder.ts'
+import { isDirectory, readSchemaFile, referencesOf } from './schema-files.ts'
+import { type DirectorySchema, readSchemaDirectory } from './schema-directory.ts'
 
 export interface GivenOptions extends RegistryOptions {
   readonly type?: string
@@ -17,9 +17,9 @@ export function givenSchemas(
   first: string,
   files: readonly string[],
   { type, reference }: GivenOptions,
-): readonly FolderSchema[] {
-  if (files.length === 0 && isFolder(first)) {
-    if (type === undefined && reference === undefined) return readSchemaFolder(first)
+): readonly DirectorySchema[] {
+  if (files.length === 0 && isDirectory(first)) {
+    if (type === undefined && reference === undefined) return readSchemaDirectory(first)
     throw new UsageError(
       '--type and --reference cannot be used with a directory.',
       'Types are inferred from file extensions, and references from the schemas.',
@@ -32,11 +32,11 @@ export function givenSchemas(
           `Write it before the file: ${command} orders-value ${commandText(first)}`,
         )
       : new UsageError('No file was given.', `Give one with the schema: ${command} ${commandText(first)} order.avsc`)
-  const folder = files.find(isFolder)
-  if (folder !== undefined)
+  const dir = files.find(isDirectory)
+  if (dir !== undefined)
     throw new UsageError(
-      `${folder} is a directory.`,
-      `Pass it as the only argument, and each file name is used as the subject: ${command} ${commandText(folder)}`,
+      `${dir} is a directory.`,
+      `Pass it as the only argument, and each file name is used as the subject: ${command} ${commandText(dir)}`,
     )
   const references = referencesOf(reference)
   return files.map((path) => ({ ...readSchemaFile(path, type), subject: first, references }))
@@ -44,7 +44,7 @@ export function givenSchemas(
 
 /** `versions` has those that the schemas of a directory got so far, by their subjects. */
 export function toRegister(
-  { type, schema, references }: FolderSchema,
+  { type, schema, references }: DirectorySchema,
   versions: ReadonlyMap<string, number>,
 ): SchemaToRegister {
   const pinned = references.map((reference) => {

@@ -77,25 +77,29 @@ async function authOf(settings: Settings): Promise<RegistryAuth | null> {
   const token = get('bearer.auth.token')
   if (token !== undefined) return { token }
   const source = get('basic.auth.credentials.source')?.toUpperCase()
-  if (source === 'SASL_INHERIT') return loginOfBrokers(settings)
+  if (source === 'SASL_INHERIT') return saslCredentials(settings)
   const info = get('basic.auth.user.info')
   if (info === undefined || source === 'URL') return null
   const [username = '', password = ''] = info.split(/:(.*)/s)
   return { username, password }
 }
 
-async function loginOfBrokers(settings: Settings): Promise<RegistryAuth> {
+async function saslCredentials(settings: Settings): Promise<RegistryAuth> {
   const { sasl } = await clientConfig(settings)
   if (!sasl)
-    throw new MillraceError('CONFIG_INVALID', 'basic.auth.credentials.source is SASL_INHERIT, but there are no SASL credentials.', {
-      fix: 'Set sasl.jaas.config, or set basic.auth.user.info=USER:PASSWORD.',
-    })
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      'basic.auth.credentials.source is SASL_INHERIT, but there are no SASL credentials.',
+      {
+        fix: 'Set sasl.jaas.config, or set basic.auth.user.info=USER:PASSWORD.',
+      },
+    )
   if (sasl.mechanism === 'OAUTHBEARER') return { token: sasl.token }
   const { username, password } = sasl
   return { username, password: typeof password === 'function' ? await password() : password }
 }
 
-const LOGIN_FIX =
+const CREDENTIALS_FIX =
   'Put the credentials in the URL, as in http://USER:PASSWORD@HOST:8081, or in a file for --command-config: basic.auth.user.info=USER:PASSWORD, or basic.auth.credentials.source=SASL_INHERIT to reuse the SASL credentials.'
 
 /** Hints for CLI users; the package's own hints name API options. */
@@ -118,7 +122,7 @@ export function inOwnWords(error: unknown): unknown {
     })
   if (error instanceof SchemaError) return new MillraceError('REQUEST_REFUSED', shown(error.message), withFlags(error))
   if (!(error instanceof RegistryError)) return error
-  const fix = [401, 403].includes(error.status) ? LOGIN_FIX : (FIXES[error.code] ?? ownAdvice(error))
+  const fix = [401, 403].includes(error.status) ? CREDENTIALS_FIX : (FIXES[error.code] ?? ownAdvice(error))
   return new MillraceError('REQUEST_REFUSED', shown(error.message), {
     cause: error,
     ...(fix !== null && { fix }),

@@ -70,17 +70,17 @@ function isAvro(schema: string): boolean {
 }
 
 /** The schemas in a directory and its subdirectories. */
-export function schemaFilesIn(folder: string): readonly string[] {
-  const paths = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+export function schemaFilesIn(dir: string): readonly string[] {
+  const paths = readdirSync(dir, { recursive: true, encoding: 'utf8' })
   const found = paths.filter(
     (path) => ENDINGS[extname(path).toLowerCase()] !== undefined && !/(?:^|[\\/])(?:\.|node_modules[\\/])/.test(path),
   )
   if (found.length === 0)
-    throw new UsageError(`${folder} has no schemas.`, 'Schema files have the extension .avsc, .proto or .json.')
-  return found.filter((path) => !isFolder(join(folder, path))).toSorted()
+    throw new UsageError(`${dir} has no schemas.`, 'Schema files have the extension .avsc, .proto or .json.')
+  return found.filter((path) => !isDirectory(join(dir, path))).toSorted()
 }
 
-export function isFolder(path: string): boolean {
+export function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
 }
 

@@ -7,32 +7,32 @@ import {
 } from '@millrace/registry'
 import type { Incompatibility, ResolvedReference } from '@millrace/registry-server'
 import { toRegister } from './given-schemas.ts'
-import type { FolderSchema } from './schema-folder.ts'
+import type { DirectorySchema } from './schema-directory.ts'
 
 /** The schemas of a directory by their subjects. */
-export type Folder = ReadonlyMap<string, FolderSchema>
+export type SchemaDirectory = ReadonlyMap<string, DirectorySchema>
 
 /** Whether a schema uses others of its directory that are not registered as they are there, so that the registry cannot judge it. */
 export function usesUnregistered(
-  { references }: FolderSchema,
-  folder: Folder,
+  { references }: DirectorySchema,
+  dir: SchemaDirectory,
   known: ReadonlyMap<string, number>,
 ): boolean {
-  return references.some(({ subject = '' }) => folder.has(subject) && !known.has(subject))
+  return references.some(({ subject = '' }) => dir.has(subject) && !known.has(subject))
 }
 
 /** The schema with the texts of those references. */
 export function withUnregistered(
-  schema: FolderSchema,
-  folder: Folder,
+  schema: DirectorySchema,
+  dir: SchemaDirectory,
   known: ReadonlyMap<string, number>,
 ): SchemaToRegister {
   const { references = [], ...rest } = toRegister(schema, known)
   const filled = references.map((reference) => {
-    const used = reference.version === undefined ? folder.get(reference.subject ?? '') : undefined
+    const used = reference.version === undefined ? dir.get(reference.subject ?? '') : undefined
     // With `--reference` a schema may use an earlier version of its own subject.
     if (used === undefined || used.subject === schema.subject) return reference
-    const { schema: text, references: inner = [] } = withUnregistered(used, folder, known)
+    const { schema: text, references: inner = [] } = withUnregistered(used, dir, known)
     return { ...reference, schema: text, references: inner }
   })
   return { ...rest, references: filled }
@@ -43,12 +43,12 @@ export async function compareUnregistered(
   admin: SchemaRegistry['admin'],
   {
     schema,
-    folder,
+    dir,
     version,
     level,
   }: {
-    readonly schema: FolderSchema
-    readonly folder: Folder
+    readonly schema: DirectorySchema
+    readonly dir: SchemaDirectory
     /** Null only reads the schema. */
     readonly version: number | null
     readonly level: CompatibilityLevel
@@ -58,7 +58,7 @@ export async function compareUnregistered(
   const stored =
     version === null ? null : await admin.schemaWithId((await admin.schema(schema.subject, version)).id, schema.subject)
   try {
-    const next = LANGUAGES[schema.type].parse(schema.schema, referencesInFolder(schema, folder))
+    const next = LANGUAGES[schema.type].parse(schema.schema, referencesInDirectory(schema, dir))
     if (stored === null) return { problems: [], warnings: [] }
     if (stored.type !== schema.type) {
       const description = `version ${version} is ${stored.type}, not ${schema.type}`
@@ -81,10 +81,10 @@ export async function compareUnregistered(
   }
 }
 
-function referencesInFolder({ references }: FolderSchema, folder: Folder): readonly ResolvedReference[] {
+function referencesInDirectory({ references }: DirectorySchema, dir: SchemaDirectory): readonly ResolvedReference[] {
   return references.flatMap(({ name, subject = name }) => {
-    const used = folder.get(subject)
-    return used === undefined ? [] : [{ name, schema: used.schema, references: referencesInFolder(used, folder) }]
+    const used = dir.get(subject)
+    return used === undefined ? [] : [{ name, schema: used.schema, references: referencesInDirectory(used, dir) }]
   })
 }
 

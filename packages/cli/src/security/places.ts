@@ -23,7 +23,7 @@ const EXTERNAL_PORT = 9094
 const IMAGE_DATA = '/var/lib/millrace/data'
 
 /** All nodes on this machine. */
-export function placesHere(nodes: number, folder: string, firstPort = FIRST_PORT): readonly NodePlace[] {
+export function placesHere(nodes: number, dir: string, firstPort = FIRST_PORT): readonly NodePlace[] {
   return ids(nodes).map((id) => {
     const port = firstPort + id - 1
     const [client, peer, http] = [port, peerPort(port), httpPort(port)].map((one) => `127.0.0.1:${one}`)
@@ -32,7 +32,7 @@ export function placesHere(nodes: number, folder: string, firstPort = FIRST_PORT
       clients: [{ listener: 'CLIENTS', bind: client as string, advertised: client as string }],
       peers: { bind: peer as string, advertised: peer as string },
       http: http as string,
-      data: `${folder}/data/node-${id}`,
+      data: `${dir}/data/node-${id}`,
       hosts: LOCAL,
     }
   })

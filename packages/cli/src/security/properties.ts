@@ -77,14 +77,14 @@ export function withNewCertificates(present: string, fresh: string): string | nu
   if (KEYSTORE.some((key) => settingIn(present, key) === '')) return null
   return KEYSTORE.reduce(
     (text, key) => text.replace(settingIn(text, key), () => settingIn(fresh, key)),
-    withAuthority(present, fresh),
+    withCa(present, fresh),
   )
 }
 
 const KEYSTORE = ['ssl.keystore.certificate.chain', 'ssl.keystore.key']
 
 /** The `present` settings with the CA of the `fresh` ones added to the truststore. Other CAs stay, because certificates issued by them are in use. */
-export function withAuthority(present: string, fresh: string): string {
+export function withCa(present: string, fresh: string): string {
   const [old, next] = [present, fresh].map((text) => settingIn(text, 'ssl.truststore.certificates')) as [string, string]
   const added = next.slice(next.indexOf('=') + 1)
   const withoutBreaks = (text: string): string => text.replaceAll(/\\n|\\|\s/g, '')

@@ -21,10 +21,7 @@ export async function secureServe(
   const clients = clientsIn(settings)
   let keys = await keysIn(settings)
   if (clients.requestCert && keys.ca === undefined)
-    throw invalid(
-      `${CLIENT_AUTH} needs ssl.truststore.location`,
-      'Set it to the CA certificate of the clients.',
-    )
+    throw invalid(`${CLIENT_AUTH} needs ssl.truststore.location`, 'Set it to the CA certificate of the clients.')
   return async (server, { host, port }) => {
     const { requestTimeout, keepAliveTimeout } = server
     const headersTimeout = Math.min(server.headersTimeout, requestTimeout)
@@ -40,7 +37,9 @@ export async function secureServe(
       log.info({}, 'reloaded the keystore')
     }
     const timer = setInterval(() => {
-      renew().catch((error: unknown) => log.warn({ error }, 'cannot reload the keystore; the previous one stays in use'))
+      renew().catch((error: unknown) =>
+        log.warn({ error }, 'cannot reload the keystore; the previous one stays in use'),
+      )
     }, renewalMs)
     secure.once('close', () => clearInterval(timer))
     secure.listen(port, host)

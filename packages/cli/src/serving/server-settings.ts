@@ -14,7 +14,7 @@ export function serverSettings(path: string | undefined): ServerSettings {
     return new Map(parseProperties(readText(path)).map(({ key, value }) => [key, value.trim()]))
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `${path} cannot be read: ${(error as Error).message}`, {
-      fix: 'Give a properties file with --config.',
+      fix: 'Specify a properties file with --config.',
     })
   }
 }

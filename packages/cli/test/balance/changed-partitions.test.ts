@@ -26,7 +26,5 @@ it('a plan does not undo what others have changed since it was made', async () =
   const replicas = async (): Promise<unknown> =>
     (await client.admin.describeTopic('jobs')).partitions.map((one) => one.replicas)
   await expect.poll(replicas).toEqual([[1, 3], [2]])
-  expect(warnings).toEqual([
-    '2 partitions were not moved as planned, because somebody else has changed them meanwhile.',
-  ])
+  expect(warnings).toEqual(['2 partitions were not moved as planned, because another client changed them meanwhile.'])
 })

@@ -1,4 +1,4 @@
-import { refuseHidden, viewCluster } from '@millrace/operations'
+import { rejectHidden, viewCluster } from '@millrace/operations'
 import { type Client, createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -30,14 +30,16 @@ afterAll(() => cluster?.close())
 
 it('a broker is not drained by who does not see all of its topics', async () => {
   await using ada = clientOf('ada')
-  await refuseHidden(ada, await viewCluster(ada.admin), 1)
+  await rejectHidden(ada, await viewCluster(ada.admin), 1)
   await using bob = clientOf('bob')
   const view = await viewCluster(bob.admin)
   expect(view.topics.map(({ name }) => name)).not.toContain('secrets')
   // Broker 9 does not answer. Each refusal takes some seconds.
   await Promise.all(
-    [1, 9].map((id) => expect(refuseHidden(bob, view, id)).rejects.toThrow(/topics that you may not see/)),
+    [1, 9].map((id) =>
+      expect(rejectHidden(bob, view, id)).rejects.toThrow(/topics that you are not authorized to describe/),
+    ),
   )
   await cluster.client.admin.deleteTopics(['secrets'])
-  await refuseHidden(bob, view, 1)
+  await rejectHidden(bob, view, 1)
 })

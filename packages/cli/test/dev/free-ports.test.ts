@@ -43,6 +43,6 @@ it.each([
   const chosen = { nodes: 1, port, registry: true, registryPort: port + 1 }
   expect((await portsOf(chosen, null))[0]?.registry).toBe(port + 1)
   await expect(portsOf({ ...chosen, registryPort: port }, null)).rejects.toThrow(
-    /--registry-port: port \d+ has another/,
+    /--registry-port: port \d+ is already assigned/,
   )
 })

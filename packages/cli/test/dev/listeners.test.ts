@@ -54,7 +54,7 @@ describe('the listeners of millrace dev', () => {
   it('get a warning if they advertise a name to which nobody else can connect', async () => {
     const { nodes, advertised, said } = await planned({ advertise: ['kafka'] })
     expect(advertised[0]).toBe(`kafka:${nodes[0]?.client}`)
-    expect(said).toContain('--host 0.0.0.0 lets others in')
+    expect(said).toContain('Use --host 0.0.0.0 to accept remote connections')
   })
 })
 

@@ -20,7 +20,7 @@ it.each([
   const stderr = new PassThrough({ encoding: 'utf8' })
   const command = { stderr } as unknown as CommandProcess
   expect(await withCommandProcess(command, () => registryAt(`http://127.0.0.1:${port}`, 'a', 300))).toBeNull()
-  expect(stderr.read()).toContain(`The schema registry does not answer on port ${port},`)
+  expect(stderr.read()).toContain(`The schema registry does not respond on port ${port},`)
   for (const socket of sockets) socket.destroy()
   other.close()
 })

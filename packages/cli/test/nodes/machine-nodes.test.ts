@@ -103,7 +103,7 @@ describe('the nodes of one machine', () => {
   it.each([
     [['process.roles=controller'], 'process.roles has no broker'],
     [['node.id=1000', 'controller.quorum.voters=1000@a:1'], '1000 is too large'],
-    [['http.listener='], 'needs an address for the health'],
+    [['http.listener='], 'requires an HTTP listener for the combined health'],
     [['http.listener=:65500'], '65500 is too large'],
     [['http.listener=:8992'], ':9092 would be used twice'],
     [['http.listener=:8893'], ':9093 would be used twice'],

@@ -86,7 +86,7 @@ test.for([
       records: 0,
       groups: [],
       problems: [
-        `orders-0: the two sides have gone apart: offset ${at} is not the same record`,
+        `orders-0: the two sides have diverged: offset ${at} is not the same record`,
         'group billing: the source keeps its own offsets for orders-0',
       ],
     })
@@ -102,7 +102,7 @@ test('a transaction of a forgotten producer at the source is noticed', async () 
   })
   await expect.poll(() => endOf(sites.source)).toBe(2)
   await sites.write('target', 'a=1', 'b=2', 'c=3')
-  expect(await back(sites)).toMatchObject({ records: 0, problems: [expect.stringContaining('gone apart')] })
+  expect(await back(sites)).toMatchObject({ records: 0, problems: [expect.stringContaining('diverged')] })
 })
 
 test('nothing goes back to another topic with the name of the source', async () => {
@@ -249,7 +249,7 @@ test.for(['with', 'without'] as const)(
     await sites.write('source', 'x=forgotten')
     await source.admin.deleteRecords('orders', 0, 2)
     expect((await back(sites)).problems).toContainEqual(
-      expect.stringContaining('orders-0: both sides have got records since the promotion at offset 1'),
+      expect.stringContaining('orders-0: both sides have received records since the promotion at offset 1'),
     )
     expect(await endOf(source)).toBe(2)
   },
@@ -268,7 +268,7 @@ test('groups go back to a source that has got records and deleted old ones, if n
 
 test.for([
   ['goes on after its own', true, []],
-  ['does not go on after another', false, [expect.stringContaining('both sides have got records')]],
+  ['does not go on after another', false, [expect.stringContaining('both sides have received records')]],
 ] as const)('the way back %s record at an offset that was deleted here', async ([, isReturned, problems]) => {
   await using sites = await Sites.create()
   await sites.link('copied')

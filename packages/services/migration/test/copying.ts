@@ -3,7 +3,7 @@ import type { BatchPlace, ClientTimer, ClientWorld, StoredBatches } from '@millr
 import { baseOffset, encodeBatch, isControl, isTransactional, nextOffset, producerId } from '@millrace/records'
 import { onTestFinished } from 'vitest'
 import type { CopiedPartition, OpenTransaction } from '../src/copy/copied-partition.ts'
-import { GiveWay } from '../src/copy/give-way.ts'
+import { BacklogThrottle } from '../src/copy/backlog-throttle.ts'
 import { PartitionCopy } from '../src/copy/partition-copy.ts'
 import { SpeedLimit } from '../src/copy/speed-limit.ts'
 
@@ -122,13 +122,13 @@ export interface Offsets {
   newest?: number
 }
 
-const ANSWER_MS = 100
+const RESPONSE_MS = 100
 
 /** Copies from a source that answers like this, until the test ends. */
 export function copying(local: Copied, answer: (place: BatchPlace, calls: number) => Answer, offsets: Offsets = {}) {
   const time = new Time()
   const warnings: string[] = []
-  const speed = { bytesPerSecond: Number.POSITIVE_INFINITY, hasClients: false, answerMs: ANSWER_MS }
+  const speed = { bytesPerSecond: Number.POSITIVE_INFINITY, hasClients: false, answerMs: RESPONSE_MS }
   let calls = 0
   const range = () => ({ earliest: offsets.earliest ?? 0, latest: offsets.latest ?? 3 })
   const read = async (place: BatchPlace): Promise<StoredBatches> => {
@@ -139,17 +139,17 @@ export function copying(local: Copied, answer: (place: BatchPlace, calls: number
     const usual = { bytes: new Uint8Array(), wasFirst: true, highWatermark, lastStableOffset: highWatermark, logStart }
     return { ...usual, leaderEpoch: 0, ...found }
   }
-  const giveWay = new GiveWay(time.clock, () => speed.hasClients)
+  const backlogThrottle = new BacklogThrottle(time.clock, () => speed.hasClients)
   const copy = new PartitionCopy({
     local,
     reader: { read },
     clock: time.clock,
     offsets: { range: async () => range(), newestRecord: async () => offsets.newest ?? null },
     limit: new SpeedLimit(time.clock, () => speed.bytesPerSecond),
-    giveWay,
+    backlogThrottle,
     warn: (warning) => void warnings.push(warning),
   })
   onTestFinished(() => copy.end())
   void copy.run()
-  return { copy, time, warnings, speed, giveWay }
+  return { copy, time, warnings, speed, backlogThrottle }
 }

@@ -67,8 +67,8 @@ it.for([
 it.for([
   ['offsets 0 to 2 of the log are missing, and may have users', SECOND],
   ['it has only a snapshot, so later changes of users are missing', NEW],
-  ['its snapshot is cut off', [...SECOND, ...NEW.slice(0, -1)]],
-  ['line 6 is cut off', [...FIRST, ...lines(3, [set('eve').slice(0, -30)])]],
+  ['its snapshot is truncated', [...SECOND, ...NEW.slice(0, -1)]],
+  ['line 6 is truncated', [...FIRST, ...lines(3, [set('eve').slice(0, -30)])]],
   ['its first lines are missing: give the whole text, not only the users', FIRST.slice(2)],
 ] as const)('a dump is refused if %s', async ([problem, text]) => {
   await expect(usersIn(text.join('\n'))).rejects.toThrow(new RegExp(`users.txt cannot be used: ${problem}$`))
@@ -94,5 +94,5 @@ it('users of a cluster with ZooKeeper keep their passwords', async () => {
 })
 
 it('a credential from ZooKeeper that is cut off is refused', async () => {
-  await expect(usersIn(FROM_ZOOKEEPER.slice(0, -2))).rejects.toThrow('alice@example.com for SCRAM-SHA-256 is cut off')
+  await expect(usersIn(FROM_ZOOKEEPER.slice(0, -2))).rejects.toThrow('alice@example.com for SCRAM-SHA-256 is truncated')
 })

@@ -29,7 +29,7 @@ test('a copy is not promoted if the source has replaced its last records by as m
   await sites.write('target', 'a=1', 'b=lost')
   await sites.link('copied')
   expect((await promote(sites.source, sites.target, AT_ONCE)).problems).toEqual([
-    'orders-0: the source has other records than the copy: delete the copy, and begin anew',
+    'orders-0: the source has other records than the copy: delete the copy, and start again',
   ])
 })
 

@@ -7,7 +7,7 @@ import { returningId } from '../src/move/return-records.ts'
 import { answerWithoutRecords, before, ORDERS, record, Sites } from './sites.ts'
 
 const COMPACTED = { 'cleanup.policy': 'compact' }
-const STRAY = 'the source got the record at offset 1 after the promotion, and it is missing here'
+const STRAY = 'the source received the record at offset 1 after the promotion, and it is missing here'
 
 async function differences(sites: Sites, sleep: VerifyOptions['sleep'] = async () => undefined): Promise<unknown[]> {
   const found: unknown[] = []

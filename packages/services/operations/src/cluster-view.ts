@@ -23,13 +23,13 @@ export interface ClusterView {
   /** Those that are being moved have their new replicas, unless the move cannot complete. */
   readonly partitions: readonly PlannedPartition[]
   /** The moves in progress. */
-  readonly moving: readonly BegunMove[]
+  readonly moving: readonly OngoingMove[]
   readonly topics: readonly TopicMetadata[]
   readonly logDirs: readonly LogDir[]
 }
 
 /** A move in progress. */
-export interface BegunMove extends PlannedMove {
+export interface OngoingMove extends PlannedMove {
   /** Whether all brokers of its target run. */
   readonly canEnd: boolean
 }

@@ -6,17 +6,17 @@ import type { Mover } from './mover.ts'
 import { type Plan, planDrain, type StuckReplica } from './plan.ts'
 
 const CORDON = 'cordoned.log.dirs'
-const LOOKS = 3
+const MAX_POLLS = 3
 
 /** The plan that empties a broker. Throws the reason if a replica can't go anywhere. */
 export function drainOf(view: ClusterView, id: number): Plan {
   const plan = planDrain(id, view.brokers, view.partitions)
-  refuseStuck(view, id, plan)
+  rejectStuck(view, id, plan)
   return plan
 }
 
 /** Throws the reason if the plan leaves replicas on a broker that is to be emptied. */
-export function refuseStuck(view: ClusterView, id: number, { stuck }: Plan): void {
+export function rejectStuck(view: ClusterView, id: number, { stuck }: Plan): void {
   if (!view.brokers.some((other) => other.id !== id && other.isRunning && other.isOpen))
     throw new MillraceError('REQUEST_REFUSED', `No other broker can take the partitions of broker ${id}.`, {
       fix: 'Start or add a broker first.',
@@ -28,10 +28,10 @@ export function refuseStuck(view: ClusterView, id: number, { stuck }: Plan): voi
  * Throws if the broker may have partitions of topics that the user may not see. They would stay there, and their records would be lost with the broker. Of a broker that
  * does not respond nobody knows them, so then no topic may be hidden.
  */
-export async function refuseHidden({ admin }: Client, view: ClusterView, id: number): Promise<void> {
+export async function rejectHidden({ admin }: Client, view: ClusterView, id: number): Promise<void> {
   let { topics, logDirs } = view
   for (let looks = 1; hasHidden({ topics, logDirs }, id); looks++) {
-    if (looks === LOOKS)
+    if (looks === MAX_POLLS)
       throw new MillraceError(
         'REQUEST_REFUSED',
         `You cannot drain broker ${id}: it may host partitions of topics that you are not authorized to describe.`,

@@ -46,13 +46,14 @@ function* evenOut(brokers: readonly BrokerSlot[], quantity: Quantity): Steps {
 interface Path {
   readonly brokers: readonly BrokerSlot[]
   /** What the first one gives, if that is known already. It takes long to find among many topics. */
-  readonly gift: PartitionSlot | null
+  readonly transfer: PartitionSlot | null
 }
 
-function giveAlong({ brokers, gift }: Path, quantity: Quantity): void {
+function giveAlong({ brokers, transfer }: Path, quantity: Quantity): void {
   for (const [at, to] of brokers.entries()) {
     const from = brokers[at - 1]
-    const partition = from === undefined ? null : at === 1 && gift !== null ? gift : bestGift(from, to, quantity)
+    const partition =
+      from === undefined ? null : at === 1 && transfer !== null ? transfer : bestTransfer(from, to, quantity)
     if (from !== undefined && partition !== null) quantity.give(partition, from, to)
   }
 }
@@ -65,11 +66,11 @@ function nextPath(brokers: readonly BrokerSlot[], quantity: Quantity, tried: Set
     if (poorer.length === 0) return null
     if (tried.has(from)) continue
     for (const to of poorer) {
-      const gift = bestGift(from, to, quantity)
-      if (gift !== null) return { brokers: [from, to], gift }
+      const transfer = bestTransfer(from, to, quantity)
+      if (transfer !== null) return { brokers: [from, to], transfer }
     }
     const around = detour(from, { ascending, poorer, quantity, tried })
-    if (around !== null) return { brokers: around, gift: null }
+    if (around !== null) return { brokers: around, transfer: null }
   }
   return null
 }
@@ -87,7 +88,7 @@ function detour(from: BrokerSlot, { ascending, poorer, quantity, tried }: Search
   const before = new Map<BrokerSlot, BrokerSlot | null>([[from, null]])
   for (const via of before.keys())
     for (const to of ascending) {
-      if (before.has(to) || tried.has(to) || bestGift(via, to, quantity) === null) continue
+      if (before.has(to) || tried.has(to) || bestTransfer(via, to, quantity) === null) continue
       before.set(to, via)
       if (!poorer.includes(to)) continue
       const path: BrokerSlot[] = []
@@ -102,7 +103,7 @@ function detour(from: BrokerSlot, { ascending, poorer, quantity, tried }: Search
  * The best partition to transfer between two brokers: from the topic that the receiver lacks most, and of the size that best evens out their bytes.
  * Null if there is none.
  */
-function bestGift(from: BrokerSlot, to: BrokerSlot, quantity: Quantity): PartitionSlot | null {
+function bestTransfer(from: BrokerSlot, to: BrokerSlot, quantity: Quantity): PartitionSlot | null {
   const [given, taken] = [quantity.of(from), quantity.of(to)]
   const wantedBytes = (from.bytes - to.bytes) / Math.max(1, given.size - taken.size)
   let best: PartitionSlot | null = null

@@ -26,7 +26,7 @@ export interface QuorumMember {
 
 /** Running voters fetch from the active controller several times a second. */
 const SILENT_MS = 3_000
-const LOOK_AGAIN_MS = 1_000
+const RETRY_MS = 1_000
 
 /**
  * Asks the active controller for the voters. A new one may not have heard from all, so it is asked twice before a voter counts as silent. Null if the brokers
@@ -36,7 +36,7 @@ export async function votesOf(admin: Admin): Promise<Votes | null> {
   try {
     const votes = votesIn(await admin.quorum.describe())
     if (votes.silent.length === 0) return votes
-    await sleep(LOOK_AGAIN_MS)
+    await sleep(RETRY_MS)
     return votesIn(await admin.quorum.describe())
   } catch (error) {
     if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null

@@ -13,6 +13,6 @@ it('a drained node may stop unless the majority of the voters depends on it', ()
 it('a voter may be removed only if the others have a majority', () => {
   expect(votesWithout(votes(), 4)).toBeNull()
   expect(votesWithout(votes(3), 3)).toMatchObject({ voters: [1, 2], silent: [] })
-  expect(() => votesWithout(votes(2), 3)).toThrow('too many do not answer: 2')
+  expect(() => votesWithout(votes(2), 3)).toThrow('too many do not respond: 2')
   expect(() => votesWithout({ ...votes(), voters: [1] }, 1)).toThrow('the only controller')
 })

@@ -55,7 +55,7 @@ export const TRANSACTIONS: readonly Procedure[] = [
       await leaveHanging(site, 'lost', 3)
       await site.client.producer().send({ topic: TOPIC, partition: 3, value: 'behind it' })
       expect(await site.run('topics-and-groups', 'millrace transaction describe --topic')).toContain('hangs')
-      await site.run('topics-and-groups', 'millrace transaction abort --topic', {}, 'No transaction hangs')
+      await site.run('topics-and-groups', 'millrace transaction abort --topic', {}, 'No hanging transactions')
       const committed: string[] = []
       const assign = [{ topic: TOPIC, partition: 3 }]
       for await (const { value } of site.client.consumer({ assign, until: 'end', committedOnly: true }))

@@ -139,7 +139,7 @@ it('begins one of two plans that are sent at the same time', async () => {
 it('says why a broker cannot be drained instead of offering it', async () => {
   await cluster.client.admin.createTopic({ name: 'everywhere', partitions: 1, replicationFactor: 3 })
   const page = await readPlan('/brokers/2?change=drain')
-  expect(wordsIn(page)).toContain('the others are too few for the replication factor of everywhere (3 replicas)')
+  expect(wordsIn(page)).toContain('too few brokers remain for the replication factor of everywhere (3 replicas)')
   expect(page).not.toContain('action="/brokers/2/drain"')
 })
 

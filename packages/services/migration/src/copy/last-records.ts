@@ -47,8 +47,8 @@ async function lastRecords({ from, to }: Range, read: Read): Promise<Uint8Array 
 /** The last batch with records of the first response that has any in the range. */
 async function someRecords({ from, to }: Range, read: Read): Promise<Uint8Array | null> {
   for (let offset = from; offset < to;) {
-    const answer = await read(offset)
-    const batches = answer === null ? [] : wholeBatches(answer.bytes)
+    const response = await read(offset)
+    const batches = response === null ? [] : wholeBatches(response.bytes)
     const found = batches.findLast((batch) => baseOffset(batch, 0) < to && recordCount(batch, 0) > 0)
     if (found !== undefined) return found
     const last = batches.at(-1)

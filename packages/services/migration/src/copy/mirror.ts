@@ -1,7 +1,7 @@
 import type { Logger } from '@millrace/base'
 import type { BatchReader, Client, ClientTimer, ClientWorld } from '@millrace/client'
 import type { CopiedPartition, CopyStatus } from './copied-partition.ts'
-import { GiveWay } from './give-way.ts'
+import { BacklogThrottle } from './backlog-throttle.ts'
 import { PartitionCopy } from './partition-copy.ts'
 import { SourceOffsets } from './source-offsets.ts'
 import { SpeedLimit } from './speed-limit.ts'
@@ -16,10 +16,10 @@ export interface MirrorParts {
   /** How much all copies together may read now; may be infinite. */
   readonly bytesPerSecond: () => number
   /** Whether the copies must yield to clients of this cluster now. */
-  readonly givesWay: () => boolean
+  readonly isThrottled: () => boolean
 }
 
-const LOOK_MS = 500
+const POLL_MS = 500
 
 /** Copies the partitions that a node leads. */
 export class Mirror {
@@ -27,7 +27,7 @@ export class Mirror {
   private readonly reader: BatchReader
   private readonly offsets: SourceOffsets
   private readonly limit: SpeedLimit
-  private readonly giveWay: GiveWay
+  private readonly backlogThrottle: BacklogThrottle
   private readonly copies = new Map<CopiedPartition, PartitionCopy>()
   private readonly looking: ClientTimer
 
@@ -36,8 +36,8 @@ export class Mirror {
     this.reader = parts.source.batchReader()
     this.offsets = new SourceOffsets(parts.source.admin, parts.clock)
     this.limit = new SpeedLimit(parts.clock, parts.bytesPerSecond)
-    this.giveWay = new GiveWay(parts.clock, parts.givesWay)
-    this.looking = parts.clock.every(LOOK_MS, () => this.look())
+    this.backlogThrottle = new BacklogThrottle(parts.clock, parts.isThrottled)
+    this.looking = parts.clock.every(POLL_MS, () => this.look())
     this.look()
   }
 
@@ -63,11 +63,11 @@ export class Mirror {
   }
 
   private begin(local: CopiedPartition): void {
-    const { reader, offsets, limit, giveWay } = this
+    const { reader, offsets, limit, backlogThrottle } = this
     const { clock, log } = this.parts
     const { topic, partition } = local
     const warn = (warning: string): void => log.warn({ topic, partition }, `copy of ${topic}-${partition}: ${warning}`)
-    const copy = new PartitionCopy({ local, clock, reader, offsets, limit, giveWay, warn })
+    const copy = new PartitionCopy({ local, clock, reader, offsets, limit, backlogThrottle, warn })
     this.copies.set(local, copy)
     void copy.run().then(() => {
       const { state, endOffset, problem } = copy.status

@@ -16,7 +16,7 @@ import {
   wholeBatchBytes,
 } from '@millrace/records'
 import type { CopiedPartition, CopyStatus, OpenTransaction } from './copied-partition.ts'
-import { Backlog, type GiveWay } from './give-way.ts'
+import { Backlog, type BacklogThrottle } from './backlog-throttle.ts'
 import { differingOffset } from './last-records.ts'
 import { isFiller, LostMarkers } from './lost-markers.ts'
 import { Losses } from './losses.ts'
@@ -33,7 +33,7 @@ export interface CopyParts {
   readonly clock: ClientWorld
   readonly offsets: Pick<SourceOffsets, 'range' | 'newestRecord'>
   readonly limit: SpeedLimit
-  readonly giveWay: GiveWay
+  readonly backlogThrottle: BacklogThrottle
   readonly warn: (warning: string) => void
 }
 
@@ -44,7 +44,7 @@ const SILENT_MS = 5_000
 /** The maximum of unreplicated data before copying waits for the followers. */
 const MAX_UNCOMMITTED_BYTES = 32 * 1024 * 1024
 /** After this many responses without batches below the high watermark there are none: compaction has removed them. */
-const EMPTY_ANSWERS = 3
+const MAX_EMPTY_RESPONSES = 3
 const FEW_REPLICAS = 'too few replicas here have the copied records: check for brokers that are down'
 const UNKNOWN_TOPIC =
   'if it was deleted, or if migration.source.config names another cluster than --from did, delete the copy'
@@ -75,7 +75,7 @@ export class PartitionCopy {
   /** The same as far as the log can tell, so also before this node led it. */
   private knownInStepMs: number
   private uncommitted = { bytes: 0, end: 0 }
-  private emptyAnswers = { count: 0, highWatermark: -1 }
+  private emptyResponses = { count: 0, highWatermark: -1 }
 
   constructor(parts: CopyParts) {
     this.parts = parts
@@ -131,40 +131,43 @@ export class PartitionCopy {
     const proof = this.isProven ? null : await this.prove()
     // The source may have deleted what comes next. Then its first batch tells how large the hole is.
     const from = proof === null ? Math.max(local.endOffset, this.sourceStart) : local.endOffset
-    const answer = proof ?? (await this.read(from))
+    const response = proof ?? (await this.read(from))
     const answeredMs = parts.clock.now()
     // Others have their turn between the responses for two partitions.
     await new Promise<void>((resolve) => void parts.clock.afterReading(resolve))
-    if (answer === null || this.isOver) return
+    if (response === null || this.isOver) return
     const { endOffset } = local
     // Another leader of the source may still have what the last one had deleted.
-    if (from > endOffset && answer.logStart < from) return void (this.isProven = false)
-    const { batches, sourceEpoch, nextEpoch } = takeBatches(answer.bytes, { endOffset, sourceEpoch: this.sourceEpoch })
-    const taken = batches.length > 0 ? batches : await this.holeAtEnd(answer)
+    if (from > endOffset && response.logStart < from) return void (this.isProven = false)
+    const { batches, sourceEpoch, nextEpoch } = takeBatches(response.bytes, {
+      endOffset,
+      sourceEpoch: this.sourceEpoch,
+    })
+    const taken = batches.length > 0 ? batches : await this.holeAtEnd(response)
     this.noteLateness(taken)
-    const whole = await this.withLostMarkers(taken, answer, askedMs)
+    const whole = await this.withLostMarkers(taken, response, askedMs)
     const last = whole.at(-1)
     const to = last === undefined ? endOffset : nextOffset(last, 0)
-    this.backlog.advance({ from: endOffset, to, sourceEnd: answer.highWatermark }, answeredMs)
+    this.backlog.advance({ from: endOffset, to, sourceEnd: response.highWatermark }, answeredMs)
     await this.write(whole)
     if (batches.length > 0) this.lastTaken = { endOffset: to, sourceEpoch }
-    this.losses.passedDeleted(endOffset, Math.min(answer.logStart, local.endOffset))
+    this.losses.passedDeleted(endOffset, Math.min(response.logStart, local.endOffset))
     // A large batch may leave no room for the next one in the response with the proof. That one is known by its epoch.
     this.sourceEpoch = (batches.length === 0 ? this.nextEpoch : null) ?? sourceEpoch
     this.nextEpoch = nextEpoch
-    if (nextEpoch !== null || answer.highWatermark < endOffset) this.isProven = false
-    this.follow(answer, answeredMs)
+    if (nextEpoch !== null || response.highWatermark < endOffset) this.isProven = false
+    this.follow(response, answeredMs)
   }
 
   private withLostMarkers(
     batches: readonly Uint8Array[],
-    answer: StoredBatches,
+    response: StoredBatches,
     askedMs: number,
   ): Promise<readonly Uint8Array[]> {
-    this.markerAges.answered({ leaderEpoch: answer.leaderEpoch, askedMs })
+    this.markerAges.answered({ leaderEpoch: response.leaderEpoch, askedMs })
     return this.lostMarkers.restore(batches, {
-      logStart: answer.logStart,
-      hasRecords: (open) => this.hasRecordsOf(open, answer),
+      logStart: response.logStart,
+      hasRecords: (open) => this.hasRecordsOf(open, response),
       keepsMarker: (open) => this.markerAges.isKept(open),
     })
   }
@@ -176,13 +179,13 @@ export class PartitionCopy {
     const wait = (): Promise<void> | null => limit.wait() ?? this.givingWay
     for (let pause = wait(); pause !== null && !this.isOver; pause = wait()) await pause
     if (this.isOver) return null
-    const answer = await reader
+    const response = await reader
       .read({ ...this.local.source, partition: this.local.partition, offset })
       .catch((error: unknown) => this.outside(error))
-    if (answer === null) return null
-    limit.count(answer.bytes.length)
-    this.sourceBeginsAt(answer.logStart)
-    return answer
+    if (response === null) return null
+    limit.count(response.bytes.length)
+    this.sourceBeginsAt(response.logStart)
+    return response
   }
 
   /** Compares the last batch with the source, which may have lost it in an election, or may be another cluster. */
@@ -191,21 +194,25 @@ export class PartitionCopy {
     // What a new leader has above its high watermark may still be replaced.
     await this.replicated(local.endOffset)
     const copied = await this.lateRecords()
-    const answer = copied === null ? null : await this.batchesFrom(lastOffset(copied, 0))
-    if (copied !== null && answer !== null) {
-      if (!hasSameRecords(copied, answer.bytes) || isRewritten(answer.bytes, this.lastTaken))
+    const response = copied === null ? null : await this.batchesFrom(lastOffset(copied, 0))
+    if (copied !== null && response !== null) {
+      if (!hasSameRecords(copied, response.bytes) || isRewritten(response.bytes, this.lastTaken))
         throw otherRecordsAt(local.endOffset - 1)
-      if (answer.highWatermark < local.endOffset) await this.checkRange()
+      if (response.highWatermark < local.endOffset) await this.checkRange()
     }
     // A batch that compaction has removed proves nothing.
-    if (copied !== null && local.isCompacted && (answer === null || !hasRecordsBefore(answer.bytes, local.endOffset))) {
+    if (
+      copied !== null &&
+      local.isCompacted &&
+      (response === null || !hasRecordsBefore(response.bytes, local.endOffset))
+    ) {
       const range = { from: Math.max(local.logStart, this.sourceStart), to: baseOffset(copied, 0) }
       const differing = await differingOffset(local, range, (offset) => this.batchesFrom(offset))
       if (differing !== null) throw otherRecordsAt(differing)
     }
     this.sourceEpoch = null
     this.isProven = true
-    return answer
+    return response
   }
 
   /** The last batch of the copy, or an earlier one if that only fills a hole. Null if there are no records. */
@@ -222,12 +229,12 @@ export class PartitionCopy {
   /** What the source has from a copied offset on; null if it has deleted that, or has no batch from there on. */
   private async batchesFrom(offset: number): Promise<StoredBatches | null> {
     while (!this.isOver) {
-      const answer = await this.read(offset)
-      if (answer === null && this.sourceStart > offset) break
-      if (answer !== null) {
-        if (wholeBatchBytes(answer.bytes, 0) !== 0) return answer
-        if (answer.highWatermark <= offset) await this.checkRange()
-        else if (await this.hasNothingFrom(offset, answer)) break
+      const response = await this.read(offset)
+      if (response === null && this.sourceStart > offset) break
+      if (response !== null) {
+        if (wholeBatchBytes(response.bytes, 0) !== 0) return response
+        if (response.highWatermark <= offset) await this.checkRange()
+        else if (await this.hasNothingFrom(offset, response)) break
       }
       await this.pause(BUSY_MS)
     }
@@ -243,10 +250,11 @@ export class PartitionCopy {
       recordCount(batch, 0) > 0 &&
       !isControl(batch, 0)
     for (let offset = transaction.txnStartOffset; offset < endOffset;) {
-      const answer = await this.batchesFrom(offset)
+      const response = await this.batchesFrom(offset)
       // Another replica may have records and their marker where the first one has a gap.
-      if (answer !== null && answer.leaderEpoch !== leaderEpoch) throw new Error('the leader at the source has changed')
-      const batches = answer === null ? [] : wholeBatches(answer.bytes)
+      if (response !== null && response.leaderEpoch !== leaderEpoch)
+        throw new Error('the leader at the source has changed')
+      const batches = response === null ? [] : wholeBatches(response.bytes)
       if (batches.some(isOfIt)) return true
       const last = batches.at(-1)
       if (last === undefined && this.sourceStart <= offset) break
@@ -256,13 +264,13 @@ export class PartitionCopy {
   }
 
   private get givingWay(): Promise<void> | null {
-    return this.backlog.isAtWork ? this.parts.giveWay.wait() : null
+    return this.backlog.isAtWork ? this.parts.backlogThrottle.wait() : null
   }
 
   private async write(batches: readonly Uint8Array[]): Promise<void> {
     const { local, uncommitted } = this
     if (batches.length === 0) return
-    this.emptyAnswers.count = 0
+    this.emptyResponses.count = 0
     const bytes = batches.reduce((sum, { length }) => sum + length, 0)
     while (!this.isOver) {
       const pause = this.givingWay ?? this.append(batches, bytes)
@@ -283,7 +291,7 @@ export class PartitionCopy {
     if (error === ErrorCode.REQUEST_TIMED_OUT) return this.pause(BUSY_MS)
     if (error !== ErrorCode.NONE) throw new KafkaError(error, 'writing the copy')
     const { endOffset } = local
-    if (this.backlog.isAtWork) parts.giveWay.wrote(bytes, beganMs, () => local.highWatermark >= endOffset)
+    if (this.backlog.isAtWork) parts.backlogThrottle.wrote(bytes, beganMs, () => local.highWatermark >= endOffset)
     return null
   }
 
@@ -299,12 +307,12 @@ export class PartitionCopy {
   }
 
   /** The source may have deleted or compacted its last batches, and the copy must not stay behind for ever. Returns the gaps for them. */
-  private async holeAtEnd(answer: StoredBatches): Promise<readonly Uint8Array[]> {
+  private async holeAtEnd(response: StoredBatches): Promise<readonly Uint8Array[]> {
     const { endOffset } = this.local
-    const { bytes, logStart, highWatermark } = answer
+    const { bytes, logStart, highWatermark } = response
     if (bytes.length > 0 || highWatermark <= endOffset) return []
     // A source that still has records may begin within a batch, so its start is no place for a copy to end.
-    const isHole = logStart >= highWatermark || (await this.hasNothingFrom(endOffset, answer))
+    const isHole = logStart >= highWatermark || (await this.hasNothingFrom(endOffset, response))
     return isHole ? gaps(endOffset, highWatermark) : []
   }
 
@@ -314,9 +322,9 @@ export class PartitionCopy {
    */
   private async hasNothingFrom(offset: number, { wasFirst, highWatermark }: StoredBatches): Promise<boolean> {
     if (!this.local.isCompacted) return false
-    if (this.emptyAnswers.highWatermark !== highWatermark) this.emptyAnswers = { count: 0, highWatermark }
-    if (!wasFirst || ++this.emptyAnswers.count < EMPTY_ANSWERS) return false
-    this.emptyAnswers.count = 0
+    if (this.emptyResponses.highWatermark !== highWatermark) this.emptyResponses = { count: 0, highWatermark }
+    if (!wasFirst || ++this.emptyResponses.count < MAX_EMPTY_RESPONSES) return false
+    this.emptyResponses.count = 0
     return ((await this.parts.offsets.newestRecord(this.sourcePlace)) ?? -1) < offset
   }
 

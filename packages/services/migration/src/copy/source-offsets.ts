@@ -3,16 +3,16 @@ import { type Client, type ClientWorld, KafkaError, type TopicPartition } from '
 
 type Place = 'earliest' | 'latest' | 'max-timestamp'
 
-interface Question {
+interface Lookup {
   readonly partitions: TopicPartition[]
-  readonly answer: Promise<readonly (number | null)[]>
+  readonly response: Promise<readonly (number | null)[]>
 }
 
 /** Asks the source for offsets. Thousands of copies may begin at once, so their lookups are batched. */
 export class SourceOffsets {
   private readonly admin: Pick<Client['admin'], 'partitionOffsets'>
   private readonly clock: ClientWorld
-  private readonly unsent = new Map<Place, Question>()
+  private readonly unsent = new Map<Place, Lookup>()
 
   constructor(admin: Pick<Client['admin'], 'partitionOffsets'>, clock: ClientWorld) {
     this.admin = admin
@@ -36,18 +36,18 @@ export class SourceOffsets {
   }
 
   private async ask({ topic, partition }: TopicPartition, at: Place): Promise<number | null> {
-    const { partitions, answer } = this.unsent.get(at) ?? this.begin(at)
+    const { partitions, response } = this.unsent.get(at) ?? this.begin(at)
     const index = partitions.push({ topic, partition }) - 1
-    return (await answer)[index] ?? null
+    return (await response)[index] ?? null
   }
 
-  private begin(at: Place): Question {
+  private begin(at: Place): Lookup {
     const partitions: TopicPartition[] = []
-    const answer = new Promise<void>((resolve) => void this.clock.afterReading(resolve)).then(() => {
+    const response = new Promise<void>((resolve) => void this.clock.afterReading(resolve)).then(() => {
       this.unsent.delete(at)
       return this.admin.partitionOffsets(partitions, at)
     })
-    this.unsent.set(at, { partitions, answer })
-    return { partitions, answer }
+    this.unsent.set(at, { partitions, response })
+    return { partitions, response }
   }
 }

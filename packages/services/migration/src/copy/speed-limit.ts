@@ -1,7 +1,7 @@
 import type { ClientWorld } from '@millrace/client'
 
 /** A new limit takes effect after this time at the latest. */
-const LONGEST_PAUSE_MS = 500
+const MAX_PAUSE_MS = 500
 
 /** Throttles the bytes that all copies of a node read. The size of a response is not known in advance, so later requests wait until it is paid off. */
 export class SpeedLimit {
@@ -33,7 +33,7 @@ export class SpeedLimit {
         this.pause = null
         resolve()
       }
-      this.clock.after(Math.min(Math.ceil(ms), LONGEST_PAUSE_MS), over).unref()
+      this.clock.after(Math.min(Math.ceil(ms), MAX_PAUSE_MS), over).unref()
     })
     return this.pause
   }

@@ -32,7 +32,7 @@ export interface TakenBatches {
 }
 
 /** A gap holds its length in 32 bits. */
-const LONGEST_GAP = 2 ** 31 - 1
+const MAX_GAP = 2 ** 31 - 1
 
 /** The batches of a response from the source that continue a copy. Throws `CopyStopped` if the source has other records than the copy. */
 export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: CopiedEnd): TakenBatches {
@@ -71,10 +71,10 @@ const OLD_FORMAT =
 
 /** Batches without records that fill the offsets from `from` to the one before `to`. */
 export function gaps(from: number, to: number): readonly Uint8Array[] {
-  const count = Math.max(0, Math.ceil((to - from) / LONGEST_GAP))
+  const count = Math.max(0, Math.ceil((to - from) / MAX_GAP))
   return Array.from({ length: count }, (_, at) => {
-    const base = from + at * LONGEST_GAP
-    return encodeGap({ baseOffset: base, lastOffset: Math.min(to, base + LONGEST_GAP) - 1, leaderEpoch: 0 })
+    const base = from + at * MAX_GAP
+    return encodeGap({ baseOffset: base, lastOffset: Math.min(to, base + MAX_GAP) - 1, leaderEpoch: 0 })
   })
 }
 

@@ -43,14 +43,14 @@ export interface CopiedAccess extends SeenAccess {
 export async function copyAccess(source: Client, target: Client, before: SeenAccess = {}): Promise<CopiedAccess> {
   const problems: string[] = []
   const failed = (error: Error): undefined => void problems.push(error.message)
-  const succeeds: Look['succeeds'] = (call) =>
+  const succeeds: Poll['succeeds'] = (call) =>
     call.then(
       () => true,
       (error: Error) => failed(error) ?? false,
     )
-  const look = { source, target, succeeds }
-  const acls = (await followAcls(look, before.acls).catch(failed)) ?? before.acls
-  const quotas = (await followQuotas(look, before.quotas).catch(failed)) ?? before.quotas
+  const poll = { source, target, succeeds }
+  const acls = (await followAcls(poll, before.acls).catch(failed)) ?? before.acls
+  const quotas = (await followQuotas(poll, before.quotas).catch(failed)) ?? before.quotas
   return { acls, quotas, problems }
 }
 
@@ -67,14 +67,14 @@ async function aclsOf({ admin }: Client): Promise<readonly Acl[] | null> {
   })
 }
 
-interface Look {
+interface Poll {
   readonly source: Client
   readonly target: Client
   /** Reports a failure. */
   readonly succeeds: (call: Promise<unknown>) => Promise<boolean>
 }
 
-async function followAcls({ source, target, succeeds }: Look, before: SeenAcls | undefined): Promise<SeenAcls> {
+async function followAcls({ source, target, succeeds }: Poll, before: SeenAcls | undefined): Promise<SeenAcls> {
   const [wanted, own] = [await aclsOf(source), await aclsOf(target)]
   // A cluster without access control has no ACLs to follow, or cannot have any.
   if (wanted === null || own === null) return { theirs: [], held: [] }
@@ -91,7 +91,7 @@ async function followAcls({ source, target, succeeds }: Look, before: SeenAcls |
   }
 }
 
-async function followQuotas({ source, target, succeeds }: Look, before: SeenQuotas | undefined): Promise<SeenQuotas> {
+async function followQuotas({ source, target, succeeds }: Poll, before: SeenQuotas | undefined): Promise<SeenQuotas> {
   const [wanted, own] = [await source.admin.quotas.list(), await target.admin.quotas.list()]
   const seen = new Map<string, SeenQuota>()
   const due: (readonly [string, Quota])[] = []

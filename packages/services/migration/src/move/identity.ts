@@ -13,7 +13,7 @@ export const SOURCE_OF_BROKER = 'migration.source.cluster.id'
 export const SAME_CLUSTER = 'Point --from and migration.source.config at the same cluster.'
 
 /** Enough for a broker that runs. */
-const ANSWER_MS = 5_000
+const RESPONSE_MS = 5_000
 
 /** Throws `MillraceError` if the source is too old to report its cluster id. */
 export async function clusterIdOf({ admin }: Client): Promise<string> {
@@ -21,10 +21,14 @@ export async function clusterIdOf({ admin }: Client): Promise<string> {
     return (await admin.describeCluster()).clusterId
   } catch (error) {
     if (!isUnsupported(error)) throw error
-    throw new MillraceError('REQUEST_REFUSED', 'The source lacks the API DescribeCluster, which a migration requires.', {
-      cause: error,
-      fix: `Upgrade it to Apache Kafka ${OLDEST_KAFKA} or newer.`,
-    })
+    throw new MillraceError(
+      'REQUEST_REFUSED',
+      'The source lacks the API DescribeCluster, which a migration requires.',
+      {
+        cause: error,
+        fix: `Upgrade it to Apache Kafka ${OLDEST_KAFKA} or newer.`,
+      },
+    )
   }
 }
 
@@ -45,7 +49,7 @@ export async function brokerSettings({ admin }: Client): Promise<BrokerSettings>
   const found = await Promise.all(
     brokers.map(({ id }) =>
       admin.configs
-        .describe([{ type: 'broker', name: String(id) }], { documentation: false, timeoutMs: ANSWER_MS })
+        .describe([{ type: 'broker', name: String(id) }], { documentation: false, timeoutMs: RESPONSE_MS })
         .then(
           ([entries = []]) => [[id, valuesOf(entries)] as const],
           () => [],

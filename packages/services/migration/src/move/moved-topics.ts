@@ -28,7 +28,7 @@ export const SOURCE_CLUSTER = 'mirror.source.cluster.id'
 export const PROMOTED_OFFSETS = 'mirror.promoted.offsets'
 
 const AT_ONCE = 500
-const LONGEST_VALUE = 0x7fff
+const MAX_VALUE_LENGTH = 0x7fff
 
 /** All topics of the cluster that were or are copied, sorted by name. */
 export async function movedTopics(client: Client): Promise<readonly MovedTopic[]> {
@@ -55,7 +55,7 @@ export async function movedTopics(client: Client): Promise<readonly MovedTopic[]
 /** The value of `mirror.promoted.offsets`. It is empty if they do not fit, which takes thousands of partitions. */
 export function offsetsText(offsets: readonly (number | null)[]): string {
   const text = offsets.join(',')
-  return text.length <= LONGEST_VALUE ? text : ''
+  return text.length <= MAX_VALUE_LENGTH ? text : ''
 }
 
 function offsetsIn(text: string, partitions: number): readonly (number | null)[] {

@@ -15,7 +15,7 @@ export interface CopyEnds {
 
 /** Enough for a broker that has failed to leave the in-sync replicas. */
 const SETTLE_MS = 30_000
-const LOOK_MS = 250
+const POLL_MS = 250
 
 /** The ends of these copies, in their order, as soon as all are settled or on timeout. */
 export async function settledEnds(
@@ -27,7 +27,7 @@ export async function settledEnds(
   for (;;) {
     const found = await copyEnds(target, topics)
     if (found.every(({ isSettled }) => isSettled) || performance.now() >= deadline) return found
-    await sleep(LOOK_MS)
+    await sleep(POLL_MS)
   }
 }
 

@@ -97,7 +97,7 @@ async function create(
 }
 
 function copyOf(topic: TopicWithSettings, { prefix, clusterId }: Origin, brokers: number): NewTopic {
-  const replicas = mostReplicas([topic])
+  const replicas = maxReplicas([topic])
   return {
     name: prefix + topic.name,
     partitions: topic.partitions.length,
@@ -110,7 +110,7 @@ function copyOf(topic: TopicWithSettings, { prefix, clusterId }: Origin, brokers
   }
 }
 
-export function mostReplicas(topics: readonly TopicWithSettings[]): number {
+export function maxReplicas(topics: readonly TopicWithSettings[]): number {
   return topics.flatMap(({ partitions }) => partitions).reduce((most, one) => Math.max(most, one.replicas.length), 1)
 }
 

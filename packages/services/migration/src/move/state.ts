@@ -21,7 +21,7 @@ export interface CopyState extends Pick<MovedTopic, 'name' | 'source' | 'partiti
   readonly behindMs: number | null
   /** Those of stopped partitions come first. */
   readonly problems: readonly string[]
-  /** What the source removed before it was copied. The copy goes on. */
+  /** What the source removed before it was copied. The copy continues. */
   readonly warnings: readonly string[]
 }
 
@@ -42,7 +42,7 @@ export function migrationState(
   topics: readonly Topic[],
   answers: readonly (Partial<NodeCopies> | null)[],
 ): MigrationState {
-  const nodes = answers.filter((answer): answer is NodeCopies => answer?.copies !== undefined)
+  const nodes = answers.filter((response): response is NodeCopies => response?.copies !== undefined)
   const byTopic = Map.groupBy(
     nodes.flatMap(({ copies }) => copies),
     ({ topic }) => topic,

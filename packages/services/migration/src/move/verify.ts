@@ -35,8 +35,8 @@ export interface VerifyOptions {
 
 const AT_ONCE = 4
 /** A copy of a topic that is being written to gets this many attempts to reach the end that its source had. */
-const LOOKS = 20
-const LOOK_MS = 250
+const MAX_POLLS = 20
+const POLL_MS = 250
 
 /**
  * Compares every copied partition with the source: where it begins and ends, and all records; of compacted topics the last committed one of each key. What was
@@ -101,8 +101,8 @@ class Comparison {
     const { topic, partition } = place
     this.end = (await source.admin.offsets(topic.source, partition)).latest
     let own = await target.admin.offsets(topic.name, partition)
-    for (let looks = 0; own.latest < this.end && !topic.isPromoted && looks < LOOKS; looks++) {
-      await sides.sleep(LOOK_MS)
+    for (let looks = 0; own.latest < this.end && !topic.isPromoted && looks < MAX_POLLS; looks++) {
+      await sides.sleep(POLL_MS)
       own = await target.admin.offsets(topic.name, partition)
     }
     // Both ends of the source move before those of the copy do.
@@ -186,8 +186,8 @@ class Comparison {
     for (let looks = 0; ; looks++) {
       const [stable = null] = await target.admin.partitionOffsets([ownPlace(place)], 'last-stable')
       if (stable === null || stable >= this.end) return null
-      if (place.topic.isPromoted || looks === LOOKS) return stable
-      await sides.sleep(LOOK_MS)
+      if (place.topic.isPromoted || looks === MAX_POLLS) return stable
+      await sides.sleep(POLL_MS)
     }
   }
 

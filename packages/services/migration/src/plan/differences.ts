@@ -45,7 +45,9 @@ const OWN_CLIENT_IDS: readonly unknown[] = [undefined, null, 'millrace-migration
 
 /** What the source has besides topics that is not migrated or behaves differently here. */
 export function differences(both: Compared): readonly PlanNote[] {
-  return [aboutAcls, aboutDefaultAccess, aboutLogins, aboutBrokers, aboutGroups, aboutQuotas].flatMap((of) => of(both))
+  return [aboutAcls, aboutDefaultAccess, aboutAuthentication, aboutBrokers, aboutGroups, aboutQuotas].flatMap((of) =>
+    of(both),
+  )
 }
 
 function hasAuthorizer(here: Properties): boolean {
@@ -111,7 +113,7 @@ function aboutSuperUsers(settings: readonly ConfigEntry[], here: Properties): re
   )
 }
 
-function aboutLogins({ settings, hosts, scramUsers }: Compared): readonly PlanNote[] {
+function aboutAuthentication({ settings, hosts, scramUsers }: Compared): readonly PlanNote[] {
   const given = (settings ?? []).filter(({ source }) => source !== 'default')
   const has = (rule: RegExp): boolean => given.some(({ name, value }) => rule.test(`${name}=${value ?? ''}`))
   const isMsk = hosts.some((host) => MSK_HOST.test(host))
@@ -166,8 +168,7 @@ function aboutBrokers({ settings, here }: Compared): readonly PlanNote[] {
         'Set those on which applications rely on all nodes.',
       ),
     )
-  if (plugins.length > 0)
-    notes.push(attend(`These plugins of the source do not apply here: ${plugins.join(', ')}.`))
+  if (plugins.length > 0) notes.push(attend(`These plugins of the source do not apply here: ${plugins.join(', ')}.`))
   return notes
 }
 

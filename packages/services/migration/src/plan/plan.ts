@@ -10,7 +10,7 @@ import {
   SOURCE_OF_BROKER,
 } from '../move/identity.ts'
 import type { TopicWithSettings } from '../move/moved-topics.ts'
-import { mostReplicas, type StartOptions } from '../move/start.ts'
+import { maxReplicas, type StartOptions } from '../move/start.ts'
 import { differences } from './differences.ts'
 import { about, attend, blocks, type PlanNote } from './notes.ts'
 import { closedGroups, lookAt } from './source.ts'
@@ -55,7 +55,7 @@ export async function planMove(
     ...(await takenNames(target, topics, { prefix, clusterId })),
     ...(await oldFormats(source, topics)),
     ...withoutRoom(bytes, await roomOf(target), topics),
-    ...aboutReplicas(mostReplicas(topics), ids.length),
+    ...aboutReplicas(maxReplicas(topics), ids.length),
     ...aboutSettings(topics, { seconds: seconds ?? 0, here }),
     ...view.notes,
     ...(await closedGroups(source, view)),
@@ -88,7 +88,7 @@ function withoutRoom(
   room: number | null,
   topics: readonly TopicWithSettings[],
 ): readonly PlanNote[] {
-  const replicas = mostReplicas(topics)
+  const replicas = maxReplicas(topics)
   if (bytes === null)
     return [attend('The source does not report the size of its topics, so the free disk space here was not checked.')]
   if (room === null || bytes * replicas < room) return []

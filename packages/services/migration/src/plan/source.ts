@@ -43,7 +43,7 @@ export async function lookAt({ admin }: Client): Promise<SourceView> {
   const notes: PlanNote[] = []
   const ask = <T>(need: Need, call: Promise<T>): Promise<T | null> =>
     call.catch((error: Error) => {
-      notes.push(withoutAnswer(need, error))
+      notes.push(withoutResponse(need, error))
       return null
     })
   const { brokers } = await admin.describeCluster()
@@ -83,7 +83,7 @@ function withoutAuthorizer(error: unknown): 'no authorizer' {
   throw error
 }
 
-function withoutAnswer([api, since, note, consequence]: Need, error: Error): PlanNote {
+function withoutResponse([api, since, note, consequence]: Need, error: Error): PlanNote {
   if (isUnsupported(error))
     return note(`The source lacks the API ${api}, which Apache Kafka has since ${since}, so ${consequence}.`)
   const isDenied = error instanceof KafkaError && error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED

@@ -12,7 +12,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     ['services/migration/src/copy/partition-copy.ts', 'if (latest < endOffset)', 'if (latest < 0)'],
     [
       'services/migration/src/copy/partition-copy.ts',
-      'if (!hasSameRecords(copied, answer.bytes) || isRewritten(answer.bytes, this.lastTaken))',
+      'if (!hasSameRecords(copied, response.bytes) || isRewritten(response.bytes, this.lastTaken))',
       'if (copied.length === 0)',
     ],
   ),

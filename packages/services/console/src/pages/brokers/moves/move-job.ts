@@ -4,7 +4,7 @@ import {
   emptyBroker,
   MoveProgress,
   type Plan,
-  refuseHidden,
+  rejectHidden,
   viewCluster,
   withMover,
 } from '@millrace/operations'
@@ -75,6 +75,6 @@ export class MoveJob extends MoveProgress {
 /** A broker that was empty when the plan was made can have got partitions until it was cordoned. */
 async function presentDrain(client: Client, broker: number): Promise<Plan> {
   const view = await viewCluster(client.admin)
-  await refuseHidden(client, view, broker)
+  await rejectHidden(client, view, broker)
   return drainOf(view, broker)
 }

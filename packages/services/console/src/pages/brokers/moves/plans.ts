@@ -5,8 +5,8 @@ import {
   type ClusterView,
   drainSteps,
   type Plan,
-  refuseHidden,
-  refuseStuck,
+  rejectHidden,
+  rejectStuck,
   type Steps,
   stopAdvice,
   viewCluster,
@@ -119,10 +119,10 @@ async function make(client: Client, purpose: Purpose, signal: AbortSignal): Prom
   const view = await viewCluster(admin)
   const { brokers, partitions } = view
   const isDrain = purpose.kind === 'drain'
-  if (isDrain) await refuseHidden(client, view, purpose.broker)
+  if (isDrain) await rejectHidden(client, view, purpose.broker)
   const steps = isDrain ? drainSteps(purpose.broker, brokers, partitions) : balanceSteps(brokers, partitions)
   const plan = await inSlices(steps, signal)
-  if (isDrain) refuseStuck(view, purpose.broker, plan)
+  if (isDrain) rejectStuck(view, purpose.broker, plan)
   const afterwards = isDrain ? await afterwardsText(admin, purpose.broker) : ''
   return { id: randomUUID(), purpose, madeMs: Date.now(), plan, view, afterwards }
 }

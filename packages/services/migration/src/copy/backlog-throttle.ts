@@ -4,15 +4,15 @@ import type { ClientWorld } from '@millrace/client'
 const ROUND_BYTES = 1024 * 1024
 /** Copies pause for this multiple of a round's duration. Several nodes copy to the same followers, and most requests must still avoid all of them. */
 const REST_FACTOR = 5
-const LOOK_MS = 2
+const POLL_MS = 2
 /** A partition whose followers are down must not stop the others. */
-const LONGEST_ROUND_MS = 200
+const MAX_ROUND_MS = 200
 
 /**
  * Throttles copies in favor of clients. While the node has clients, copies write their backlog in rounds: after each, they wait for the followers to
  * replicate it and then pause. Their rate thus adapts to the current capacity of disks, network and CPUs.
  */
-export class GiveWay {
+export class BacklogThrottle {
   private readonly clock: ClientWorld
   private readonly isNeeded: () => boolean
   private bytes = 0
@@ -37,9 +37,9 @@ export class GiveWay {
   }
 
   private async rest(beganMs: number, isReplicated: () => boolean): Promise<void> {
-    const tookMs = (): number => Math.min(this.clock.now() - beganMs, LONGEST_ROUND_MS)
-    do await this.sleep(LOOK_MS)
-    while (!isReplicated() && tookMs() < LONGEST_ROUND_MS)
+    const tookMs = (): number => Math.min(this.clock.now() - beganMs, MAX_ROUND_MS)
+    do await this.sleep(POLL_MS)
+    while (!isReplicated() && tookMs() < MAX_ROUND_MS)
     await this.sleep(Math.ceil(tookMs() * REST_FACTOR))
   }
 

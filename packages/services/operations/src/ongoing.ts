@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type Client, KafkaError } from '@millrace/client'
-import { type BegunMove, type ClusterView, LONG_TIMEOUT, plannedMove, viewCluster } from './cluster-view.ts'
+import { type OngoingMove, type ClusterView, LONG_TIMEOUT, plannedMove, viewCluster } from './cluster-view.ts'
 import type { Mover } from './mover.ts'
 import type { PlannedMove } from './plan.ts'
 import { removeLeftThrottle } from './throttle.ts'
@@ -9,11 +9,11 @@ export interface FinishOptions {
   /** Only the moves that empty this broker. */
   readonly leaving?: number | undefined
   /** Called before there is something to wait for. */
-  readonly waiting: (moves: readonly BegunMove[]) => void
+  readonly waiting: (moves: readonly OngoingMove[]) => void
 }
 
 /** Completes the reassignments in progress, so that new ones can be planned, and returns the cluster as it is then. */
-export async function finishBegun(
+export async function finishOngoing(
   { admin }: Client,
   mover: Mover,
   { leaving, waiting }: FinishOptions,

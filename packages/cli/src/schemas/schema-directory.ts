@@ -4,7 +4,7 @@ import { UsageError } from '../failure.ts'
 import { readSchemaFile, type SchemaFile, schemaFilesIn, subjectOfFile } from './schema-files.ts'
 
 /** A file of a directory, with the subject that it is named after. */
-export interface FolderSchema extends SchemaFile {
+export interface DirectorySchema extends SchemaFile {
   readonly subject: string
 }
 
@@ -16,9 +16,9 @@ interface Names {
 }
 
 /** Reads the schemas of a directory. Those that others use come first, and the others refer to them. */
-export function readSchemaFolder(folder: string): readonly FolderSchema[] {
-  const files = schemaFilesIn(folder).map((path) => {
-    const file = readSchemaFile(join(folder, path))
+export function readSchemaDirectory(dir: string): readonly DirectorySchema[] {
+  const files = schemaFilesIn(dir).map((path) => {
+    const file = readSchemaFile(join(dir, path))
     return { ...file, subject: subjectOfFile(path), names: namesIn(file, path.replaceAll('\\', '/')) }
   })
   const subjects = new Map<string, string>()
@@ -28,7 +28,7 @@ export function readSchemaFolder(folder: string): readonly FolderSchema[] {
       throw new UsageError(`${other} and ${path} are both named after the subject ${subject}.`, 'Rename one of them.')
     subjects.set(subject, path)
   }
-  const ordered: FolderSchema[] = []
+  const ordered: DirectorySchema[] = []
   const open = new Set<string>()
   const add = ({ names, ...file }: (typeof files)[number]): void => {
     if (ordered.some(({ path }) => path === file.path)) return

@@ -51,12 +51,12 @@ test('a copy that gives way catches up with a source that gets more than its sha
 })
 
 test('a copy catches up although the rests of other partitions leave it a turn only every six seconds', async () => {
-  const { local, source, time, speed, giveWay } = busy(4)
+  const { local, source, time, speed, backlogThrottle } = busy(4)
   speed.hasClients = true
   // Each round of another partition with slow followers takes 1.2 seconds, and five of them come before this one.
   let turn: Promise<void> | null = null
-  giveWay.wait = () => turn
-  giveWay.wrote = () => void (turn = time.sleep(6_000).then(() => void (turn = null)))
+  backlogThrottle.wait = () => turn
+  backlogThrottle.wrote = () => void (turn = time.sleep(6_000).then(() => void (turn = null)))
   for (let second = 0; second < 60; second++) {
     source.latest++
     await time.pass(1_000)
