@@ -70,7 +70,7 @@ const DECLARED: Readonly<Record<string, Declared>> = {
   'flush.ms': [
     long({ min: 0 }),
     LONG_MAX_TEXT,
-    'The maximum interval between flushes of the log to disk (fsync). Not needed with flush.mode=fsync, which flushes before every acknowledgment.',
+    'The maximum interval between flushes of the log to disk (fsync). Only the node setting has an effect, and only with flush.mode=pagecache.',
     'log.flush.interval.ms',
     'log.flush.scheduler.interval.ms',
   ],
