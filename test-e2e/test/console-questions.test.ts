@@ -1,7 +1,7 @@
 // The questions that people bring to a console, in a real browser and against real processes: each begins at the start page, and tells how many clicks it takes.
 import { appendFileSync } from 'node:fs'
 import { type Client, createClient } from '@millrace/client'
-import { TestAuthority } from '@millrace/test-servers'
+import { TestCa } from '@millrace/test-servers'
 import { freePorts } from '../../packages/node/testing/src/ports.ts'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -68,7 +68,7 @@ const QUESTIONS: readonly Question[] = [
 ]
 
 describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
-  const authority = new TestAuthority()
+  const authority = new TestCa()
   let cluster: ProcessCluster
   let listeners: readonly LoginListener[]
   let browser: Browser

@@ -1,5 +1,5 @@
 import { copyFileSync } from 'node:fs'
-import { TestAuthority } from '@millrace/test-servers'
+import { TestCa } from '@millrace/test-servers'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { waitFor } from '../src/harness/cluster/cluster-view.ts'
@@ -8,7 +8,7 @@ import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 import { addLoginListener, type LoginListener } from '../src/harness/cluster/secure-listeners.ts'
 
 const TOPIC = 'secret'
-const authority = new TestAuthority()
+const authority = new TestCa()
 let cluster: ProcessCluster
 let listeners: readonly LoginListener[]
 let kafka: Kafka

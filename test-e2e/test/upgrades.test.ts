@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createClient } from '@millrace/client'
-import { TestAuthority } from '@millrace/test-servers'
+import { TestCa } from '@millrace/test-servers'
 import kafkajs, { type Admin, Kafka, logLevel } from 'kafkajs'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { ClusterView, waitFor } from '../src/harness/cluster/cluster-view.ts'
@@ -85,7 +85,7 @@ async function startMixed(release: string, protocol: string): Promise<void> {
   cluster = await ProcessCluster.prepare(3, [], await releasedProgram(release))
   view = new ClusterView(cluster)
   if (protocol === 'SSL') {
-    const authority = new TestAuthority()
+    const authority = new TestCa()
     onTestFinished(() => authority.remove())
     for (const node of cluster.nodes) await addLoginListener(node, { authority, tls: false, peers: true })
   }

@@ -26,20 +26,20 @@ describe('a broker whose disk hangs', () => {
   it('hands its leaderships over, and returns later after each relapse', async () => {
     const cluster = await started('leader', [1, 2])
     const partition = () => cluster.controller.partition('t')
-    cluster.ail(1, HANGS)
+    cluster.setPersistentFault(1, HANGS)
     expect(await cluster.produce(1, 't')).toBe(KAFKA_STORAGE_ERROR)
     await cluster.pass(500)
     expect(partition()).toMatchObject({ leader: 2, isr: [2] })
     expect(cluster.directories(1)).toMatchObject([{ state: 'stalled' }])
     expect(cluster.broker(1).context.replicas.directories()).toMatchObject([{ error: REQUEST_TIMED_OUT }])
     const isTrustedAfter = async (ms: number): Promise<boolean> => {
-      cluster.ail(1, null)
+      cluster.setPersistentFault(1, null)
       await cluster.pass(ms)
       return cluster.controller.image.brokers.get(1)?.fullDirectories.length === 0
     }
     expect([await isTrustedAfter(8_000), await isTrustedAfter(4_000)]).toEqual([false, true])
     expect(await cluster.until(() => partition().isr.length === 2)).toBe(true)
-    cluster.ail(1, HANGS)
+    cluster.setPersistentFault(1, HANGS)
     expect(await cluster.produce(2, 't')).toBe(NONE)
     expect([await isTrustedAfter(18_000), await isTrustedAfter(4_000)]).toEqual([false, true])
   })
@@ -73,11 +73,11 @@ describe('a broker whose disk hangs', () => {
     cluster.controller.createTopic('both', [[1, 2]], { 'min.insync.replicas': '2' })
     await cluster.pass(1_000)
     for (let stalls = 0; stalls < 3; stalls++) {
-      cluster.ail(2, HANGS)
+      cluster.setPersistentFault(2, HANGS)
       expect(await cluster.produce(1, 't')).toBe(NONE)
       await cluster.until(() => cluster.directories(2)[0]?.state === 'stalled')
       await cluster.pass(500)
-      cluster.ail(2, null)
+      cluster.setPersistentFault(2, null)
       await cluster.pass(12_000)
       expect(cluster.controller.image.brokers.get(2)?.fullDirectories).toEqual([])
       await cluster.until(() => cluster.controller.partition('both').isr.length === 2)
@@ -90,7 +90,7 @@ describe('a broker whose disk hangs', () => {
     const cluster = await started('again', [1])
     cluster.moreLogDirs = [MORE]
     await restart(cluster, 1)
-    cluster.ail(1, HANGS)
+    cluster.setPersistentFault(1, HANGS)
     await cluster.topic('u', [[1], [1]])
     expect(await cluster.until(() => cluster.directories(1)[0]?.state === 'stalled')).toBe(true)
     cluster.controller.deleteTopic('u')
@@ -106,13 +106,13 @@ describe('a broker whose disk hangs', () => {
     const limits = { maxBytes: 1 << 20, currentLeaderEpoch: -1, isolation: 0 } as const
     const read = () => cluster.answer<IoError | null>((answered) => replica.read(0, limits, answered))
     const search = () => cluster.answer((answered) => replica.offsetForTimestamp(0, limits, answered))
-    cluster.ail(1, HANGS)
+    cluster.setPersistentFault(1, HANGS)
     expect([(await read())?.code, (await read())?.code, await search()]).toEqual([
       'EAGAIN',
       'EAGAIN',
       KAFKA_STORAGE_ERROR,
     ])
-    cluster.ail(1, null)
+    cluster.setPersistentFault(1, null)
     await cluster.pass(500)
     expect([await cluster.produce(1, 't'), await search()]).toEqual([NONE, NONE])
   })
@@ -120,7 +120,7 @@ describe('a broker whose disk hangs', () => {
   it('fails the batches that wait for the disk, so that their requests hold no memory', async () => {
     const cluster = await started('staged', [1])
     const replica = cluster.named(1, 't')
-    cluster.ail(1, HANGS)
+    cluster.setPersistentFault(1, HANGS)
     for (let at = 0; at < 34; at++) replica.append(bigBatch(1_000_000), 0, () => {})
     await cluster.pass(100)
     const answer = cluster.produce(1, 't')
@@ -131,7 +131,7 @@ describe('a broker whose disk hangs', () => {
 
   it('stops in good order', async () => {
     const cluster = await started('stop', [1, 2])
-    cluster.ail(1, HANGS)
+    cluster.setPersistentFault(1, HANGS)
     await cluster.stop(1)
     expect(cluster.log.lines.map(({ event }) => event)).toContain('leaderships handed over')
   })
@@ -140,7 +140,7 @@ describe('a broker whose disk hangs', () => {
     const cluster = await started('start', [1])
     cluster.moreLogDirs = [MORE]
     cluster.kill(1)
-    cluster.ail(1, HANGS)
+    cluster.setPersistentFault(1, HANGS)
     cluster.start(1)
     expect(await cluster.until(() => cluster.broker(1).status().serving)).toBe(true)
     expect(cluster.directories(1)).toMatchObject([{ state: 'offline' }, { state: 'online' }])
@@ -150,7 +150,7 @@ describe('a broker whose disk hangs', () => {
     const cluster = await started(file, [1])
     cluster.moreLogDirs = [MORE]
     await cluster.stop(1)
-    cluster.ail(1, { ...HANGS, affects: (path) => path.startsWith(`/data/${file}`) })
+    cluster.setPersistentFault(1, { ...HANGS, affects: (path) => path.startsWith(`/data/${file}`) })
     cluster.start(1)
     expect(await cluster.until(() => cluster.broker(1).status().serving)).toBe(true)
     expect(cluster.directories(1)).toMatchObject([{ state: 'stalled' }, { state: 'online' }])
@@ -165,7 +165,7 @@ describe('a broker whose disk hangs', () => {
       [1, 2],
     ])
     const hanging = cluster.named(2, 'u', 0).directory.path === '/data' ? 0 : 1
-    cluster.ail(2, HANGS)
+    cluster.setPersistentFault(2, HANGS)
     for (let at = 0; at < 10; at++) cluster.named(1, 'u', hanging).append(bigBatch(1_000_000), 1, () => {})
     await cluster.pass(2_000)
     expect(await cluster.produce(1, 'u', 1 - hanging)).toBe(NONE)

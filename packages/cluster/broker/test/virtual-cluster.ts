@@ -2,7 +2,7 @@ import { type Disk, ErrorCode, randomUuid, type Uuid, type World } from '@millra
 import { MemoryLogger, SeededRandom } from '@millrace/runtime'
 import { Hello } from '@millrace/rpc'
 import {
-  type Ailment,
+  type PersistentFault,
   createFaultBudget,
   createNetwork,
   createSchedule,
@@ -128,8 +128,8 @@ export class VirtualCluster {
     }
   }
 
-  ail(id: number, ailment: Ailment | null): void {
-    this.machine(id).hardware.storage.ail(ailment)
+  setPersistentFault(id: number, persistentFault: PersistentFault | null): void {
+    this.machine(id).hardware.storage.setPersistentFault(persistentFault)
   }
 
   broker(id: number): Broker {

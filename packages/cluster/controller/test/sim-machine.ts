@@ -24,17 +24,19 @@ export class SimMachine extends VirtualMachine {
 
   /** Every call for a path with this text takes so much longer. With `Infinity` it hangs until this is called again. */
   slowDisk(delayMs: number, within = ''): void {
-    this.storage.ail(delayMs === 0 ? null : { affects: (path) => path.includes(within), extraUs: delayMs * 1000 })
+    this.storage.setPersistentFault(
+      delayMs === 0 ? null : { affects: (path) => path.includes(within), extraUs: delayMs * 1000 },
+    )
   }
 
   /** The log is unreadable when the node starts next. Its vote is not lost. */
   damageLog(): void {
-    for (const { path } of this.storage.raftMirrors) this.storage.mendFolder(path, 'empty')
+    for (const { path } of this.storage.raftMirrors) this.storage.repairDirectory(path, 'empty')
   }
 
   /** The log, the vote and the snapshots are gone. */
   emptyDirectory(): void {
-    this.storage.mendFolder(DIRECTORY, 'empty')
+    this.storage.repairDirectory(DIRECTORY, 'empty')
   }
 
   /** What is durable of the newest Raft store. */

@@ -1,13 +1,13 @@
 import { connect, type Socket } from 'node:net'
 import { type ByteHandler, type Done, type Listener, RateLimitedLog } from '@millrace/base'
-import { TestAuthority } from '@millrace/test-servers'
+import { TestCa } from '@millrace/test-servers'
 import { afterAll, afterEach, expect, test } from 'vitest'
 import { ask, GrpcPeers, MemoryLogger, NodeTls, SystemClock, untilReal } from '../src/index.ts'
 import { store, tlsSettings } from './tls/settings.ts'
 
 const env = { until: untilReal, end: async () => {} }
 const at = { host: '127.0.0.1', port: 0 }
-const authority = new TestAuthority()
+const authority = new TestCa()
 const node = authority.issue('/CN=node')
 const sockets: Socket[] = []
 let listener: Listener | null = null

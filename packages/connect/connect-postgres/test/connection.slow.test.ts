@@ -1,11 +1,11 @@
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { runSource } from '@millrace/connect'
-import { TestAuthority, type TestCertificate } from '@millrace/test-servers'
+import { TestCa, type TestCertificate } from '@millrace/test-servers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { postgres } from '../src/connector.ts'
 
-const cas = [new TestAuthority(), new TestAuthority()] as const
+const cas = [new TestCa(), new TestCa()] as const
 let server: Server
 beforeAll(async () => {
   server = startServer(cas[0].issue('/CN=elsewhere', { names: 'DNS:elsewhere' }))

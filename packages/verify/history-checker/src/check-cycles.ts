@@ -11,10 +11,10 @@ type Readings = ReadonlyMap<string, ReadonlyMap<string, Operation>>
  */
 export function checkCycles(index: HistoryIndex, findings: Findings): void {
   const readings = readingsOf(index)
-  const circle = findCircle(readings)
-  if (circle.length === 0) return
-  const polls = circle.map((name, at) => readings.get(name)?.get(circle[(at + 1) % circle.length] as string))
-  findings.add('G1c', `transactions have read each other's values in a cycle: ${circle.join(' from ')}`, ...polls)
+  const cycle = findCycle(readings)
+  if (cycle.length === 0) return
+  const polls = cycle.map((name, at) => readings.get(name)?.get(cycle[(at + 1) % cycle.length] as string))
+  findings.add('G1c', `transactions have read each other's values in a cycle: ${cycle.join(' from ')}`, ...polls)
 }
 
 function readingsOf({ partitions, senders }: HistoryIndex): Readings {
@@ -34,7 +34,7 @@ function readingsOf({ partitions, senders }: HistoryIndex): Readings {
 }
 
 /** Follows the transactions that each one has read from, depth first. Returns the first cycle, or nothing. */
-function findCircle(readings: Readings): readonly string[] {
+function findCycle(readings: Readings): readonly string[] {
   const writersOf = (name: string): Iterator<string, undefined> => (readings.get(name) ?? new Map()).keys()
   const finished = new Set<string>()
   for (const start of readings.keys()) {

@@ -86,17 +86,21 @@ function checkOutcome(transaction: LedgerTransaction, { logs, known, findings }:
   const seen = writes.find(isVisible)
   const missing = writes.find((write) => !isVisible(write))
   if (outcome === 'committed' && missing !== undefined)
-    findings.add('committed-lost', `${tell(missing)} is missing, but transaction ${name} was committed`, operation)
+    findings.add(
+      'committed-lost',
+      `${describeWrite(missing)} is missing, but transaction ${name} was committed`,
+      operation,
+    )
   if ((outcome === 'open' || outcome === 'aborted') && seen !== undefined)
     findings.add(
       'aborted-read',
-      `${tell(seen)} was read, but transaction ${name} was ${outcome === 'open' ? 'never committed' : outcome}`,
+      `${describeWrite(seen)} was read, but transaction ${name} was ${outcome === 'open' ? 'never committed' : outcome}`,
       operation,
     )
   if (outcome === 'unknown' && seen !== undefined && missing !== undefined)
     findings.add(
       'torn-transaction',
-      `${tell(seen)} was read, but ${tell(missing)} of the same transaction ${name} is missing`,
+      `${describeWrite(seen)} was read, but ${describeWrite(missing)} of the same transaction ${name} is missing`,
       operation,
     )
   if (seen !== undefined) for (const write of writes) known.add(`${nameOf(write)} ${write.value}`)
@@ -126,12 +130,12 @@ function checkReads({ reads }: Ledger, logs: ReadonlyMap<string, CommittedLog>, 
     const { from, next, values, client } = read
     const now = logs.get(nameOf(read))?.between(from, next) ?? []
     const at = Array.from(values.length > now.length ? values : now).findIndex(
-      (_, at) => tellValue(values[at]) !== tellValue(now[at]),
+      (_, at) => describeValue(values[at]) !== describeValue(now[at]),
     )
     if (at >= 0)
       findings.add(
         'committed-changed',
-        `${client} has read ${tellValue(values[at])} in ${nameOf(read)} between offset ${from} and ${next}, but at the end there is ${tellValue(now[at])}`,
+        `${client} has read ${describeValue(values[at])} in ${nameOf(read)} between offset ${from} and ${next}, but at the end there is ${describeValue(now[at])}`,
       )
   }
 }
@@ -168,11 +172,11 @@ function parse(value: string): { readonly producer: string; readonly place: numb
   return { producer, place: Number(count) * 1_000 + Number(at), amount: Number(amount) }
 }
 
-function tell(write: TransactionalWrite): string {
+function describeWrite(write: TransactionalWrite): string {
   return `${write.value} at offset ${write.offset} of ${nameOf(write)}`
 }
 
-function tellValue(value: CommittedValue | undefined): string {
+function describeValue(value: CommittedValue | undefined): string {
   return value === undefined ? 'nothing' : `${value.value} at ${value.offset}`
 }
 

@@ -14,20 +14,20 @@ export class Findings {
     this.counts.set(invariant, count)
     if (count > MAX_OF_A_KIND) return
     const known = operations.filter((operation) => operation !== undefined)
-    const told = known.map((each) => `\n  ${tell(each)}`)
+    const told = known.map((each) => `\n  ${describeOperation(each)}`)
     this.violations.push(new Violation(invariant, detail + told.join(''), known))
   }
 }
 
 /** Describes an operation in one line. */
-export function tell(operation: Operation): string {
+export function describeOperation(operation: Operation): string {
   const { client, kind, invokedUs, endedUs, outcome } = operation
   const asked = operation.asked === undefined ? '' : ` ${operation.asked}`
-  return `${seconds(invokedUs)} to ${seconds(endedUs)} ${client} ${kind}${asked} ${nameOf(operation)}: ${outcome}, ${tellDetails(operation)}`
+  return `${seconds(invokedUs)} to ${seconds(endedUs)} ${client} ${kind}${asked} ${nameOf(operation)}: ${outcome}, ${describeDetails(operation)}`
 }
 
 /** Describes what an operation has sent and received. */
-export function tellDetails(operation: Operation): string {
+export function describeDetails(operation: Operation): string {
   const { values, acks, from, error, transaction } = operation
   const details = [
     acks === undefined ? '' : `acks ${acks}`,
@@ -41,12 +41,12 @@ export function tellDetails(operation: Operation): string {
     operation.generation === undefined ? '' : `generation ${operation.generation}`,
     transaction === undefined ? '' : `transaction ${transaction.name} ${transaction.outcome}`,
     error === undefined || error === 0 ? '' : `error ${error}`,
-    tellValues(values),
+    describeValues(values),
   ]
   return details.filter((detail) => detail !== '').join(', ')
 }
 
-function tellValues(values: Operation['values']): string {
+function describeValues(values: Operation['values']): string {
   const one = (at: number): string => `${values[at]?.value} at ${values[at]?.offset}`
   if (values.length === 0) return ''
   return values.length === 1 ? one(0) : `${values.length} values: ${one(0)} to ${one(values.length - 1)}`

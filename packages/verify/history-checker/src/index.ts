@@ -1,7 +1,7 @@
 export { checkHistory } from './check-history.ts'
 export { checkLives, type TopicLife } from './check-lives.ts'
 export { checkLedger, checkTransactions } from './check-transactions.ts'
-export { tell, tellDetails } from './findings.ts'
+export { describeOperation, describeDetails } from './findings.ts'
 export { COPIES_TOPIC, Ledger, TRANSFERS_TOPIC } from './ledger.ts'
 export type {
   CommittedRead,

@@ -64,7 +64,7 @@ export class Ledger {
   }
 
   /** How many transactions had which outcome, for the paths in a report. */
-  tell(): Readonly<Record<string, number>> {
+  pathCounts(): Readonly<Record<string, number>> {
     const count = (outcome: TransactionOutcome): number =>
       this.transactions.filter((one) => one.outcome === outcome && one.writes.length > 0).length
     return {

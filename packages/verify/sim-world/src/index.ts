@@ -1,5 +1,5 @@
 export type {
-  Ailment,
+  PersistentFault,
   DiskCopy,
   DiskFaults,
   FaultBudget,

@@ -129,7 +129,7 @@ export interface DiskCopy {
 }
 
 /** A persistent fault of a part of a disk, which affects every call. */
-export interface Ailment {
+export interface PersistentFault {
   affects(path: string): boolean
   /** The latency added to each asynchronous call. With `Infinity` it hangs as long as the fault lasts. */
   readonly extraUs?: number
@@ -160,11 +160,11 @@ export interface SimStorage {
   /** The paths of the files that nodes have written and that are not empty, in ascending order. */
   readonly files: readonly string[]
   /** Gives the disk a persistent fault until the next call; null for none. */
-  ail(ailment: Ailment | null): void
-  /** The disk with this directory fails: every call for something in the directory fails with EIO until `mendFolder`. */
-  breakFolder(path: string): void
+  setPersistentFault(persistentFault: PersistentFault | null): void
+  /** The disk with this directory fails: every call for something in the directory fails with EIO until `repairDirectory`. */
+  failDirectory(path: string): void
   /** The directory works again, with its old content or empty. `empty` needs a stopped node and the permission of the fault budget. */
-  mendFolder(path: string, how: 'whole' | 'empty'): void
+  repairDirectory(path: string, how: 'whole' | 'empty'): void
   /**
    * Leaves the disk with this directory unmounted: the directory is empty. Returns a function that mounts the disk again, with its old content; what was written
    * meanwhile is gone then. Both need a stopped node, which is treated as damaged afterwards. Null if there is no such directory, or if something on the machine is

@@ -1,9 +1,9 @@
 // `npm run sim`: runs many seeds, shows what happens in one of them, or finds the smallest plan that fails.
 import { parseArgs } from 'node:util'
-import { runCores, tellCores } from './cores/run-cores.ts'
+import { runCores, traceCores } from './cores/run-cores.ts'
 import { checkGolden, writeGolden } from './run/golden.ts'
 import { runMany } from './run/many.ts'
-import { shrinkSeed, tellPlanFile, tellSeed } from './run/one.ts'
+import { shrinkSeed, tracePlanFile, traceSeed } from './run/one.ts'
 import { SCENARIO_NAMES, type ScenarioName } from './run/scenarios.ts'
 
 const USAGE = `Runs simulated clusters of Millrace with random faults. A seed determines everything that happens in a run.
@@ -60,11 +60,11 @@ async function main(): Promise<boolean> {
   if (values.help) return say(USAGE)
   const scenario = scenarioOf(values.scenario)
   if (values.golden) return values.write ? writeGolden() : checkGolden()
-  if (values.plan !== undefined) return tellPlanFile(values.plan, lines)
+  if (values.plan !== undefined) return tracePlanFile(values.plan, lines)
   if (values.seed !== undefined) {
     const seed = number('seed', values.seed)
-    if (values.cores) return tellCores(seed, lines)
-    return values.shrink ? shrinkSeed(seed, scenario) : tellSeed(seed, lines, scenario)
+    if (values.cores) return traceCores(seed, lines)
+    return values.shrink ? shrinkSeed(seed, scenario) : traceSeed(seed, lines, scenario)
   }
   const first = values.first === undefined ? null : number('first', values.first)
   const seconds = values.seconds === undefined ? null : number('seconds', values.seconds)

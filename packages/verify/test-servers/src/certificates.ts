@@ -21,7 +21,7 @@ const LOCAL = 'DNS:localhost,IP:127.0.0.1'
 const CURVE = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
 
 /** A CA for tests, with its files in its own directory. */
-export class TestAuthority {
+export class TestCa {
   readonly folder = mkdtempSync(join(tmpdir(), 'millrace-certificates-'))
   /** The file with the CA certificate. */
   readonly path = join(this.folder, 'authority.pem')

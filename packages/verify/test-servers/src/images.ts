@@ -1,7 +1,7 @@
 // How to run the official image of each server, with the settings that its script has.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type ServerName, SERVERS_FOLDER } from './test-server.ts'
+import { type ServerName, SERVERS_DIRECTORY } from './test-server.ts'
 
 export interface Image {
   readonly name: string
@@ -17,7 +17,7 @@ export interface Image {
 }
 
 function linesOf(file: string): readonly string[] {
-  return readFileSync(join(SERVERS_FOLDER, file), 'utf8').trim().split('\n')
+  return readFileSync(join(SERVERS_DIRECTORY, file), 'utf8').trim().split('\n')
 }
 
 function database(scheme: string): Image['settings'] {
@@ -34,7 +34,7 @@ function mysql(flavour: 'mysql' | 'mariadb', admin: string): Omit<Image, 'name'>
     port: 3306,
     command: linesOf(`${flavour}.options`),
     environment: { MYSQL_RANDOM_ROOT_PASSWORD: 'yes', MYSQL_INITDB_SKIP_TZINFO: 'yes' },
-    files: [{ source: join(SERVERS_FOLDER, 'users.sql'), target: '/docker-entrypoint-initdb.d/users.sql' }],
+    files: [{ source: join(SERVERS_DIRECTORY, 'users.sql'), target: '/docker-entrypoint-initdb.d/users.sql' }],
     probe: `${admin} ping --host=127.0.0.1`,
     settings: database('mysql'),
   }

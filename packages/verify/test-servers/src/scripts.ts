@@ -6,18 +6,18 @@ import { mkdtemp } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { SERVER_NAMES, type ServerName, SERVERS_FOLDER, type TestServer } from './test-server.ts'
+import { SERVER_NAMES, type ServerName, SERVERS_DIRECTORY, type TestServer } from './test-server.ts'
 
 /** Where `npm run setup` installs what tests need. */
 export const TEST_CACHE = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'millrace-tests')
 
-const SCRIPTS = resolve(process.env['TEST_SERVERS'] || SERVERS_FOLDER)
+const SCRIPTS = resolve(process.env['TEST_SERVERS'] || SERVERS_DIRECTORY)
 
 const run = promisify(execFile)
 
 /** Scripts in a user-supplied directory are assumed to have their servers installed. */
 export function hasScriptedServers(): boolean {
-  if (SCRIPTS !== SERVERS_FOLDER) return existsSync(join(SCRIPTS, 'postgres'))
+  if (SCRIPTS !== SERVERS_DIRECTORY) return existsSync(join(SCRIPTS, 'postgres'))
   return SERVER_NAMES.every((name) => existsSync(join(TEST_CACHE, 'servers', name, 'release')))
 }
 

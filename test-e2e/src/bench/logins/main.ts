@@ -8,7 +8,7 @@ import { connect as connectTls, createSecureContext } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { encodeRequest, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
-import { TestAuthority } from '@millrace/test-servers'
+import { TestCa } from '@millrace/test-servers'
 import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
 import { median } from '../../harness/cluster/members/pauses.ts'
 import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
@@ -57,7 +57,7 @@ export interface FailedLogins extends Outcomes {
 
 /** Measures other clients before and during the failed authentication attempts. */
 export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOptions): Promise<FailedLogins> {
-  const authority = new TestAuthority()
+  const authority = new TestCa()
   const cluster = await ProcessCluster.prepare(1)
   const other = await ProcessCluster.prepare(1)
   const node = cluster.node(1)

@@ -94,7 +94,7 @@ export class ProgramRun {
       const name = `${kind} ${outcome}`
       counts.set(name, (counts.get(name) ?? 0) + Math.max(1, values.length))
     }
-    for (const [name, count] of Object.entries(this.workload.ledger?.tell() ?? {})) counts.set(name, count)
+    for (const [name, count] of Object.entries(this.workload.ledger?.pathCounts() ?? {})) counts.set(name, count)
     return counts
   }
 

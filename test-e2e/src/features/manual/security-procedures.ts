@@ -1,7 +1,7 @@
 // Certificates, users, ACLs and quotas.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { clientConfig, createClient } from '@millrace/client'
-import { TestAuthority } from '@millrace/test-servers'
+import { TestCa } from '@millrace/test-servers'
 import { expect } from 'vitest'
 import { freePort } from '../../../../packages/cli/test/dev-ports.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
@@ -100,7 +100,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
     run: async (site) => {
       const { nodes } = site.cluster
       await Promise.all(nodes.map(({ id }) => site.stop(id)))
-      const authority = new TestAuthority()
+      const authority = new TestCa()
       try {
         const files: string[] = []
         for (const node of nodes)

@@ -1,5 +1,5 @@
 import { appendFileSync } from 'node:fs'
-import type { TestAuthority, TestCertificate } from '@millrace/test-servers'
+import type { TestCa, TestCertificate } from '@millrace/test-servers'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
 import type { NodeProcess } from './process-cluster.ts'
 
@@ -12,7 +12,7 @@ export interface LoginListener {
 }
 
 export interface SecureOptions {
-  readonly authority: TestAuthority
+  readonly authority: TestCa
   /** Whether the SASL listener uses TLS. */
   readonly tls: boolean
   /** Whether nodes connect to each other with TLS. */
@@ -43,7 +43,7 @@ export async function addLoginListener(
   return { port, certificate }
 }
 
-function peerLines(authority: TestAuthority): readonly string[] {
+function peerLines(authority: TestCa): readonly string[] {
   return [
     'ssl.truststore.type=PEM',
     `ssl.truststore.location=${authority.path}`,

@@ -85,7 +85,7 @@ describe('a leader that reaches the controller but none of its followers', () =>
 
 it('a leader stays if its followers are only slow', async () => {
   const cluster = await started('slow', 2, { replicaLagTimeMaxMs: 2_000 })
-  for (const id of [2, 3]) cluster.ail(id, { affects: () => true, extraUs: 8_000_000 })
+  for (const id of [2, 3]) cluster.setPersistentFault(id, { affects: () => true, extraUs: 8_000_000 })
   write(cluster, -1)
   await cluster.pass(7_000)
   expect(stateOf(cluster).partitionEpoch, 'they have left the ISR').toBeGreaterThan(0)

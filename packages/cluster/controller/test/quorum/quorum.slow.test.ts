@@ -433,7 +433,9 @@ describe('snapshots', () => {
     const one = new Cluster({ nodes: 1, snapshotMaxBytes: 100 })
     one.start()
     await one.leads()
-    one.machine(1).storage.ail({ affects: (path) => path.includes('snapshot-'), extraUs: 0, fails: 'sync' })
+    one
+      .machine(1)
+      .storage.setPersistentFault({ affects: (path) => path.includes('snapshot-'), extraUs: 0, fails: 'sync' })
     await one.commit('x'.repeat(200))
     await one.until(() => one.log.lines.some(({ event }) => event.includes('cannot write a snapshot')), 'the failure')
     await one.pause(100)

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { Client, compressionAlgorithms, credentials, Server, ServerCredentials, status } from '@grpc/grpc-js'
 import type { ChannelOptions, ServerDuplexStream, StatusObject } from '@grpc/grpc-js'
 import { type Address, type Listener, type PeerHandler, type Peers, RateLimitedLog } from '@millrace/base'
-import { TestAuthority } from '@millrace/test-servers'
+import { TestCa } from '@millrace/test-servers'
 import { afterAll, afterEach, describe, expect, test } from 'vitest'
 import { ask, GrpcPeers, MemoryLogger, NodeTls, SeededRandom, SystemClock, untilReal } from '../../src/index.ts'
 import { store, tlsSettings } from '../tls/settings.ts'
@@ -24,7 +24,7 @@ const FRAMES = [1, 0, 5, 16_379, 16_380, 70_000, 600_000, 3, 1_100_000, 9].map((
 })
 const digits = (frames: readonly Uint8Array[]): string[] => frames.map((one) => Buffer.from(one).toString('hex'))
 
-const authority = new TestAuthority()
+const authority = new TestCa()
 const node = authority.issue('/O=Example/CN=node')
 const [ca, key, certificate] = [authority.certificate, node.key, node.certificate].map((pem) => Buffer.from(pem))
 afterAll(() => authority.remove())

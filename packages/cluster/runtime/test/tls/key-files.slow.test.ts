@@ -3,12 +3,12 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { TlsStore } from '@millrace/base'
-import { openssl, TestAuthority } from '@millrace/test-servers'
+import { openssl, TestCa } from '@millrace/test-servers'
 import { afterAll, describe, expect, test } from 'vitest'
 import { readKeyMaterial } from '../../src/tls/key-files.ts'
 import { store, tlsSettings } from './settings.ts'
 
-const authority = new TestAuthority()
+const authority = new TestCa()
 const node = authority.issue('/O=Example/CN=node-1')
 const other = authority.issue('/O=Example/CN=node-2')
 const at = (name: string): string => join(authority.folder, name)

@@ -12,7 +12,7 @@ import {
   RateLimitedLog,
   type TlsSettings,
 } from '@millrace/base'
-import { TestAuthority, type TestCertificate } from '@millrace/test-servers'
+import { TestCa, type TestCertificate } from '@millrace/test-servers'
 import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   addressProblem,
@@ -33,7 +33,7 @@ import { store, tlsSettings } from './settings.ts'
 
 const env = { until: untilReal, end: async () => {} }
 const localhost = { host: '127.0.0.1', port: 0 }
-const [authority, stranger] = [new TestAuthority(), new TestAuthority()]
+const [authority, stranger] = [new TestCa(), new TestCa()]
 const node = authority.issue('/O=Example/CN=node')
 const alice = authority.issue('/O=Example/CN=alice')
 const unknown = stranger.issue('/O=Example/CN=node')

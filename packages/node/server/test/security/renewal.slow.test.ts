@@ -5,14 +5,14 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { RateLimitedLog } from '@millrace/base'
 import { MemoryLogger, memoryWorld, NodeTls, SystemClock } from '@millrace/runtime'
-import { TestAuthority } from '@millrace/test-servers'
+import { TestCa } from '@millrace/test-servers'
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { KeyWatch } from '../../../../cluster/runtime/src/tls/key-watch.ts'
 import { freePorts } from '../../../testing/src/ports.ts'
 import { type Node, type NodeConfig, readNodeConfig, startNode } from '../../src/index.ts'
 
 const PATIENT = { timeout: 30_000 }
-const authority = new TestAuthority()
+const authority = new TestCa()
 afterAll(() => authority.remove())
 const old = authority.issue('/CN=node', { days: 5 })
 const renewed = authority.issue('/CN=node', { days: 90 })

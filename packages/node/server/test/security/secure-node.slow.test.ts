@@ -9,13 +9,13 @@ import { join } from 'node:path'
 import { connect as connectSecurely } from 'node:tls'
 import { MillraceError, RateLimitedLog, type World } from '@millrace/base'
 import { MemoryLogger, memoryWorld, NodeTls, SystemClock } from '@millrace/runtime'
-import { openssl, TestAuthority } from '@millrace/test-servers'
+import { openssl, TestCa } from '@millrace/test-servers'
 import { Kafka, logLevel, type SASLOptions } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePorts } from '../../../testing/src/ports.ts'
 import { type Node, readNodeConfig, startNode } from '../../src/index.ts'
 
-const authority = new TestAuthority()
+const authority = new TestCa()
 const own = authority.issue('/O=Example/CN=node')
 const alice = authority.issue('/O=Example/CN=alice')
 const keystore = join(authority.folder, 'node.pem')

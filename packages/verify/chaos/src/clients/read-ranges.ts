@@ -11,7 +11,7 @@ export interface ReadRange extends Place {
   endedUs: number
 }
 
-const LONGEST_US = 1_000_000
+const MAX_RANGE_US = 1_000_000
 
 /** Merges the batches that a client reads within a second, so that the history has one operation for them. */
 export class ReadRanges {
@@ -42,7 +42,7 @@ export class ReadRanges {
   /** Adds a batch, which must not be empty. */
   add({ topic, partition }: Place, values: readonly NamedValue[]): void {
     const nowUs = this.nowUs()
-    for (const [name, { invokedUs }] of this.open) if (nowUs - invokedUs > LONGEST_US) this.close(name)
+    for (const [name, { invokedUs }] of this.open) if (nowUs - invokedUs > MAX_RANGE_US) this.close(name)
     const name = nameOf({ topic, partition })
     const next = (values.at(-1)?.offset ?? -1) + 1
     const range = this.open.get(name)

@@ -15,13 +15,13 @@ export class Recorder {
   readonly values = new SentValues()
   /** Microseconds since the start of the run. */
   readonly nowUs: () => number
-  private readonly tell: (trouble: ClientTrouble) => void
+  private readonly report: (trouble: ClientTrouble) => void
   private readonly lastMessages = new Map<string, string>()
   private successes = 0
 
-  constructor(nowUs: () => number, tell: (trouble: ClientTrouble) => void = () => undefined) {
+  constructor(nowUs: () => number, report: (trouble: ClientTrouble) => void = () => undefined) {
     this.nowUs = nowUs
-    this.tell = tell
+    this.report = report
   }
 
   /** The number of operations and transactions that have succeeded. */
@@ -63,6 +63,6 @@ export class Recorder {
     const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
     if (this.lastMessages.get(client) === message) return
     this.lastMessages.set(client, message)
-    this.tell({ client, atUs: this.nowUs(), message })
+    this.report({ client, atUs: this.nowUs(), message })
   }
 }

@@ -1,4 +1,4 @@
-import { nameOf, type Operation, tellDetails } from '@millrace/history-checker'
+import { nameOf, type Operation, describeDetails } from '@millrace/history-checker'
 import type { ChaosReport } from '../types.ts'
 
 const S = 1_000_000
@@ -97,7 +97,7 @@ function sampleOf(history: readonly Operation[]): readonly Operation[] {
 function toRow(operation: Operation): Row {
   const { client, kind, outcome, invokedUs, endedUs } = operation
   const to = Number.isFinite(endedUs) ? endedUs / S : null
-  const details = tellDetails(operation)
+  const details = describeDetails(operation)
   return { client, kind, outcome, place: nameOf(operation), from: invokedUs / S, to, details }
 }
 

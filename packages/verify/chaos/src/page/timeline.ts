@@ -137,13 +137,13 @@ export class Timeline {
     const base = top + chartHeight
     this.stack(svg, layers, { columns, step, base, scale: -chartHeight / most, name: 'kind' })
     const lost = [mean(data.failed), mean(data.unknown)]
-    const mostLost = this.highest(lost)
-    this.stack(svg, lost, { columns, step, base: base + 1, scale: (lostHeight - 8) / mostLost, name: 'lost' })
+    const maxLost = this.highest(lost)
+    this.stack(svg, lost, { columns, step, base: base + 1, scale: (lostHeight - 8) / maxLost, name: 'lost' })
     this.text(svg, `${this.short(most)}/s`, { x: this.left - 8, y: top + 10, class: 'row' })
     this.text(svg, 'succeeded', { x: this.left - 8, y: base - 4, class: 'row' })
     this.text(svg, 'did not', { x: this.left - 8, y: base + 14, class: 'row' })
-    if (mostLost > 1)
-      this.text(svg, `${this.short(mostLost)}/s`, { x: this.left - 8, y: base + lostHeight - 6, class: 'row' })
+    if (maxLost > 1)
+      this.text(svg, `${this.short(maxLost)}/s`, { x: this.left - 8, y: base + lostHeight - 6, class: 'row' })
   }
 
   private highest(layers: readonly (readonly number[])[]): number {

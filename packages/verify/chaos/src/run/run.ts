@@ -77,7 +77,7 @@ class ChaosRun {
   private readonly runner: FaultRunner
   /** Aborted when the faults have to end. */
   private readonly ending = new AbortController()
-  private readonly telling: NodeJS.Timeout
+  private readonly progressTimer: NodeJS.Timeout
   private phase: ChaosProgress['phase'] = 'starting'
 
   constructor(options: ChaosOptions) {
@@ -96,7 +96,7 @@ class ChaosRun {
       signal: this.ending.signal,
       random: new SeededRandom(`damage ${seed}`),
     })
-    this.telling = setInterval(() => this.tell(), 1_000)
+    this.progressTimer = setInterval(() => this.reportProgress(), 1_000)
     signal?.addEventListener('abort', () => this.ending.abort(), { once: true })
     if (signal?.aborted === true) this.ending.abort()
   }
@@ -135,7 +135,7 @@ class ChaosRun {
   }
 
   async close(): Promise<void> {
-    clearInterval(this.telling)
+    clearInterval(this.progressTimer)
     await this.workload.close().catch((error: Error) => this.onProblem(error.message))
     await this.health[Symbol.asyncDispose]()
   }
@@ -209,10 +209,10 @@ class ChaosRun {
 
   private enter(phase: ChaosProgress['phase']): void {
     this.phase = phase
-    this.tell()
+    this.reportProgress()
   }
 
-  private tell(): void {
+  private reportProgress(): void {
     const { workload, runner, phase } = this
     const elapsedMs = performance.now() - this.since
     this.options.onProgress?.({ phase, elapsedMs, operations: workload.progress, faults: runner.present })

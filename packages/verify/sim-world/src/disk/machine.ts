@@ -2,9 +2,9 @@ import { IoError } from '@millrace/base'
 import type { Done, Random } from '@millrace/base'
 import { completeWith, type System } from '@millrace/runtime'
 import { CHANCES, FaultyDisk, type FaultyDiskParts } from '../faults/disk.ts'
-import type { Ailment, DiskFaults, Life } from '../interfaces.ts'
+import type { PersistentFault, DiskFaults, Life } from '../interfaces.ts'
 import type { FileContent } from './file-content.ts'
-import { filesWithin, Folder, Names } from './names.ts'
+import { filesWithin, Directory, Names } from './names.ts'
 
 /** What the storage of a machine needs. */
 export interface MachineParts extends FaultyDiskParts {
@@ -84,14 +84,14 @@ export class Machine extends FaultyDisk {
 
   /** Does `work` and calls back after a random delay, so that a later call may complete before an earlier one. */
   answer<T>(caller: Caller, done: Done<T>, work: () => T): void {
-    const extraUs = this.ailmentOf(caller.path)?.extraUs ?? 0
+    const extraUs = this.persistentFaultOf(caller.path)?.extraUs ?? 0
     if (extraUs === Infinity) this.hanging.push(() => this.answer(caller, done, work))
     else this.schedule.post(this.delayUs() + extraUs, caller.life, () => completeWith(done, work))
   }
 
   /** Replaces the persistent fault of the disk. Calls that hang start again. */
-  ail(ailment: Ailment | null): void {
-    this.ailment = ailment
+  setPersistentFault(persistentFault: PersistentFault | null): void {
+    this.persistentFault = persistentFault
     for (const again of this.hanging.splice(0)) again()
   }
 
@@ -129,8 +129,8 @@ export class Machine extends FaultyDisk {
   checkNotOpen(from: string, to: string): void {
     if (this.handles.size === 0) return
     const [moved, replaced] = [this.names.find(from), this.names.find(to)]
-    if (moved === undefined || replaced instanceof Folder) return
-    const affected = moved instanceof Folder ? filesWithin(moved) : [replaced]
+    if (moved === undefined || replaced instanceof Directory) return
+    const affected = moved instanceof Directory ? filesWithin(moved) : [replaced]
     for (const { content } of this.handles)
       if (affected.includes(content)) throw new IoError('EBUSY', from, 'a file is open')
   }
@@ -193,7 +193,7 @@ export class Machine extends FaultyDisk {
   }
 
   /** Replaces the content of the disk with a backup. */
-  restore(copy: Folder): void {
+  restore(copy: Directory): void {
     this.names.restore(copy)
     this.measure()
     this.ordered = []
@@ -208,7 +208,7 @@ export class Machine extends FaultyDisk {
   }
 
   /** Replaces the disk with this directory by another one, or by an empty one. After a power cut the directory may be missing. */
-  replaceFolder(path: string, by: Folder | null): void {
+  replaceDirectory(path: string, by: Directory | null): void {
     const { names } = this
     if (names.find(path) !== undefined)
       for (const { name } of names.list(path)) {

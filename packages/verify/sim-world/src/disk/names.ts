@@ -8,7 +8,7 @@ const splitPaths = new Map<string, readonly string[]>()
 const MAX_SPLIT_PATHS = 10_000
 
 /** A directory with its entries as processes see them, and as they are on disk. */
-export class Folder {
+export class Directory {
   entries = new Map<string, Entry>()
   durable = new Map<string, Entry>()
   modifiedMs = 0
@@ -16,11 +16,11 @@ export class Folder {
   raft: DurableRaft | null = null
 }
 
-export type Entry = Folder | FileContent
+export type Entry = Directory | FileContent
 
 /** The location of a directory entry, existing or not. */
 export interface Place {
-  readonly folder: Folder
+  readonly folder: Directory
   readonly name: string
 }
 
@@ -32,7 +32,7 @@ type NameChange =
 
 /** The directories and file names of a disk. A power cut undoes a random part of the changes whose directory was not synced. */
 export class Names {
-  readonly root = new Folder()
+  readonly root = new Directory()
   private pending: NameChange[] = []
   private files = 0
   private readonly ignoresCase: boolean
@@ -50,14 +50,14 @@ export class Names {
     return { folder, name: this.spelled(folder, name) }
   }
 
-  folder(path: string): Folder {
+  folder(path: string): Directory {
     return this.walk(split(path), path)
   }
 
   find(path: string, from = this.root): Entry | undefined {
     let entry: Entry | undefined = from
     for (const name of split(path))
-      entry = entry instanceof Folder ? entry.entries.get(this.spelled(entry, name)) : undefined
+      entry = entry instanceof Directory ? entry.entries.get(this.spelled(entry, name)) : undefined
     return entry
   }
 
@@ -69,15 +69,15 @@ export class Names {
     return content
   }
 
-  makeFolders(path: string, nowMs: number): void {
+  makeDirectories(path: string, nowMs: number): void {
     let folder = this.root
     for (const name of split(path)) {
       let next = folder.entries.get(this.spelled(folder, name))
       if (next === undefined) {
-        next = new Folder()
+        next = new Directory()
         this.change({ kind: 'link', at: { folder, name }, entry: next }, nowMs)
       }
-      if (!(next instanceof Folder)) throw new IoError('EEXIST', path, 'a file has this name')
+      if (!(next instanceof Directory)) throw new IoError('EEXIST', path, 'a file has this name')
       folder = next
     }
   }
@@ -117,14 +117,14 @@ export class Names {
     const entries: DirEntry[] = []
     for (const [name, entry] of this.folder(path).entries) {
       const { modifiedMs } = entry
-      if (entry instanceof Folder) entries.push({ name, kind: 'directory', size: 0, modifiedMs })
+      if (entry instanceof Directory) entries.push({ name, kind: 'directory', size: 0, modifiedMs })
       else entries.push({ name, kind: 'file', size: entry.size, modifiedMs })
     }
     return entries.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   /** Makes all changes in this directory durable. */
-  sync(folder: Folder): void {
+  sync(folder: Directory): void {
     if (this.pending.length === 0) return
     const rest: NameChange[] = []
     for (const change of this.pending) {
@@ -148,26 +148,26 @@ export class Names {
   }
 
   /** Copies a directory as processes see it. Everything in the copy is durable. */
-  copied(folder = this.root): Folder {
-    const copy = new Folder()
+  copied(folder = this.root): Directory {
+    const copy = new Directory()
     copy.modifiedMs = folder.modifiedMs
     copy.raft = folder.raft?.copied() ?? null
     for (const [name, entry] of folder.entries)
-      copy.entries.set(name, entry instanceof Folder ? this.copied(entry) : entry.copied(++this.files))
+      copy.entries.set(name, entry instanceof Directory ? this.copied(entry) : entry.copied(++this.files))
     copy.durable = new Map(copy.entries)
     return copy
   }
 
   /** Replaces everything with a copy, which must not be used again. */
-  restore({ entries, durable }: Folder): void {
+  restore({ entries, durable }: Directory): void {
     this.wipe()
     this.root.entries = entries
     this.root.durable = durable
   }
 
   /** Puts the content of a copy, which must not be used again, into an empty directory. */
-  fill(path: string, { entries, durable }: Folder, nowMs: number): void {
-    this.makeFolders(path, nowMs)
+  fill(path: string, { entries, durable }: Directory, nowMs: number): void {
+    this.makeDirectories(path, nowMs)
     this.sync(this.place(path).folder)
     const folder = this.folder(path)
     folder.entries = entries
@@ -178,7 +178,7 @@ export class Names {
   put(path: string, entry: Entry, nowMs: number): boolean {
     const parent = path.slice(0, path.lastIndexOf('/'))
     if (this.find(path) !== undefined) return false
-    if (this.find(parent) === undefined) this.put(parent, new Folder(), nowMs)
+    if (this.find(parent) === undefined) this.put(parent, new Directory(), nowMs)
     const at = this.place(path)
     this.change({ kind: 'link', at, entry }, nowMs)
     this.sync(at.folder)
@@ -195,9 +195,9 @@ export class Names {
   /** All files, in the order in which their names were created. */
   allFiles(): { readonly path: string; readonly at: Place; readonly content: FileContent }[] {
     const found: { path: string; at: Place; content: FileContent }[] = []
-    const visit = (folder: Folder, path: string): void => {
+    const visit = (folder: Directory, path: string): void => {
       for (const [name, entry] of folder.entries) {
-        if (entry instanceof Folder) visit(entry, `${path}/${name}`)
+        if (entry instanceof Directory) visit(entry, `${path}/${name}`)
         else found.push({ path: `${path}/${name}`, at: { folder, name }, content: entry })
       }
     }
@@ -208,9 +208,9 @@ export class Names {
   /** All directories that contain a Raft store. */
   raftStores(): { readonly at: Place; readonly raft: DurableRaft }[] {
     const found: { at: Place; raft: DurableRaft }[] = []
-    const visit = (folder: Folder): void => {
+    const visit = (folder: Directory): void => {
       for (const [name, entry] of folder.entries) {
-        if (!(entry instanceof Folder)) continue
+        if (!(entry instanceof Directory)) continue
         if (entry.raft !== null) found.push({ at: { folder, name }, raft: entry.raft })
         else visit(entry)
       }
@@ -220,18 +220,18 @@ export class Names {
   }
 
   /** The name as the directory has it. */
-  private spelled({ entries }: Folder, name: string): string {
+  private spelled({ entries }: Directory, name: string): string {
     if (!this.ignoresCase || entries.has(name)) return name
     const lower = name.toLowerCase()
     for (const other of entries.keys()) if (other.toLowerCase() === lower) return other
     return name
   }
 
-  private walk(all: readonly string[], path: string): Folder {
+  private walk(all: readonly string[], path: string): Directory {
     let folder = this.root
     for (const name of all) {
       const next = folder.entries.get(this.spelled(folder, name))
-      if (!(next instanceof Folder)) throw new IoError('ENOENT', path, 'no such directory')
+      if (!(next instanceof Directory)) throw new IoError('ENOENT', path, 'no such directory')
       folder = next
     }
     return folder
@@ -252,18 +252,18 @@ export class Names {
 
 /** The file, or all files in the directory. */
 export function filesWithin(entry: Entry): FileContent[] {
-  return entry instanceof Folder ? [...entry.entries.values()].flatMap(filesWithin) : [entry]
+  return entry instanceof Directory ? [...entry.entries.values()].flatMap(filesWithin) : [entry]
 }
 
 /**
  * Turns a copy of a directory into a file-by-file backup. The directory was listed at the time of an earlier copy, and a random part of the files is
  * as it was then. If a Raft store has changed meanwhile, its files may be inconsistent.
  */
-export function mixWithEarlier(later: Folder, earlier: Folder, random: Random): void {
+export function mixWithEarlier(later: Directory, earlier: Directory, random: Random): void {
   for (const name of later.entries.keys()) if (!earlier.entries.has(name)) later.entries.delete(name)
   for (const [name, old] of earlier.entries) {
     const present = later.entries.get(name)
-    if (old instanceof Folder && present instanceof Folder) mixWithEarlier(present, old, random)
+    if (old instanceof Directory && present instanceof Directory) mixWithEarlier(present, old, random)
     else if (present === undefined || random.below(2) === 0) later.entries.set(name, old)
   }
   later.durable = new Map(later.entries)
@@ -275,7 +275,7 @@ export function mixWithEarlier(later: Folder, earlier: Folder, random: Random): 
 
 /** All names in a directory. The entries of a subdirectory come before it. */
 function placesWithin(entry: Entry): Place[] {
-  if (!(entry instanceof Folder)) return []
+  if (!(entry instanceof Directory)) return []
   return Array.from(entry.entries).flatMap(([name, inner]) => [...placesWithin(inner), { folder: entry, name }])
 }
 
@@ -290,15 +290,15 @@ function applyDurably(change: NameChange): void {
 }
 
 /** After a power cut processes see what is on disk. */
-function revive(folder: Folder): void {
+function revive(folder: Directory): void {
   folder.entries = new Map(folder.durable)
-  for (const entry of folder.entries.values()) if (entry instanceof Folder) revive(entry)
+  for (const entry of folder.entries.values()) if (entry instanceof Directory) revive(entry)
 }
 
 function checkReplaceable(entry: Entry, replaced: Entry, path: string): void {
   let code: IoErrorCode | null = null
-  if (entry instanceof Folder !== replaced instanceof Folder) code = entry instanceof Folder ? 'ENOENT' : 'EIO'
-  else if (replaced instanceof Folder && replaced.entries.size > 0) code = 'EEXIST'
+  if (entry instanceof Directory !== replaced instanceof Directory) code = entry instanceof Directory ? 'ENOENT' : 'EIO'
+  else if (replaced instanceof Directory && replaced.entries.size > 0) code = 'EEXIST'
   if (code !== null) throw new IoError(code, path, 'cannot be replaced')
 }
 

@@ -3,7 +3,7 @@ import type { DirEntry, Disk, Done, File, OpenHow, Random } from '@millrace/base
 import type { Life } from '../interfaces.ts'
 import { FileContent } from './file-content.ts'
 import type { Caller, Machine } from './machine.ts'
-import { Folder } from './names.ts'
+import { Directory } from './names.ts'
 import { SimFile } from './sim-file.ts'
 
 /** The disk of a machine, for one process. */
@@ -37,7 +37,7 @@ export class SimDisk implements Disk {
     machine.check('open', path)
     const place = machine.names.place(path)
     let content = place.folder.entries.get(place.name)
-    if (content instanceof Folder) throw new IoError('EIO', path, 'it is not a file')
+    if (content instanceof Directory) throw new IoError('EIO', path, 'it is not a file')
     if (content === undefined && how === 'read') throw new IoError('ENOENT', path, 'no such file')
     if (content === undefined) {
       machine.schedule.note(`create ${path}`)
@@ -60,7 +60,7 @@ export class SimDisk implements Disk {
     machine.answer(this.at(path), done, () => {
       machine.check('append', path)
       machine.schedule.note(`mkdir ${path}`)
-      machine.names.makeFolders(path, machine.wallMs)
+      machine.names.makeDirectories(path, machine.wallMs)
     })
   }
 
@@ -87,7 +87,7 @@ export class SimDisk implements Disk {
     }
     // A process that dies while it removes a directory leaves a part of its files.
     const abandon = (random: Random): void => {
-      if (!(machine.names.find(path) instanceof Folder)) return
+      if (!(machine.names.find(path) instanceof Directory)) return
       const names = random.below(8)
       machine.schedule.note(`abandoned removal of ${path}`, names)
       this.destroy(machine.names.remove(path, machine.wallMs, names), path)

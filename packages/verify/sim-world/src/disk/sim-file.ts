@@ -89,7 +89,7 @@ export class SimFile implements File {
 
   /** Reads the buffers only when the write completes. A caller that reuses them too early therefore writes wrong data. */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
-    const refusal = this.overwriteRefusal()
+    const refusal = this.overwriteError()
     if (refusal !== null) return this.machine.answer({ life: this.life, path: null }, done, () => throwing(refusal))
     this.inFlight++
     const { machine, caller } = this
@@ -216,7 +216,7 @@ export class SimFile implements File {
     return this.poison
   }
 
-  private overwriteRefusal(): IoError | null {
+  private overwriteError(): IoError | null {
     if (this.closing !== null || this.life.over) return closedError(this.path)
     return this.how === 'overwrite' ? this.poison : new IoError('EACCES', this.path, 'it is not open to overwrite')
   }

@@ -5,7 +5,7 @@ import type { LogExtent } from '@millrace/runtime'
 import type { Life } from '../interfaces.ts'
 import { DurableRaft } from './durable-raft.ts'
 import type { Caller, Machine } from './machine.ts'
-import { Folder } from './names.ts'
+import { Directory } from './names.ts'
 
 /** On a full disk a write is retried after this time. */
 const AGAIN_US = 1_000_000
@@ -40,7 +40,7 @@ export class SimRaftStores implements RaftStoreFactory {
 
   private found(path: string): DurableRaft | null {
     const folder = this.machine.names.find(path)
-    if (!(folder instanceof Folder) || folder.raft === null) return null
+    if (!(folder instanceof Directory) || folder.raft === null) return null
     if (!folder.entries.has(WITNESS) && folder.raft.written) folder.raft.spoil(`${WITNESS} is missing`, 'kept')
     this.makeWitness(folder)
     return folder.raft
@@ -49,7 +49,7 @@ export class SimRaftStores implements RaftStoreFactory {
   private create(path: string): DurableRaft {
     const { names, wallMs, schedule } = this.machine
     schedule.note(`raft store ${path}`)
-    names.makeFolders(path, wallMs)
+    names.makeDirectories(path, wallMs)
     names.sync(names.place(path).folder)
     const folder = names.folder(path)
     folder.raft = new DurableRaft(path)
@@ -57,7 +57,7 @@ export class SimRaftStores implements RaftStoreFactory {
     return folder.raft
   }
 
-  private makeWitness(folder: Folder): void {
+  private makeWitness(folder: Directory): void {
     const { names, wallMs } = this.machine
     if (folder.entries.has(WITNESS)) return
     names.create({ folder, name: WITNESS }, wallMs)

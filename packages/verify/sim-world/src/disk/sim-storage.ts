@@ -2,7 +2,7 @@ import { assert } from '@millrace/base'
 import type { Disk, IoErrorCode, RaftStoreFactory, Random } from '@millrace/base'
 import { type System, SYSTEMS } from '@millrace/runtime'
 import type {
-  Ailment,
+  PersistentFault,
   DiskCopy,
   DiskFaults,
   FaultBudget,
@@ -16,7 +16,7 @@ import { Damager, type DamageKind } from '../faults/damage.ts'
 import { FileContent } from './file-content.ts'
 import type { Operation } from '../faults/disk.ts'
 import { Machine } from './machine.ts'
-import { type Entry, filesWithin, Folder, mixWithEarlier } from './names.ts'
+import { type Entry, filesWithin, Directory, mixWithEarlier } from './names.ts'
 import { SimDisk } from './sim-disk.ts'
 import { SimRaftStores } from './sim-raft-store.ts'
 
@@ -141,7 +141,7 @@ class MachineStorage implements SimStorage {
   addForeign(path: string, original?: string): boolean {
     const { names, wallMs, schedule } = this.machine
     const folder = original === undefined ? null : names.find(original)
-    if (folder !== null && !(folder instanceof Folder)) return false
+    if (folder !== null && !(folder instanceof Directory)) return false
     const entry = folder === null ? textFile('not written by a node') : names.copied(folder)
     if (!names.put(path, entry, wallMs)) return false
     schedule.note(`foreign ${path}`)
@@ -165,14 +165,14 @@ class MachineStorage implements SimStorage {
     const { machine } = this
     const { schedule, node, faultBudget, names } = machine
     const folder = names.find(path)
-    if (!this.intact || !machine.broken.none || !(folder instanceof Folder)) return null
+    if (!this.intact || !machine.broken.none || !(folder instanceof Directory)) return null
     this.checkIdle()
     const content = names.copied(folder)
     const isMount = machine.mounts?.delete(path) === true
-    const replace = (what: string, by: Folder | null): void => {
+    const replace = (what: string, by: Directory | null): void => {
       this.checkIdle()
       schedule.note(`${what} ${path}`, node)
-      machine.replaceFolder(path, by)
+      machine.replaceDirectory(path, by)
       this.damager = this.newDamager()
       faultBudget.damaged(node)
     }
@@ -183,7 +183,7 @@ class MachineStorage implements SimStorage {
     }
   }
 
-  private restore(files: Folder): void {
+  private restore(files: Directory): void {
     this.checkIdle()
     const { schedule, node, faultBudget } = this.machine
     schedule.note('restored', node)
@@ -210,23 +210,23 @@ class MachineStorage implements SimStorage {
     return true
   }
 
-  ail(ailment: Ailment | null): void {
+  setPersistentFault(persistentFault: PersistentFault | null): void {
     this.machine.schedule.note('ailment', this.machine.node)
-    this.machine.ail(ailment)
+    this.machine.setPersistentFault(persistentFault)
   }
 
-  breakFolder(path: string): void {
+  failDirectory(path: string): void {
     this.machine.schedule.note(`broken ${path}`, this.machine.node)
     this.machine.broken.add(path)
   }
 
-  mendFolder(path: string, how: 'whole' | 'empty'): void {
+  repairDirectory(path: string, how: 'whole' | 'empty'): void {
     const { schedule, faultBudget, node, broken } = this.machine
     schedule.note(`mended ${path} ${how}`, node)
     broken.delete(path)
     if (how === 'whole') return
     this.checkIdle()
-    this.machine.replaceFolder(path, null)
+    this.machine.replaceDirectory(path, null)
     faultBudget.damaged(node)
   }
 
@@ -238,9 +238,9 @@ class MachineStorage implements SimStorage {
   folders(path: string): readonly string[] {
     const { names } = this.machine
     const folder = names.find(path)
-    if (!(folder instanceof Folder)) return []
+    if (!(folder instanceof Directory)) return []
     const isOwn = (entry: Entry): boolean =>
-      entry instanceof Folder && !filesWithin(entry).some(({ isForeign }) => isForeign)
+      entry instanceof Directory && !filesWithin(entry).some(({ isForeign }) => isForeign)
     return [...folder.entries].flatMap(([name, entry]) => (isOwn(entry) ? [name] : [])).sort()
   }
 

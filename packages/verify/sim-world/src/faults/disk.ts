@@ -1,5 +1,5 @@
 import { IoError, type IoErrorCode, type Random } from '@millrace/base'
-import type { Ailment, DiskFaults, FaultBudget, Schedule } from '../interfaces.ts'
+import type { PersistentFault, DiskFaults, FaultBudget, Schedule } from '../interfaces.ts'
 
 /** The message of every error in a broken directory. */
 export const DISK_FAILED = 'the disk has failed'
@@ -26,7 +26,7 @@ const SLOWER = 1000
 
 /** How long the calls of a disk take, and which of them fail. */
 export abstract class FaultyDisk {
-  readonly broken = new BrokenFolders()
+  readonly broken = new FailedDirectories()
   readonly schedule: Schedule
   readonly faultBudget: FaultBudget
   readonly node: number
@@ -34,7 +34,7 @@ export abstract class FaultyDisk {
   readonly chance: Random
   protected rates: DiskFaults
   protected ordered: Ordered[] = []
-  protected ailment: Ailment | null = null
+  protected persistentFault: PersistentFault | null = null
 
   constructor({ schedule, random, node, faultBudget }: FaultyDiskParts, faults: DiskFaults) {
     this.schedule = schedule
@@ -53,7 +53,7 @@ export abstract class FaultyDisk {
   /** Throws if `failNext` asked for it, or with the probability of the fault rates. */
   check(operation: Operation, path: string): void {
     this.broken.check(path)
-    if (this.ailmentOf(path)?.fails === operation) this.fail(operation, path, 'EIO')
+    if (this.persistentFaultOf(path)?.fails === operation) this.fail(operation, path, 'EIO')
     if (this.ordered.length > 0) {
       const at = this.ordered.findIndex((order) => order.operation === operation && path.includes(order.within))
       if (at >= 0 && this.permits(operation)) {
@@ -68,8 +68,8 @@ export abstract class FaultyDisk {
     this.ordered.push({ operation, code, within })
   }
 
-  protected ailmentOf(path: string | null): Ailment | null {
-    return path !== null && this.ailment?.affects(path) === true ? this.ailment : null
+  protected persistentFaultOf(path: string | null): PersistentFault | null {
+    return path !== null && this.persistentFault?.affects(path) === true ? this.persistentFault : null
   }
 
   private rate(operation: Operation): number {
@@ -95,7 +95,7 @@ function costsCopy(operation: Operation): boolean {
 }
 
 /** Folders whose disks have failed. Every call for something in them fails. */
-class BrokenFolders {
+class FailedDirectories {
   private readonly paths = new Set<string>()
 
   get none(): boolean {

@@ -13,7 +13,7 @@ const LOOPBACK: NetworkFaults = {
   deliverAfterBreakPercent: 100,
 }
 /** The maximum time between two retransmissions of a packet. */
-const LONGEST_BACKOFF_US = 3_000_000
+const MAX_BACKOFF_US = 3_000_000
 
 /** The direction from one host to another. */
 export class Link {
@@ -87,7 +87,7 @@ export class Link {
   heal(): boolean {
     const { cutSinceUs } = this
     if (cutSinceUs === null) return false
-    this.backoffUs = Math.min(this.schedule.nowUs - cutSinceUs, LONGEST_BACKOFF_US)
+    this.backoffUs = Math.min(this.schedule.nowUs - cutSinceUs, MAX_BACKOFF_US)
     this.cutSinceUs = null
     for (const { life, run } of this.parked.splice(0)) this.carry(life, run, this.resendUs())
     return true

@@ -251,8 +251,8 @@ describe('Damage', () => {
     bench.put('/d/f', bytes('x'))
     bench.schedule.end(bench.life)
     for (const path of ['/d', '/missing']) {
-      bench.storage.breakFolder(path)
-      bench.storage.mendFolder(path, 'empty')
+      bench.storage.failDirectory(path)
+      bench.storage.repairDirectory(path, 'empty')
     }
     bench.life = bench.schedule.newLife('n1#2')
     expect(bench.text('/d/f')).toBe(null)

@@ -7,13 +7,13 @@ describe('a disk that hangs', () => {
     bench.put('/a/file', bytes('text'))
     const store = bench.store('/a/raft')
     const answered: string[] = []
-    bench.storage.ail({ affects: (path) => path.startsWith('/a'), extraUs: Infinity })
+    bench.storage.setPersistentFault({ affects: (path) => path.startsWith('/a'), extraUs: Infinity })
     bench.disk.list('/a', () => answered.push('list'))
     store.write({ token: 1, hardState: { term: 1, votedFor: null } }, () => answered.push('store'))
     bench.disk.mkdir('/b', () => answered.push('other disk'))
     while (bench.step());
     expect(answered).toEqual(['other disk'])
-    bench.storage.ail(null)
+    bench.storage.setPersistentFault(null)
     while (bench.step());
     expect(answered.toSorted()).toEqual(['list', 'other disk', 'store'])
   })

@@ -82,7 +82,7 @@ function run(core: Core, seed: number, summary: CoreSummary): CoreFailure | null
 }
 
 /** Runs one seed with each state machine. If it fails, prints the last lines of its trace. */
-export function tellCores(seed: number, lines: number, say: (line: string) => void = print, cores = CORES): boolean {
+export function traceCores(seed: number, lines: number, say: (line: string) => void = print, cores = CORES): boolean {
   let good = true
   for (const [name, core] of Object.entries(cores)) {
     let story: string[] = []

@@ -3,7 +3,7 @@ import type { SimStorage } from '@millrace/sim-world'
 import { demand } from './demand.ts'
 
 /** A machine with log directories. */
-export interface MachineFolders {
+export interface MachineDirectories {
   readonly host: string
   readonly storage: Pick<SimStorage, 'peek'>
   readonly config: { readonly logDirs: readonly string[] }
@@ -16,7 +16,7 @@ export class ClusterIds {
   private known: Uuid | null = null
 
   /** Before `isFounded` a cluster may vanish with the only disk that knew of it. */
-  check(machines: readonly MachineFolders[], isFounded: boolean): void {
+  check(machines: readonly MachineDirectories[], isFounded: boolean): void {
     let first = this.known
     for (const { host, storage, config } of machines)
       for (const path of config.logDirs) {

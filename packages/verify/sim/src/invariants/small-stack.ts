@@ -6,18 +6,18 @@ const CALLS_PER_LOOK = 17
 const FRAMES_SHOWN = 12
 
 /**
- * Gives a node a small stack: `broken` is called if it opens a file or uses its clock or timers with more than `mostFrames` calls on the stack. So a recursion
+ * Gives a node a small stack: `broken` is called if it opens a file or uses its clock or timers with more than `maxFrames` calls on the stack. So a recursion
  * over a list shows with dozens of items instead of thousands. A real stack of few bytes would not do, because the size of a frame depends
  * on what the compiler has optimized so far, and the seed would not reproduce the overflow.
  */
-export function withSmallStack(world: World, mostFrames: number, broken: (violation: Violation) => void): World {
+export function withSmallStack(world: World, maxFrames: number, broken: (violation: Violation) => void): World {
   const { clock, timers, disk } = world
   const look = (): void => {
     const frames = callSites()
-    if (frames.length <= mostFrames) return
+    if (frames.length <= maxFrames) return
     // The frames of Node and of those who await the run differ between processes.
     const own = frames.filter((frame) => !frame.isAsync() && frame.getFileName()?.startsWith('node:') !== true)
-    if (own.length > mostFrames) broken(overflow(own))
+    if (own.length > maxFrames) broken(overflow(own))
   }
   let calls = 0
   const looked = <T>(result: T): T => {

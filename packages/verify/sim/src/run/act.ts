@@ -139,7 +139,7 @@ export function hostOf(node: number): string {
 }
 
 /** Describes a fault in one line. */
-export function tellAct(act: Act): string {
+export function describeAct(act: Act): string {
   const lasting =
     'forUs' in act && act.forUs !== undefined && act.forUs > 0 ? ` for ${(act.forUs / 1e6).toFixed(1)} s` : ''
   switch (act.kind) {

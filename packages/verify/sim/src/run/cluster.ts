@@ -5,7 +5,7 @@ import type { NodeEnd, SimNode } from './sim-node.ts'
 /** How long it takes to restart a process that stopped itself. */
 const SUPERVISOR_US = 1_000_000
 /** After this many consecutive failed starts the operator replaces the disk. */
-const PATIENCE = 4
+const MAX_FAILED_STARTS = 4
 
 export interface ClusterParts {
   readonly schedule: Schedule
@@ -101,7 +101,7 @@ export class Cluster {
     this.asleepUntilUs.delete(node.id)
     const refused = refusedStart(end) ? (this.refused.get(node.id) ?? 0) + 1 : 0
     this.refused.set(node.id, refused)
-    if (refused >= PATIENCE && this.faultBudget.mayDamage(node.id)) this.wipe(node)
+    if (refused >= MAX_FAILED_STARTS && this.faultBudget.mayDamage(node.id)) this.wipe(node)
     this.startIn(node.id, end.how === 'fatal' || end.how === 'refused' ? SUPERVISOR_US : 0)
   }
 

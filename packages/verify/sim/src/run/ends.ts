@@ -4,7 +4,7 @@ import { UncaughtError } from '@millrace/sim-world'
 import type { NodeEnd } from './sim-node.ts'
 
 /** Describes how a process exited. */
-export function tellEnd(end: NodeEnd): string {
+export function describeEnd(end: NodeEnd): string {
   if (end.how === 'fatal') return `stopped itself: ${end.code}: ${messageOf(end.cause)}`
   return end.how === 'refused' ? `could not start: ${messageOf(end.cause)}` : end.how
 }

@@ -34,13 +34,13 @@ export class FailedDirectories {
     const path = config.logDirs.at(-1) as string
     if (path === '/data' || this.broken.has(node)) return false
     this.broken.set(node, path)
-    storage.breakFolder(path)
-    schedule.post(forUs, nemesis, () => this.mend(node, comesBack))
+    storage.failDirectory(path)
+    schedule.post(forUs, nemesis, () => this.repair(node, comesBack))
     return true
   }
 
-  mendAll(): void {
-    for (const node of this.broken.keys()) this.mend(node, 'whole')
+  repairAll(): void {
+    for (const node of this.broken.keys()) this.repair(node, 'whole')
   }
 
   /**
@@ -59,12 +59,14 @@ export class FailedDirectories {
     }
   }
 
-  private mend(id: number, how: 'whole' | 'empty'): void {
+  private repair(id: number, how: 'whole' | 'empty'): void {
     const { cluster, faultBudget } = this.parts
     const path = this.broken.get(id)
     if (path === undefined) return
     this.broken.delete(id)
     cluster.kill(id, REPLACING_US)
-    cluster.node(id).machine.storage.mendFolder(path, how === 'empty' && faultBudget.mayDamage(id) ? 'empty' : 'whole')
+    cluster
+      .node(id)
+      .machine.storage.repairDirectory(path, how === 'empty' && faultBudget.mayDamage(id) ? 'empty' : 'whole')
   }
 }

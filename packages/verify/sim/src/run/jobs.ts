@@ -20,7 +20,7 @@ export interface WorkerKind extends RunKind {
   /** A run hangs if the worker sends nothing for this time. */
   readonly hangMs: number
   /** A run also hangs if it uses more processor time than this. The default is no limit. */
-  readonly mostCpuMs?: number
+  readonly maxCpuMs?: number
   /** The name of a planted bug. */
   readonly bug?: string | undefined
 }
@@ -48,7 +48,7 @@ export async function runOneAfterAnother(
   next: () => number | null,
   done: (report: RunReport) => void,
 ): Promise<void> {
-  return runInWorker({ ...WORKER, ...kind, ...(kind.bug !== undefined && { mostCpuMs: PLANTED_CPU_MS }) }, next, done)
+  return runInWorker({ ...WORKER, ...kind, ...(kind.bug !== undefined && { maxCpuMs: PLANTED_CPU_MS }) }, next, done)
 }
 
 /** Does the same with another worker program. */
@@ -86,7 +86,7 @@ type Answer = { readonly alive: true; readonly report: RunReport } | { readonly 
  * Runs a seed in the worker. While events run, the worker sends the processor time that it has used every few seconds. A slow worker on a busy machine
  * therefore is not treated as hanging.
  */
-function ask(child: ChildProcess, job: Job, { hangMs, mostCpuMs = Infinity }: WorkerKind): Promise<Answer> {
+function ask(child: ChildProcess, job: Job, { hangMs, maxCpuMs = Infinity }: WorkerKind): Promise<Answer> {
   return new Promise((resolve) => {
     const answer = (value: Answer): void => {
       clearTimeout(timer)
@@ -99,7 +99,7 @@ function ask(child: ChildProcess, job: Job, { hangMs, mostCpuMs = Infinity }: Wo
     child.on('message', (message) => {
       if (typeof message !== 'number') return answer({ alive: true, report: message as RunReport })
       firstCpuMs ??= message
-      if (message - firstCpuMs > mostCpuMs) hangs()
+      if (message - firstCpuMs > maxCpuMs) hangs()
       else timer.refresh()
     })
     child.once('exit', (code, signal) => answer({ alive: false, why: `the worker process died (${signal ?? code})` }))

@@ -1,5 +1,5 @@
 import { assert, type Draw } from '@millrace/base'
-import type { Ailment, Network } from '@millrace/sim-world'
+import type { PersistentFault, Network } from '@millrace/sim-world'
 import type { Cluster } from './cluster.ts'
 import type { Judge } from './judge.ts'
 import type { SimNode } from './sim-node.ts'
@@ -48,7 +48,8 @@ export class LastingFault {
     const { plan, cluster, draw } = this.parts
     const { id, machine } = this.victim
     const { storage } = machine
-    const hang = (affects: Ailment['affects']): void => storage.ail({ affects, extraUs: Infinity })
+    const hang = (affects: PersistentFault['affects']): void =>
+      storage.setPersistentFault({ affects, extraUs: Infinity })
     const faults: Record<LastingKind, () => unknown> = {
       dead: () => cluster.powerCut(id, FOR_EVER_US),
       frozen: () => cluster.pause(id, FOR_EVER_US),
@@ -62,10 +63,10 @@ export class LastingFault {
       'first-disk-hangs': () => hang((path) => path.startsWith('/data')),
       'last-disk-hangs': () => hang((path) => path.startsWith('/more')),
       'raft-store-hangs': () => hang((path) => path === storage.raftMirrors[0]?.path),
-      'disk-crawls': () => storage.ail({ affects: () => true, extraUs: draw.pick([S / 5, S]) }),
+      'disk-crawls': () => storage.setPersistentFault({ affects: () => true, extraUs: draw.pick([S / 5, S]) }),
       'disk-full': () => (storage.faults = { ...storage.faults, fullPer100k: 100_000 }),
-      'syncs-fail': () => storage.ail({ affects: () => true, fails: 'sync' }),
-      'last-disk-fails': () => storage.breakFolder('/more'),
+      'syncs-fail': () => storage.setPersistentFault({ affects: () => true, fails: 'sync' }),
+      'last-disk-fails': () => storage.failDirectory('/more'),
       'bad-sector': () => this.spoil('unreadable'),
       'shortened-file': () => this.spoil('shortened'),
     }
@@ -79,8 +80,8 @@ export class LastingFault {
     const { storage } = machine
     this.isOver = true
     if (plan.restarts) cluster.kill(id, 0)
-    storage.ail(null)
-    storage.mendFolder('/more', 'whole')
+    storage.setPersistentFault(null)
+    storage.repairDirectory('/more', 'whole')
     storage.faults = { ...storage.faults, fullPer100k: 0 }
     cluster.heal([])
   }

@@ -107,7 +107,7 @@ export function withLastingFault(plan: Plan): Plan {
 }
 
 /** Describes the fault in one line. */
-export function tellLasting(plan: LastingPlan): string {
+export function describeLasting(plan: LastingPlan): string {
   const { kind, isActive, isCold, isBusy, isKnown, restarts, sparesController } = plan
   return [
     `lasting ${kind} of ${isActive ? 'the active controller' : 'a broker'}`,

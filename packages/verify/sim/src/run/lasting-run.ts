@@ -8,7 +8,7 @@ import type { Story } from './story.ts'
 import type { Bench, Workload } from '../workload/types.ts'
 import { LastingFault } from './lasting-fault.ts'
 import { watchHousekeeping } from './housekeeping.ts'
-import { type LastingPlan, ORDERS, tellLasting } from './lasting-plan.ts'
+import { type LastingPlan, ORDERS, describeLasting } from './lasting-plan.ts'
 import { LastingPrograms, STEADY_MS } from './lasting-programs.ts'
 
 const S = 1_000_000
@@ -55,7 +55,7 @@ export class LastingRun {
     const others = this.brokers.filter((node) => node !== fault.victim)
     const all = [...this.brokers.filter((node) => node === fault.victim), ...others]
     await this.act(() => this.programs.startOld(all, plan), this.draw.between(S, 2 * S))
-    story.tell('nemesis', `node ${fault.victim.id}: ${tellLasting(plan)}`)
+    story.tell('nemesis', `node ${fault.victim.id}: ${describeLasting(plan)}`)
     await this.act(() => fault.inject(), ONSET_US)
     await this.round('lasting-liveness', plan.isKnown ? all : others)
     // The first pass after the deletion of a key keeps its tombstone, and the second one may remove it.
@@ -83,7 +83,7 @@ export class LastingRun {
     }
     if (plan.isBusy)
       for (const { machine } of this.brokers)
-        machine.storage.ail({ affects: (path) => path.includes('journal'), extraUs: 1_500 * STEADY_MS })
+        machine.storage.setPersistentFault({ affects: (path) => path.includes('journal'), extraUs: 1_500 * STEADY_MS })
     return new LastingFault({ plan, cluster, network: bench.network, judge, draw: this.draw }, victim, this.active())
   }
 
@@ -137,6 +137,6 @@ export class LastingRun {
     const active = this.active()
     const partitions = active?.running?.controller?.image.topicByName(ORDERS.name)?.partitions ?? []
     const states = partitions.map(({ leader, isr }) => `${leader}/${isr.join('')}`).join(' ')
-    return `node ${this.fault?.victim.id ?? 'none'}: ${tellLasting(this.parts.plan)}\nactive controller: ${active?.id ?? 'none'}; leader/ISR: ${states}`
+    return `node ${this.fault?.victim.id ?? 'none'}: ${describeLasting(this.parts.plan)}\nactive controller: ${active?.id ?? 'none'}; leader/ISR: ${states}`
   }
 }

@@ -27,7 +27,7 @@ export type Trap = (typeof TRAPS)[number] | Habit
 
 const IN_TURN: readonly Trap[] = [...TRAPS, ...HABITS]
 /** Leaves room for a prefix. */
-const LONGEST_NAME = 120
+const MAX_NAME_LENGTH = 120
 
 /** What the migration of a seed tests. */
 export interface MovePlan {
@@ -41,8 +41,8 @@ export interface MovePlan {
 export function movePlanOf(seed: number): MovePlan {
   const draw = new Draw(new SeededRandom(`move/${seed}`))
   const trap = IN_TURN[seed % IN_TURN.length] as Trap
-  const source = drawName(draw, 'orders').slice(0, LONGEST_NAME)
-  const prefix = drawName(draw, 'copy').slice(0, LONGEST_NAME) + draw.pick(['', '.', '-', '_'])
+  const source = drawName(draw, 'orders').slice(0, MAX_NAME_LENGTH)
+  const prefix = drawName(draw, 'copy').slice(0, MAX_NAME_LENGTH) + draw.pick(['', '.', '-', '_'])
   const mayBePlain = trap === 'markers are deleted' || trap === 'reads are throttled'
   return { trap, source, prefix, copy: prefix + source, isCompacted: isHabit(trap) && (!mayBePlain || draw.chance(30)) }
 }

@@ -33,7 +33,7 @@ const ENDINGS = [
   '.tmp',
   '.new',
 ]
-const LONGEST_NAME = 249
+const MAX_NAME_LENGTH = 249
 
 /** Gives the topics of a plan names that a node may mistake for something else. Half of these plans have case-insensitive disks. */
 export function withDrawnNames(plan: Plan): Plan {
@@ -58,9 +58,9 @@ export function drawName(draw: Draw, before = 'journal'): string {
     // Its files have numbers, as the directories of partitions have.
     journal: 'journal',
     own: draw.pick(OWN_NAMES),
-    ending: (before + draw.pick(ENDINGS)).slice(-LONGEST_NAME),
+    ending: (before + draw.pick(ENDINGS)).slice(-MAX_NAME_LENGTH),
     case: before === before.toUpperCase() ? before.toLowerCase() : before.toUpperCase(),
-    long: before.padEnd(LONGEST_NAME, 'x'),
+    long: before.padEnd(MAX_NAME_LENGTH, 'x'),
   }
   return names[draw.weighted({ journal: 20, own: 25, ending: 20, case: 30, long: 5 })]
 }

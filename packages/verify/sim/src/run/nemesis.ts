@@ -1,5 +1,5 @@
 import type { FaultBudget, Life, Network, Schedule } from '@millrace/sim-world'
-import { type Act, type ActKind, hostOf, isOfOperator, tellAct } from './act.ts'
+import { type Act, type ActKind, hostOf, isOfOperator, describeAct } from './act.ts'
 import type { Backups } from './backups.ts'
 import type { Cluster } from './cluster.ts'
 import { damageAimed, isAimed } from './damaged-files.ts'
@@ -56,7 +56,7 @@ export class Nemesis {
     schedule.end(this.life)
     network.faults = CALM_NETWORK
     for (const node of cluster.nodes) node.machine.storage.faults = CALM_DISK
-    this.directories.mendAll()
+    this.directories.repairAll()
     this.parts.operations.end()
   }
 
@@ -84,7 +84,7 @@ export class Nemesis {
     const isMixed = act.kind === 'restore' && act.copyUs !== undefined
     if ((OF_THE_DISK.includes(act.kind) || isMissed || isMixed) && 'node' in act) this.touched.add(act.node)
     this.done.set(act.kind, (this.done.get(act.kind) ?? 0) + 1)
-    tell(tellAct(act))
+    tell(describeAct(act))
   }
 
   private attempt(act: Act): boolean {
@@ -109,7 +109,7 @@ export class Nemesis {
         return this.parts.backups.restore(act)
       case 'disk-full':
       case 'slow-disk':
-        return this.ail(act)
+        return this.setPersistentFault(act)
       case 'cut':
         return this.cut(act)
       case 'clog':
@@ -169,7 +169,7 @@ export class Nemesis {
   }
 
   /** Makes a disk full or slow for some time. */
-  private ail(act: Act & { kind: 'disk-full' | 'slow-disk' }): boolean {
+  private setPersistentFault(act: Act & { kind: 'disk-full' | 'slow-disk' }): boolean {
     const { schedule } = this.parts
     const until = act.kind === 'disk-full' ? this.fullUntilUs : this.slowUntilUs
     until.set(act.node, Math.max(until.get(act.node) ?? 0, schedule.nowUs + act.forUs))

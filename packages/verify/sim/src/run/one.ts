@@ -1,27 +1,27 @@
 import { readFileSync, writeFileSync } from 'node:fs'
-import { tellConsumers } from '../workload/consumers/plan.ts'
-import { tellLasting } from './lasting-plan.ts'
+import { describeConsumers } from '../workload/consumers/plan.ts'
+import { describeLasting } from './lasting-plan.ts'
 import { hasCaseTwins } from './names.ts'
-import { tellAct } from './act.ts'
+import { describeAct } from './act.ts'
 import { drawPlan, type Plan } from './plan.ts'
 import type { RunReport } from './report.ts'
 import { runPlan } from './run.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { shrink } from './shrink.ts'
-import { tellLimits } from './small-limits.ts'
+import { describeLimits } from './small-limits.ts'
 import { printLine } from './story.ts'
 
 /** Runs a seed and prints its plan, what happened, and the result. Returns true if no invariant was violated. */
-export async function tellSeed(seed: number, lines: number, scenario?: ScenarioName): Promise<boolean> {
-  return tellPlan(drawPlan(seed, scenario), lines)
+export async function traceSeed(seed: number, lines: number, scenario?: ScenarioName): Promise<boolean> {
+  return tracePlan(drawPlan(seed, scenario), lines)
 }
 
 /** Does the same for a plan in a file. */
-export async function tellPlanFile(path: string, lines: number): Promise<boolean> {
-  return tellPlan(JSON.parse(readFileSync(path, 'utf8')) as Plan, lines)
+export async function tracePlanFile(path: string, lines: number): Promise<boolean> {
+  return tracePlan(JSON.parse(readFileSync(path, 'utf8')) as Plan, lines)
 }
 
-async function tellPlan(plan: Plan, lines: number): Promise<boolean> {
+async function tracePlan(plan: Plan, lines: number): Promise<boolean> {
   process.stdout.write(`${describePlan(plan)}\n\n`)
   const report = await runPlan(plan, { storyLines: lines })
   process.stdout.write(`${describeReport(report)}\n`)
@@ -64,12 +64,12 @@ export function describePlan(plan: Plan): string {
     `seed ${plan.seed}: nodes ${nodes.join(' ')}, ${plan.clients.count} clients, ${topics.join(', ')}`,
     `faults until ${plan.horizonUs / 1e6} s${plan.lost.length > 0 ? `, then without node ${plan.lost.join(', ')}` : ''}`,
     ...(hasCaseTwins(plan) ? ['topics have names that differ only in case, and disks ignore case'] : []),
-    ...(plan.lasting === undefined ? [] : [tellLasting(plan.lasting)]),
-    ...(plan.consumers === undefined ? [] : [tellConsumers(plan.consumers)]),
-    ...(plan.limits === undefined ? [] : [tellLimits(plan.limits)]),
+    ...(plan.lasting === undefined ? [] : [describeLasting(plan.lasting)]),
+    ...(plan.consumers === undefined ? [] : [describeConsumers(plan.consumers)]),
+    ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,
-    ...plan.acts.map((act) => `${(act.atUs / 1e6).toFixed(6).padStart(11)}  ${tellAct(act)}`),
+    ...plan.acts.map((act) => `${(act.atUs / 1e6).toFixed(6).padStart(11)}  ${describeAct(act)}`),
   ].join('\n')
 }
 

@@ -309,7 +309,7 @@ export function shapeOf({ clients: { count, ...clients }, horizonUs }: Plan): Om
 }
 
 /** The smallest `min.insync.replicas` of all topics, also of the internal ones. Without planned topics the clients may create any. */
-export function leastInSync({ nodes, clients: { topics } }: Plan): number {
+export function lowestMinInSync({ nodes, clients: { topics } }: Plan): number {
   if (topics.length === 0) return 1
   return Math.min(defaultReplication(nodes).minInSync, ...topics.map(({ minInSync }) => minInSync))
 }

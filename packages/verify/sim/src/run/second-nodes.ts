@@ -8,7 +8,7 @@ import { tapPeers } from '../invariants/taps.ts'
 import { type Act, hostOf } from './act.ts'
 import type { Cluster } from './cluster.ts'
 import { activeController } from './convergence.ts'
-import { forbiddenEnd, tellEnd } from './ends.ts'
+import { forbiddenEnd, describeEnd } from './ends.ts'
 import { newMachine } from './machines.ts'
 import type { Plan } from './plan.ts'
 import type { ServerFiles } from './server-files.ts'
@@ -139,7 +139,7 @@ export class SecondNodes implements NodeWatcher {
 
   /** It may refuse to start or stop itself, because of its id. */
   ended({ machine }: SimNode, _life: Life, end: NodeEnd): void {
-    this.parts.tell(machine.host, tellEnd(end))
+    this.parts.tell(machine.host, describeEnd(end))
     const violation = forbiddenEnd(end, true)
     if (end.how === 'fatal' && violation !== null) this.parts.broken(violation)
   }

@@ -26,17 +26,17 @@ import { Backups } from './backups.ts'
 import { Cluster } from './cluster.ts'
 import { ConsumersRun } from './consumers-run.ts'
 import { addForeignFile, checkForeignFiles } from './foreign-files.ts'
-import { leftoverFolder } from './leftover-folders.ts'
+import { leftoverDirectory } from './leftover-directories.ts'
 import { Judge } from './judge.ts'
 import { Nemesis } from './nemesis.ts'
 import { Operator } from './operator.ts'
 import { newMachine } from './machines.ts'
 import { Operations } from './operations.ts'
-import { leastInSync, type Plan, shapeOf } from './plan.ts'
+import { lowestMinInSync, type Plan, shapeOf } from './plan.ts'
 import { Recovery } from './recovery.ts'
-import { checkAnswers } from './answers.ts'
+import { checkResponses } from './responses.ts'
 import { countOperations, type RunReport } from './report.ts'
-import { asViolation, forbiddenEnd, stackOf, tellEnd } from './ends.ts'
+import { asViolation, forbiddenEnd, stackOf, describeEnd } from './ends.ts'
 import { type NodeEnd, type NodeWatcher, SimNode } from './sim-node.ts'
 import { SecondNodes } from './second-nodes.ts'
 import { Settling, TRANSACTIONS_END_US } from './settling.ts'
@@ -48,7 +48,7 @@ const S = 1_000_000
 /** After the last write all replicas are equal within this time. */
 const QUIET_US = 3 * S
 /** Then no directory of a deleted partition is left after this time. */
-const FOLDERS_GO_US = 10 * S
+const DIRECTORY_CLEANUP_US = 10 * S
 
 /** One run of a plan: creates the cluster, runs all phases, and returns the report. */
 export class Simulation implements NodeWatcher {
@@ -189,12 +189,12 @@ export class Simulation implements NodeWatcher {
     if (this.isWhole)
       await this.judge.waitUntil(
         'folders-go',
-        () => leftoverFolder(this.cluster.nodes, this.invariants.image),
-        FOLDERS_GO_US,
+        () => leftoverDirectory(this.cluster.nodes, this.invariants.image),
+        DIRECTORY_CLEANUP_US,
       )
     await this.judge.until('final-reads-come-to-an-end', (done) => this.workload.readAll(done))
     const isDamaged = this.nemesis.done.has('damage')
-    checkAnswers(this.workload, { losses: this.losses.byPartition, isDamaged, lives: this.invariants.topicLives })
+    checkResponses(this.workload, { losses: this.losses.byPartition, isDamaged, lives: this.invariants.topicLives })
   }
 
   /** Runs the lasting fault or the consumer programs of the plan, if it has any. No operator helps meanwhile. */
@@ -293,7 +293,7 @@ export class Simulation implements NodeWatcher {
     this.seconds.firstEnded(node.id)
     const how = end.how === 'fatal' ? 'by-itself' : end.how === 'power-cut' ? end.how : 'killed'
     this.invariants.nodeEnded(node.id, how)
-    this.story.tell(hostOf(node.id), tellEnd(end))
+    this.story.tell(hostOf(node.id), describeEnd(end))
     const violation = forbiddenEnd(end, this.nemesis.mayHaveFailed(node.id, end) || this.lasting?.mayEnd(node) === true)
     if (violation !== null) this.judge.broken(violation)
     if (this.judge.violation === null) this.cluster.ended(node, end)
@@ -328,7 +328,7 @@ export class Simulation implements NodeWatcher {
       get voters() {
         return voters()
       },
-      minInsyncReplicas: leastInSync(this.plan),
+      minInsyncReplicas: lowestMinInSync(this.plan),
       failures: true,
       beyondRepair: false,
     }
@@ -384,8 +384,8 @@ export class Simulation implements NodeWatcher {
       faults: { ...Object.fromEntries(this.nemesis.done), ...(this.plan.lasting && { [this.plan.lasting.kind]: 1 }) },
       paths: {
         ...this.rarePaths.tell(this.invariants.counts, workload.history),
-        ...workload.ledger?.tell(),
-        ...workload.recurring?.tell(),
+        ...workload.ledger?.pathCounts(),
+        ...workload.recurring?.pathCounts(),
         ...this.consumers?.paths,
       },
       counts: {

@@ -73,7 +73,7 @@ export function tableValues(limits: SmallLimits = {}): LimitValues {
 }
 
 /** Describes the limits in one line. */
-export function tellLimits(limits: SmallLimits): string {
+export function describeLimits(limits: SmallLimits): string {
   const values = Object.entries(limits).map(([name, value]) => `${name} ${value}`)
   return `small limits: ${values.join(', ') || 'none'}`
 }

@@ -31,7 +31,7 @@ export class Story {
       .toSorted((a, b) => a.invokedUs - b.invokedUs)
       .slice(-Math.ceil(count / 3))
       .filter(({ endedUs }) => Number.isFinite(endedUs))
-      .map((operation) => ({ atUs: operation.endedUs, who: operation.client, text: tellOperation(operation) }))
+      .map((operation) => ({ atUs: operation.endedUs, who: operation.client, text: describeOperation(operation) }))
     const all = [...this.lines, ...operations]
     // The sort is stable: at equal times the log line of a node comes before the operation of its client.
     return all.sort((a, b) => a.atUs - b.atUs).slice(-count)
@@ -43,7 +43,7 @@ export function printLine({ atUs, who, text }: StoryLine): string {
   return `${(atUs / 1e6).toFixed(6).padStart(11)}  ${who.padEnd(9)} ${text}`
 }
 
-function tellOperation(operation: Operation): string {
+function describeOperation(operation: Operation): string {
   const { kind, outcome, topic, partition, values, error } = operation
   const where = topic === '' ? '' : ` ${topic}-${partition}`
   const first = values[0]?.offset ?? -1

@@ -40,7 +40,7 @@ export class ClusterView {
   private readonly namesById = new Map<Uuid, string>()
   private readonly idsByName = new Map<string, Uuid>()
   /** The lowest version of Metadata that has everything the client needs. */
-  private leastVersion = 0
+  private minVersion = 0
   private asking = false
   private askedAtUs = Number.NEGATIVE_INFINITY
   private wanted = false
@@ -62,12 +62,12 @@ export class ClusterView {
 
   /** Needs topic ids from now on. */
   wantIds(): void {
-    this.leastVersion = Math.max(this.leastVersion, IDS_SINCE)
+    this.minVersion = Math.max(this.minVersion, IDS_SINCE)
   }
 
   /** Needs leader epochs from now on, which also protect against old metadata. */
   wantEpochs(): void {
-    this.leastVersion = Math.max(this.leastVersion, EPOCHS_SINCE)
+    this.minVersion = Math.max(this.minVersion, EPOCHS_SINCE)
   }
 
   /** The name of a topic, by its id. */
@@ -115,7 +115,7 @@ export class ClusterView {
     this.asking = true
     this.wanted = false
     this.askedAtUs = this.parts.schedule.nowUs
-    const version = connection.version(MetadataApi, this.leastVersion)
+    const version = connection.version(MetadataApi, this.minVersion)
     connection.ask(MetadataApi, version, requestFor(version), (response) => {
       this.asking = false
       if (response === null) this.wanted = true

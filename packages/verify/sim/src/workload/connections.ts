@@ -9,7 +9,7 @@ interface Slot {
 }
 
 const FIRST_BACKOFF_US = 50_000
-const LONGEST_BACKOFF_US = 1_000_000
+const MAX_BACKOFF_US = 1_000_000
 
 /** Is called when the connections of a client change. */
 export interface ConnectionsOwner {
@@ -58,7 +58,7 @@ export class Connections {
       },
       closed: () => {
         slot.connection = null
-        const longest = Math.min(LONGEST_BACKOFF_US, FIRST_BACKOFF_US * 2 ** slot.failures++)
+        const longest = Math.min(MAX_BACKOFF_US, FIRST_BACKOFF_US * 2 ** slot.failures++)
         const waitUs = draw.between(Math.ceil(longest / 2), longest)
         slot.retryAtUs = schedule.nowUs + waitUs
         schedule.post(waitUs, life, () => this.owner.wake())

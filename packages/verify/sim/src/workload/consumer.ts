@@ -103,7 +103,7 @@ export class Consumer implements Role {
     for (const reading of this.readings) {
       if (reading.busy || reading.notBeforeUs > nowUs) continue
       const { leader, epoch } = reading.view
-      if (leader < 0 || epoch < reading.leastEpoch) {
+      if (leader < 0 || epoch < reading.minEpoch) {
         view.doubt()
         continue
       }

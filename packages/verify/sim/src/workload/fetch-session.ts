@@ -59,7 +59,7 @@ export class ClientFetchSession {
   answered(response: FetchResponse | null): 'none' | 'all' | 'news' {
     const { step } = this
     this.step = 'goes on'
-    if (response !== null && (step === 'repeats' || step === 'skips')) checkRefused(response)
+    if (response !== null && (step === 'repeats' || step === 'skips')) checkRejected(response)
     if (response === null || response.errorCode !== ErrorCode.NONE) {
       if (response?.errorCode === ErrorCode.FETCH_SESSION_ID_NOT_FOUND) this.id = NO_SESSION
       this.epoch = INITIAL
@@ -148,7 +148,7 @@ export class ClientFetchSession {
 }
 
 /** A request with a wrong epoch must be rejected. */
-function checkRefused({ errorCode }: FetchResponse): void {
+function checkRejected({ errorCode }: FetchResponse): void {
   if (errorCode !== ErrorCode.INVALID_FETCH_SESSION_EPOCH && errorCode !== ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
     throw new Violation('fetch-session', `a request with a wrong session epoch got the error ${errorCode}`)
 }

@@ -50,10 +50,10 @@ export class FinalReader implements Role {
   private finished(): boolean {
     const { readings } = this.consumer
     if (this.consumer.busy && readings.some(({ atEnd }) => !atEnd)) return false
-    const patient = this.client.nowUs - this.sinceUs < ELECT_AFTER_US
+    const isWaiting = this.client.nowUs - this.sinceUs < ELECT_AFTER_US
     const allThere = this.ends.every(({ topic, partition, end }) => {
       const reading = readings.find(({ view }) => view.topic === topic && view.partition === partition)
-      return reading !== undefined && (!patient || (reading.offset ?? 0) >= end)
+      return reading !== undefined && (!isWaiting || (reading.offset ?? 0) >= end)
     })
     return allThere && readings.every(({ atEnd }) => atEnd)
   }

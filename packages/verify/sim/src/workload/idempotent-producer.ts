@@ -37,7 +37,7 @@ export class IdempotentProducer implements Role {
   private readonly style: ProduceStyle
   private readonly inFlight: number
   /** How long a batch is retried. */
-  private readonly patienceUs: number
+  private readonly deliveryTimeoutUs: number
   private readonly lanes = new Map<PartitionView, Lane>()
   /** Null until a broker has returned an id. */
   private identity: Pick<ProducerNumbers, 'producerId' | 'epoch'> | null = null
@@ -49,7 +49,7 @@ export class IdempotentProducer implements Role {
     this.client = client
     this.style = { acks: -1, codecs: crowd.rates.codecs, timeoutMs: draw.pick([300, 1_500, 30_000]) }
     this.inFlight = draw.pick([1, 3, MAX_IN_FLIGHT, MAX_IN_FLIGHT])
-    this.patienceUs = draw.pick([1, 120, 120]) * S
+    this.deliveryTimeoutUs = draw.pick([1, 120, 120]) * S
     client.after(0, () => this.tick())
   }
 
@@ -162,7 +162,10 @@ export class IdempotentProducer implements Role {
     const values = drawValues(client, this.nextValue)
     this.nextValue += values.length
     const numbered = lane.number(values.length, identity)
-    return lane.add(beginBatch(client, lane.view, values, { ...style, numbered }), client.nowUs + this.patienceUs)
+    return lane.add(
+      beginBatch(client, lane.view, values, { ...style, numbered }),
+      client.nowUs + this.deliveryTimeoutUs,
+    )
   }
 
   private lanesInUse(): readonly Lane[] {

@@ -15,7 +15,7 @@ export class Reading {
   /** The leader epoch of the last batch that was read; -1 if there is none. */
   batchEpoch = -1
   /** Leaders of earlier epochs are not asked, because they may not have the records that were read. */
-  leastEpoch = -1
+  minEpoch = -1
   /** The last leader epoch in which the log was checked for truncation. */
   comparedEpoch = -1
   busy = false

@@ -1,21 +1,21 @@
 import type { Draw } from '@millrace/base'
 
-const LONGEST = '9223372036854775807'
+const MAX_INT64 = '9223372036854775807'
 const LARGEST = '2147483647'
 
 /** The minimum and maximum values of settings, and some between them. None of them lets a record be deleted or rejected. */
 const EXTREMES: Readonly<Record<string, readonly string[]>> = {
-  'segment.ms': ['1', '100', LONGEST],
-  'segment.jitter.ms': ['200', LONGEST],
+  'segment.ms': ['1', '100', MAX_INT64],
+  'segment.jitter.ms': ['200', MAX_INT64],
   'segment.index.bytes': ['4', LARGEST],
   'index.interval.bytes': ['0', LARGEST],
-  'retention.ms': ['-1', LONGEST],
-  'retention.bytes': ['-1', LONGEST],
+  'retention.ms': ['-1', MAX_INT64],
+  'retention.bytes': ['-1', MAX_INT64],
   'file.delete.delay.ms': ['0', '1000'],
-  'delete.retention.ms': ['0', '300', LONGEST],
+  'delete.retention.ms': ['0', '300', MAX_INT64],
   'min.compaction.lag.ms': ['0', '500'],
-  'max.compaction.lag.ms': ['1', '1000', LONGEST],
-  'message.timestamp.before.max.ms': [LONGEST],
+  'max.compaction.lag.ms': ['1', '1000', MAX_INT64],
+  'message.timestamp.before.max.ms': [MAX_INT64],
   'compression.type': ['uncompressed', 'gzip', 'lz4', 'producer'],
   'flush.messages': ['1'],
 }

@@ -28,7 +28,7 @@ export interface Workload {
   readonly recurring: {
     readonly names: readonly string[]
     readonly history: readonly Operation[]
-    tell(): Readonly<Record<string, number>>
+    pathCounts(): Readonly<Record<string, number>>
   } | null
   /** The number of successful operations. */
   readonly progress: number

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { PLANTED } from '../../src/cores/raft/planted.ts'
 import { Storm } from '../../src/cores/raft/storm.ts'
-import { CORES, runCores, tellCores, type Core } from '../../src/cores/run-cores.ts'
+import { CORES, runCores, traceCores, type Core } from '../../src/cores/run-cores.ts'
 
 const create = PLANTED['messages are sent before the write that they confirm is durable'] as NonNullable<
   (typeof PLANTED)[string]
@@ -48,10 +48,10 @@ describe('the simulation of the state machines alone', () => {
   it('prints the last events before a violation', () => {
     const lines: string[] = []
     const say = (line: string): void => void lines.push(line)
-    expect(tellCores(5, 4, say, BROKEN)).toBe(false)
+    expect(traceCores(5, 4, say, BROKEN)).toBe(false)
     expect(lines.length).toBeLessThanOrEqual(6)
     expect(lines.at(-2)).toContain('raft, seed 5: invariant: ')
     expect(lines.at(-1)).toMatch(/^replication, seed 5: \d+ events, no violation$/)
-    expect(tellCores(5, 4, say)).toBe(true)
+    expect(traceCores(5, 4, say)).toBe(true)
   })
 })

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { ClusterIds, type MachineFolders } from '../../src/invariants/cluster-ids.ts'
+import { ClusterIds, type MachineDirectories } from '../../src/invariants/cluster-ids.ts'
 
 /** A machine whose log directories belong to these clusters. */
-function machine(host: string, clusters: Readonly<Record<string, string | null>>): MachineFolders {
+function machine(host: string, clusters: Readonly<Record<string, string | null>>): MachineDirectories {
   const peek = (path: string, _at: number, into: Uint8Array): number => {
     const id = clusters[path.replace('/meta.properties', '')]
     if (id === undefined) return -1

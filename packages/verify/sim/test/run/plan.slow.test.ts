@@ -1,7 +1,7 @@
 import { readNodeConfig } from '@millrace/server'
 import { describe, expect, it } from 'vitest'
-import { FAULT_KINDS, OPERATION_KINDS, tellAct } from '../../src/run/act.ts'
-import { drawPlan, leastInSync } from '../../src/run/plan.ts'
+import { FAULT_KINDS, OPERATION_KINDS, describeAct } from '../../src/run/act.ts'
+import { drawPlan, lowestMinInSync } from '../../src/run/plan.ts'
 import { propertiesOf } from '../../src/run/node-properties.ts'
 import { SCENARIO_NAMES } from '../../src/run/scenarios.ts'
 
@@ -30,7 +30,7 @@ describe('a plan', () => {
       expect(times.every((atUs) => Number.isSafeInteger(atUs) && atUs >= 0 && atUs < horizonUs + 20_000_000)).toBe(true)
       const named = acts.flatMap((act) => ('nodes' in act ? act.nodes : 'node' in act ? [act.node] : []))
       expect(named.filter((id) => !ids.includes(id))).toEqual([])
-      expect(acts.map(tellAct).filter((text) => text.includes('undefined'))).toEqual([])
+      expect(acts.map(describeAct).filter((text) => text.includes('undefined'))).toEqual([])
     }
   })
 
@@ -52,8 +52,8 @@ describe('a plan', () => {
   it('includes the internal topics in the smallest min.insync.replicas', () => {
     const strict = plans.filter(({ clients }) => clients.topics.every(({ minInSync }) => minInSync === 3))
     expect(strict.length).toBeGreaterThan(0)
-    for (const plan of strict) expect(leastInSync(plan)).toBe(2)
-    expect(new Set(plans.map(leastInSync))).toEqual(new Set([1, 2]))
+    for (const plan of strict) expect(lowestMinInSync(plan)).toBe(2)
+    expect(new Set(plans.map(lowestMinInSync))).toEqual(new Set([1, 2]))
   })
 
   it('has clocks that are wrong by days or years in some runs, and corrects them', () => {

@@ -7,7 +7,7 @@ import type { SimClient } from '../../src/workload/client.ts'
 import { Consumer, type ReadingStyle } from '../../src/workload/consumer.ts'
 import { encodeValues } from '../../src/workload/produce-batch.ts'
 import { Reading } from '../../src/workload/reading.ts'
-import { answered, type Answered } from './fetch-answers.ts'
+import { answered, type Answered } from './fetch-responses.ts'
 
 const STYLE: ReadingStyle = {
   final: true,
@@ -114,9 +114,9 @@ describe('a simulated consumer', () => {
   it('does not ask a former leader for records that its group has already read', () => {
     const reader = new Reader({ sessions: false })
     const [first, second] = reader.consumer.readings as [Reading, Reading]
-    first.leastEpoch = 3
+    first.minEpoch = 3
     first.view.epoch = 2
-    second.leastEpoch = 3
+    second.minEpoch = 3
     second.view.epoch = 3
     expect(new Set(reader.next({ of: ALL }))).toEqual(new Set([1, 2]))
     first.view.epoch = 3

@@ -2,7 +2,7 @@ import { ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { FetchRequest, FetchResponse } from '@millrace/protocol'
 import { describe, expect, it } from 'vitest'
 import { ClientFetchSession } from '../../src/workload/fetch-session.ts'
-import { answered } from './fetch-answers.ts'
+import { answered } from './fetch-responses.ts'
 
 const NAMES = 12
 const IDS = 13

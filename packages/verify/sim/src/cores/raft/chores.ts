@@ -98,9 +98,9 @@ export class Chores {
   }
 
   /** Runs it within this time, unless the process exits first. */
-  private later(member: Member, mostUs: number, run: () => void): void {
+  private later(member: Member, maxUs: number, run: () => void): void {
     const { life } = this.of(member)
-    this.storm.agenda.after(1 + this.random.below(mostUs), () => {
+    this.storm.agenda.after(1 + this.random.below(maxUs), () => {
       if (this.of(member).life === life) run()
     })
   }

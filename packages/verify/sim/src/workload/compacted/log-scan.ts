@@ -22,12 +22,12 @@ export interface KeyedRecord extends FoundValue {
 /**
  * Reads a keyed log from its start to its end, with `read_committed`. Returns null if the log start or the leader changes meanwhile, or if a
  * transaction is still open: then the read proves nothing. A response without records is right only at the end of the log.
- * A new leader may not know yet that the last records are committed (KIP-207), so the read continues until `leastEnd`.
+ * A new leader may not know yet that the last records are committed (KIP-207), so the read continues until `minEnd`.
  */
 export async function scanLog(
   client: SimClient,
   view: PartitionView,
-  leastEnd: () => number,
+  minEnd: () => number,
 ): Promise<readonly KeyedRecord[] | null> {
   const { leader, epoch } = view
   const maxBytes = client.draw.pick([1, 200, 100_000])
@@ -41,7 +41,7 @@ export async function scanLog(
     const { committed, records, next } = committedBatches(answer, from)
     for (const batch of committed) found.push(...readKeyed(batch, from))
     const { lastStableOffset, highWatermark } = answer
-    if (next >= highWatermark && next >= leastEnd()) return found
+    if (next >= highWatermark && next >= minEnd()) return found
     if (next < highWatermark && next >= lastStableOffset) return null
     if (next >= highWatermark) await sleep(client, AGAIN_US)
     else if (records === 0)

@@ -9,7 +9,7 @@ import type { WatchedProcess } from './watched-process.ts'
 /** A request takes time to reach the coordinator, so the session ends a little later than the member must assume. */
 const SLACK_MS = 500
 /** A consumer that begins a handler after an event loop turn of this length delays its heartbeats. */
-const LONGEST_TURN_MS = 2_000
+const MAX_TURN_MS = 2_000
 /** The consumer may keep this many times `prefetchBytes`, and one whole batch from each broker. */
 const BUDGETS = 3
 /** What was handled this long before a close times out is committed. */
@@ -96,7 +96,7 @@ export class Leases {
     const what = `${process.name} gets ${log.name}@${offset}`
     const objection = this.objection(lease, log, offset)
     if (objection !== null) stage.broken('handed-out-without-lease', `${what}, but ${objection}`)
-    if (process.turnMs > LONGEST_TURN_MS)
+    if (process.turnMs > MAX_TURN_MS)
       stage.broken('partition-progress', `${what} after ${process.turnMs} ms without a turn of the event loop`)
     const bytes = this.retained.handedOut(log, offset)
     if (bytes > BUDGETS * this.plan.prefetchBytes + stage.bootstrap.length * BATCH_BYTES)

@@ -171,7 +171,7 @@ function drawSteps(draw: Draw): readonly Step[] {
 }
 
 /** Describes the plan in a few lines. */
-export function tellConsumers({ topics, members, steps, fault, obstacle, ...group }: ConsumersPlan): string {
+export function describeConsumers({ topics, members, steps, fault, obstacle, ...group }: ConsumersPlan): string {
   const lasting = fault === null ? '' : `, node ${fault.node} ${fault.kind}${fault.isEarly ? ' from the start' : ''}`
   return [
     `consumers: ${group.protocol} protocol, ${group.assignor}, from ${group.from}, obstacle ${obstacle}${lasting}`,

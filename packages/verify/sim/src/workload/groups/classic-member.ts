@@ -54,7 +54,7 @@ export class ClassicMember extends Member {
   protected get membership(): Membership {
     const { memberId, generation, shape } = this
     const { instanceId } = shape
-    return { memberId, instanceId, generation, leastVersion: instanceId === null ? EPOCHS_SINCE : STATIC_COMMIT }
+    return { memberId, instanceId, generation, minVersion: instanceId === null ? EPOCHS_SINCE : STATIC_COMMIT }
   }
 
   protected step(connection: WireConnection): void {
@@ -142,10 +142,10 @@ export class ClassicMember extends Member {
     }
     const askedUs = this.client.nowUs
     const done = (response: SyncGroupResponse): void => this.synced(response, { connection, askedUs })
-    this.ask(connection, SyncGroupApi, this.leastVersion, request, done, this.rebalanceMs * 1000)
+    this.ask(connection, SyncGroupApi, this.minVersion, request, done, this.rebalanceMs * 1000)
   }
 
-  private get leastVersion(): number {
+  private get minVersion(): number {
     return this.shape.instanceId === null ? 0 : STATIC_OTHERS
   }
 
@@ -176,7 +176,7 @@ export class ClassicMember extends Member {
     this.heartbeatDueUs = this.client.nowUs + HEARTBEAT_US
     const request = { groupId: shape.group, generationId: generation, memberId, groupInstanceId: shape.instanceId }
     const askedUs = this.client.nowUs
-    this.ask(connection, HeartbeatApi, this.leastVersion, request, ({ errorCode }) => {
+    this.ask(connection, HeartbeatApi, this.minVersion, request, ({ errorCode }) => {
       this.checkSession(connection, errorCode)
       // While a coordinator loads its state it accepts every heartbeat, as in Kafka.
       const isServed = this.holdings.servedBy === connection

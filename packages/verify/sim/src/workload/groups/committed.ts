@@ -31,13 +31,13 @@ export function askCommitted(
   { connection, group, as, places }: CommittedQuestion,
   done: (committed: readonly Committed[] | null, invokedUs: number) => void,
 ): void {
-  const version = connection.version(OffsetFetchApi, as?.leastVersion)
+  const version = connection.version(OffsetFetchApi, as?.minVersion)
   const topics = [...new Set(places.map(({ topic }) => topic))].map((name) => ({
     name,
     topicId: ZERO_UUID,
     partitionIndexes: places.filter(({ topic }) => topic === name).map(({ partition }) => partition),
   }))
-  const proven = as !== null && as.leastVersion >= MEMBER_SINCE
+  const proven = as !== null && as.minVersion >= MEMBER_SINCE
   const asked = {
     groupId: group,
     memberId: proven ? as.memberId : null,

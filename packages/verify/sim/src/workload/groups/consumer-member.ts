@@ -44,7 +44,7 @@ export class ConsumerMember extends Member {
   }
 
   protected get membership(): Membership {
-    return { memberId: this.memberId, instanceId: null, generation: this.epoch, leastVersion: EPOCHS_SINCE }
+    return { memberId: this.memberId, instanceId: null, generation: this.epoch, minVersion: EPOCHS_SINCE }
   }
 
   protected step(connection: WireConnection): void {

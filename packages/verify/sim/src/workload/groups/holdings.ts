@@ -15,7 +15,7 @@ export interface Membership {
   /** The generation id, or the member epoch. */
   readonly generation: number
   /** The lowest version of OffsetCommit and OffsetFetch for such members. */
-  readonly leastVersion: number
+  readonly minVersion: number
 }
 
 /**
@@ -101,7 +101,7 @@ export class Holdings {
   private read({ topic, partition }: Place, { offset, leaderEpoch }: Committed): void {
     const reading = new Reading(this.client.view.find(topic, partition) as PartitionView)
     if (offset >= 0) reading.seek(offset)
-    reading.leastEpoch = leaderEpoch
+    reading.minEpoch = leaderEpoch
     this.committed.set(reading, offset)
     this.consumer.readings.push(reading)
   }
@@ -118,7 +118,7 @@ export class Holdings {
       client.crowd.begun(operation)
       return { operation, reading, offset: reading.offset as number }
     })
-    const version = connection.version(OffsetCommitApi, as.leastVersion)
+    const version = connection.version(OffsetCommitApi, as.minVersion)
     connection.ask(OffsetCommitApi, version, this.request(moved, as), (response) => {
       let first: number | null = response === null ? null : ErrorCode.NONE
       for (const { operation, reading, offset } of commits) {

@@ -225,7 +225,7 @@ export abstract class Member implements Role {
   protected ask<Q, R>(
     connection: WireConnection,
     api: Api<Q, R>,
-    leastVersion: number,
+    minVersion: number,
     request: Q,
     done: (response: R) => void,
     moreUs = 0,
@@ -236,7 +236,7 @@ export abstract class Member implements Role {
       if (response === null) this.coordinator.doubt()
       else done(response)
     }
-    connection.ask(api, connection.version(api, leastVersion), request, answered, moreUs)
+    connection.ask(api, connection.version(api, minVersion), request, answered, moreUs)
   }
 
   private nextAfter(meanUs: number): number {

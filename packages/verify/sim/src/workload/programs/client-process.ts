@@ -21,7 +21,7 @@ import {
 import { compress } from '@millrace/records'
 import { type Life, type ProcessClock, SimClock, SimTimers } from '@millrace/sim-world'
 import type { Bench } from '../types.ts'
-import { AnswerErrors } from './answer-errors.ts'
+import { ResponseErrors } from './response-errors.ts'
 import { SimSocket } from './sim-socket.ts'
 
 export interface ProcessParts {
@@ -152,7 +152,7 @@ export class ClientProcess implements ClientWorld {
   connect(to: Address, _tls: null, handler: SocketHandler): ClientSocket {
     const { errorsPer1000, tell, connecting } = this.parts
     connecting(addressText(to))
-    const errors = errorsPer1000() > 0 ? new AnswerErrors(this.errors, errorsPer1000, tell) : null
+    const errors = errorsPer1000() > 0 ? new ResponseErrors(this.errors, errorsPer1000, tell) : null
     const socket = new SimSocket(this.streams, to, handler, { errors, ended: (one) => this.open.delete(one) })
     this.open.set(socket, `a connection to ${addressText(to)}`)
     return socket

@@ -22,7 +22,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
   private readonly open = new Map<Operation, number>()
   private openBytes = 0
   /** What the producer may hold. */
-  private mostBytes = 0
+  private maxBytes = 0
   private sending: Promise<unknown>[] = []
   private count = 0
 
@@ -38,7 +38,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
 
   protected begin(client: Client, process: ClientProcess): void {
     const { options, loadsFormat } = this.plan
-    this.mostBytes = options.bufferBytes
+    this.maxBytes = options.bufferBytes
     this.producer = client.producer(loadsFormat ? { ...options, value: this.format(process) } : options)
   }
 
@@ -115,7 +115,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
     else
       for (let left = step.records; left > 0; left--)
         void this.sendOne(this.draw.pick(this.places()), 1, aborting?.signal ?? null, step.bytes)
-    this.mostBytes = bufferBytes + step.records * (step.bytes + RECORD_BYTES)
+    this.maxBytes = bufferBytes + step.records * (step.bytes + RECORD_BYTES)
     // The producer has them when the program looks at its buffer the next time.
     await this.untilKilled(process.run(async () => undefined))
     if (aborting === null) return
@@ -133,10 +133,10 @@ export class ProducingProgram extends Program<ProducerPlan> {
   /** The buffer may exceed its limit only by what was sent at once. */
   private checkMemory({ stats }: Producer): void {
     const bytes = Math.max(stats.bufferedBytes, this.openBytes)
-    if (bytes > this.mostBytes)
+    if (bytes > this.maxBytes)
       this.broken(
         'too-much-memory',
-        `${this.process?.name} holds ${stats.bufferedBytes} bytes for values of ${this.openBytes}, at most ${this.mostBytes} are allowed`,
+        `${this.process?.name} holds ${stats.bufferedBytes} bytes for values of ${this.openBytes}, at most ${this.maxBytes} are allowed`,
       )
   }
 

@@ -18,7 +18,7 @@ const CATCH_UP_MS = 60_000
 const COMMITTED_MS = 3_000
 
 /** Programs that work with the same topics. */
-interface Circle {
+interface Cohort {
   readonly place: ProgramPlace
   readonly programs: readonly Program[]
   /** The groups of its members. */
@@ -33,7 +33,7 @@ type Shared = Omit<ProgramPlace, 'handled' | 'isOver'>
 export class Programs {
   private readonly life: Life
   private readonly handled = new Map<string, Set<string>>()
-  private readonly circles: readonly Circle[]
+  private readonly cohorts: readonly Cohort[]
   /** The hosts whose records are written in the order of `send`. Without idempotence a request may arrive after it was given up. */
   private readonly orderly: ReadonlySet<string>
   private isOver = false
@@ -42,9 +42,9 @@ export class Programs {
     this.life = shared.life
     this.orderly = new Set(plans.flatMap((one) => (one.kind === 'producer' && one.options.idempotent ? one.name : [])))
     const [others, recreated] = [false, true].map((is) => plans.filter((plan) => isOfRecreated(plan) === is))
-    this.circles = [
-      this.circleOf(shared, others ?? []),
-      ...(recreated === undefined || recreated.length === 0 ? [] : [this.recreatedCircle(shared, recreated)]),
+    this.cohorts = [
+      this.cohortOf(shared, others ?? []),
+      ...(recreated === undefined || recreated.length === 0 ? [] : [this.recreatedCohort(shared, recreated)]),
     ]
   }
 
@@ -67,10 +67,10 @@ export class Programs {
   }
 
   private get all(): readonly Program[] {
-    return this.circles.flatMap(({ programs }) => programs)
+    return this.cohorts.flatMap(({ programs }) => programs)
   }
 
-  private circleOf(shared: Shared, plans: readonly ProgramPlan[]): Circle {
+  private cohortOf(shared: Shared, plans: readonly ProgramPlan[]): Cohort {
     const place = { ...shared, handled: this.handled, isOver: () => this.isOver }
     const programs = plans.map((plan) => {
       const draw = new Draw(shared.crowd.bench.random.fork(`program ${plan.name}`))
@@ -81,24 +81,24 @@ export class Programs {
     return { place, programs, groups: [...groups], recreated: null }
   }
 
-  private recreatedCircle(shared: Shared, plans: readonly ProgramPlan[]): Circle {
+  private recreatedCohort(shared: Shared, plans: readonly ProgramPlan[]): Cohort {
     const operations: Operation[] = []
     const topics = shared.topics.slice(0, 1).map((topic) => ({ ...topic, name: RECREATED_TOPIC, partitions: 2 }))
     const begun = (operation: Operation): void => void operations.push(operation)
-    const circle = this.circleOf({ ...shared, topics, begun, ended: () => undefined }, plans)
-    const owner = circle.programs.find((one) => one instanceof RecreatingProgram)
-    return owner === undefined ? circle : { ...circle, recreated: { operations, owner } }
+    const cohort = this.cohortOf({ ...shared, topics, begun, ended: () => undefined }, plans)
+    const owner = cohort.programs.find((one) => one instanceof RecreatingProgram)
+    return owner === undefined ? cohort : { ...cohort, recreated: { operations, owner } }
   }
 
   private async end(client: SimClient): Promise<void> {
     const user = new UserClient(client)
-    for (const circle of this.circles) await this.catchUp(circle, client, user)
+    for (const cohort of this.cohorts) await this.catchUp(cohort, client, user)
     await user.sleep(COMMITTED_MS)
     this.isOver = true
     while (this.all.some(({ isDone }) => !isDone)) await user.sleep(LOOK_MS)
   }
 
-  private async catchUp({ place, groups, recreated }: Circle, { view }: SimClient, user: UserClient): Promise<void> {
+  private async catchUp({ place, groups, recreated }: Cohort, { view }: SimClient, user: UserClient): Promise<void> {
     const records: { readonly value: string; readonly at: string }[] = []
     for (const { name } of place.topics) {
       while (view.partitionsOf(name).length === 0) await user.sleep(LOOK_MS)

@@ -1,12 +1,12 @@
 import type { Address, ByteStream, ByteStreams } from '@millrace/base'
 import type { ClientSocket, SocketHandler } from '@millrace/client'
-import type { AnswerErrors } from './answer-errors.ts'
+import type { ResponseErrors } from './response-errors.ts'
 
 /** What a socket of the client reports to its process. */
 export interface SocketEvents {
   readonly ended: (socket: SimSocket) => void
   /** Null if the responses of brokers are passed on as they are. */
-  readonly errors: AnswerErrors | null
+  readonly errors: ResponseErrors | null
 }
 
 /** A socket of the real client on the simulated network. */

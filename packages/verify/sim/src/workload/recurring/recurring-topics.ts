@@ -51,7 +51,7 @@ export class RecurringTopics {
   }
 
   /** How often something rare has happened, for the paths in a report. */
-  tell(): Readonly<Record<string, number>> {
+  pathCounts(): Readonly<Record<string, number>> {
     const count = (which: (one: Operation) => boolean): number =>
       this.history.filter((one) => one.outcome === 'ok' && which(one)).length
     const created = count(({ asked }) => asked === 'create-topic')

@@ -23,7 +23,7 @@ const FETCH_VERSIONS = [10, 12] as const
 const READ_COMMITTED = 1
 
 /** What a fetch of committed records returned. */
-export interface CommittedAnswer {
+export interface CommittedResponse {
   readonly values: readonly CommittedValue[]
   readonly next: number
   readonly lastStableOffset: number
@@ -35,7 +35,7 @@ export async function readCommitted(
   client: SimClient,
   view: PartitionView,
   from: number,
-): Promise<CommittedAnswer | null> {
+): Promise<CommittedResponse | null> {
   const connection = client.connectionTo(view.leader)
   const request = fetchFrom(view, from, { isolationLevel: READ_COMMITTED })
   const response = connection && (await ask(connection, FetchApi, FETCH_VERSIONS, request))
@@ -55,7 +55,7 @@ export async function readNextValues(
   client: SimClient,
   view: PartitionView,
   from: number,
-): Promise<CommittedAnswer | null> {
+): Promise<CommittedResponse | null> {
   for (let position = from; ;) {
     const read = await readCommitted(client, view, position)
     if (read === null || read.values.length > 0) return read

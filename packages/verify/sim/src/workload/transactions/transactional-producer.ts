@@ -20,7 +20,7 @@ import type { WireConnection } from '../wire.ts'
 const S = 1_000_000
 const AGAIN_US = 50_000
 /** How long a request of an open transaction is retried before the transaction is aborted. */
-const PATIENCE_US = 8 * S
+const RETRY_TIMEOUT_US = 8 * S
 /** The percentage of requests of which a duplicate arrives late, on another connection. */
 const ECHO_PERCENT = 5
 const TRANSACTION_KEY = 1
@@ -228,7 +228,7 @@ export class TransactionalProducer {
 
   /** Retries a request until it succeeds. Returns false if it cannot succeed any more, or has not for a long time. */
   private async repeat(attempt: () => Promise<number | null>): Promise<boolean> {
-    const untilUs = this.client.nowUs + PATIENCE_US
+    const untilUs = this.client.nowUs + RETRY_TIMEOUT_US
     for (this.attempts = 1; ; this.attempts++) {
       const error = await attempt()
       if (error === ErrorCode.NONE) return true

@@ -12,7 +12,10 @@ export interface Background {
 }
 
 /** Checks all responses to clients in a run, and throws the first violation. */
-export function checkAnswers({ history, ledger, recurring }: Workload, { losses, isDamaged, lives }: Background): void {
+export function checkResponses(
+  { history, ledger, recurring }: Workload,
+  { losses, isDamaged, lives }: Background,
+): void {
   const [first] = checkHistory(withoutDamage(withoutAcceptedLoss(history, losses), isDamaged))
   if (first !== undefined) throw first
   // Losses and damage that no client can notice also change what a transaction has written.

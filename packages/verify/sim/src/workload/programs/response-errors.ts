@@ -59,7 +59,7 @@ const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
 }
 
 /** Stands between the real client and one connection to a broker, and replaces some responses by errors. */
-export class AnswerErrors {
+export class ResponseErrors {
   private readonly draw: Draw
   private readonly per1000: () => number
   private readonly tell: (text: string) => void

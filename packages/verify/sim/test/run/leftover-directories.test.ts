@@ -1,6 +1,6 @@
 import type { ClusterImage } from '@millrace/metadata'
 import { describe, expect, it } from 'vitest'
-import { leftoverFolder } from '../../src/run/leftover-folders.ts'
+import { leftoverDirectory } from '../../src/run/leftover-directories.ts'
 import type { SimNode } from '../../src/run/sim-node.ts'
 
 /** A node with these folders in its log directory, of a cluster with one topic whose only partition it has. */
@@ -15,7 +15,7 @@ function leftover(...folders: readonly (readonly [name: string, topicId: string]
   }
   const node = { id: 1, machine: { config: { logDirs: ['/data'] }, storage } } as unknown as SimNode
   const partition = (id: string, at: number): object | null => (id === 'new' && at === 0 ? { replicas: [1] } : null)
-  return leftoverFolder([node], { partition } as unknown as ClusterImage)
+  return leftoverDirectory([node], { partition } as unknown as ClusterImage)
 }
 
 describe('a folder in a log directory', () => {

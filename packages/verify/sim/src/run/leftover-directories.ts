@@ -8,7 +8,7 @@ const METADATA = 'partition.metadata'
 const METADATA_BYTES = 200
 
 /** Describes which node has the directory of a partition that is not its own any more, or returns null. What a node has moved aside is ignored. */
-export function leftoverFolder(nodes: readonly SimNode[], image: ClusterImage): string | null {
+export function leftoverDirectory(nodes: readonly SimNode[], image: ClusterImage): string | null {
   for (const { id, machine } of nodes)
     for (const directory of machine.config.logDirs)
       for (const name of machine.storage.folders(directory)) {
