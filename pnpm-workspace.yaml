@@ -11,5 +11,5 @@ allowBuilds:
   ssh2: false
   '@parcel/watcher': false
   unrs-resolver: false
-# Tests of a package may use another one that depends on it. `scripts/layers.ts` finds circles in the source.
+# Tests of a package may use another one that depends on it. `scripts/layers.ts` finds cycles in the source.
 ignoreWorkspaceCycles: true

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# For the scripts of this folder. Each exits with 0 when its part is ready, with 3 when this machine cannot have it, and with another code when it failed.
+# For the scripts of this directory. Each exits with 0 when its part is ready, with 3 when this machine cannot have it, and with another code when it failed.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/millrace-tests

@@ -16,8 +16,8 @@ const USAGE = `Searches for bugs with fresh seeds and deeper random tests, and c
   npm run hunt -- storage --minutes 10    one part, for ten minutes
   npm run hunt -- planted                 only the planted bugs
 
-  --minutes N   the searches of a round share this time; one that has not ended by then is stopped
-  --rounds N    ends after so many rounds
+  --minutes N   the searches of a round share this time; one that has not completed by then is stopped
+  --rounds N    stops after this many rounds
   --list        prints the searches of a round
   --json        prints the results as JSON, and all else to standard error
 

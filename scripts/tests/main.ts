@@ -13,11 +13,11 @@ const BUDGET_SECONDS = 120
 const SLOWEST_FILES = 10
 
 const USAGE = `npm test                     types, lint, format, layers, docs, the fast tests, a few simulated clusters and a real one
-npm test -- PACKAGE...       all tests of packages, the slow ones included; or of a FILE or FOLDER
+npm test -- PACKAGE...       all tests of packages, the slow ones included; or of a FILE or DIRECTORY
 npm run lint                 types of the tests, and the lint rules that need types
 
   --suite NAME,...       only the tests of these suites: ${Object.keys(SUITES).join(', ')}
-  --workers N            so many test files at once (default: two for each core)
+  --workers N            the number of test files at once (default: two for each core)
   --coverage             prints the line coverage of each package, and writes coverage/coverage-final.json
   --times FILE           appends the seconds and the path of each test file
   --without-simulation   skips the simulated clusters

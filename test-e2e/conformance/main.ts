@@ -95,9 +95,9 @@ async function runAll(options: Options, clusters: Pick<RunOptions, 'plain' | 'se
 async function main(options: Options): Promise<number> {
   const began = Date.now()
   const startsNodes = options.bootstrap === null
-  const needsLogins = startsNodes && options.features.some(({ login }) => login !== undefined)
+  const needsSasl = startsNodes && options.features.some(({ login }) => login !== undefined)
   const needsCluster = startsNodes && options.features.some(({ login }) => login === undefined)
-  const secured = needsLogins ? await SecuredCluster.start(ONE_NODE_LINES) : null
+  const secured = needsSasl ? await SecuredCluster.start(ONE_NODE_LINES) : null
   let cluster: ProcessCluster | null = null
   try {
     if (needsCluster) cluster = await ProcessCluster.start(3, CLUSTER_LINES)

@@ -12,7 +12,7 @@ import { PROPERTIES } from '../src/compat/compare/settings.ts'
 
 const recordings = parseRecordings(readFileSync(new URL('kafka-answers.txt', import.meta.url), 'utf8'))
 /** How long a request must have no answer to count as one that waits. A busy machine needs more than the first. */
-const PATIENCE_MS = [20, 200, 1000]
+const SETTLE_MS = [20, 200, 1000]
 const prefixes = new Prefixes()
 let cluster: TestCluster
 let port: number
@@ -26,8 +26,8 @@ afterAll(() => cluster[Symbol.asyncDispose]())
 
 async function differenceFrom({ steps, answers }: Recording): Promise<string | null> {
   let found: string | null = null
-  for (const patienceMs of PATIENCE_MS) {
-    const own = await play(steps, { ports: [port], prefix: prefixes.next(), patienceMs })
+  for (const settleMs of SETTLE_MS) {
+    const own = await play(steps, { ports: [port], prefix: prefixes.next(), settleMs })
     const { difference } = judge(steps, answers, own)
     if (difference === null) return null
     const asked = difference.steps.map(stepText).join('\n')

@@ -7,7 +7,7 @@ import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { CHROMIUM, startBrowser } from '../src/harness/browser/chromium.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
-import { addLoginListener, type LoginListener } from '../src/harness/cluster/secure-listeners.ts'
+import { addSaslListener, type SaslListener } from '../src/harness/cluster/secure-listeners.ts'
 
 const USERS = { mara: 'mara-secret', ann: 'ann-secret', tracker: 'tracker-secret' }
 const MINUTE_MS = 60_000
@@ -70,7 +70,7 @@ const QUESTIONS: readonly Question[] = [
 describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
   const authority = new TestCa()
   let cluster: ProcessCluster
-  let listeners: readonly LoginListener[]
+  let listeners: readonly SaslListener[]
   let browser: Browser
   let url: string
   let maraPage: Page
@@ -94,7 +94,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
       'super.users=User:ANONYMOUS;User:mara',
     ])
     listeners = await Promise.all(
-      cluster.nodes.map((node) => addLoginListener(node, { authority, tls: true, users: USERS })),
+      cluster.nodes.map((node) => addSaslListener(node, { authority, tls: true, users: USERS })),
     )
     appendFileSync(cluster.node(1).configFile, `console.listener=127.0.0.1:${port}\n`)
     await cluster.startAll()

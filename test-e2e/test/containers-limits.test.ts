@@ -9,7 +9,7 @@ import {
   MEMORY_BYTES,
   startLimitedContainers,
 } from '../src/harness/cluster/limited-containers.ts'
-import { Person } from '../src/features/console/person.ts'
+import { PageClient } from '../src/features/console/page-client.ts'
 
 /** Detects a hang. Three nodes that start on a busy machine need minutes. */
 const WAIT = { timeout: 240_000, interval: 250 }
@@ -34,7 +34,7 @@ async function problemOf({ consoleUrl }: LimitedNode, sql: string): Promise<stri
   const started = await fetch(`${consoleUrl}/query`, { method: 'POST', body, redirect: 'manual' })
   expect(started.status).toBe(303)
   const { problem } = await vi.waitUntil(async () => {
-    const state = await new Person(consoleUrl).data<QueryState>(started.headers.get('location') ?? '')
+    const state = await new PageClient(consoleUrl).data<QueryState>(started.headers.get('location') ?? '')
     return !state.isRunning && state
   }, WAIT)
   return problem?.message ?? null
@@ -69,7 +69,7 @@ describe.skipIf(spawnSync('docker', ['info'], { stdio: 'ignore' }).status !== 0)
     const value = JSON.stringify({ page: 'x'.repeat(900_000) })
     await producer.sendAll(Array.from({ length: 300 }, () => ({ topic: 'scans', value })))
     const [asked] = nodes as [LimitedNode]
-    await new Person(asked.consoleUrl).untilRead(WAIT.timeout)
+    await new PageClient(asked.consoleUrl).untilRead(WAIT.timeout)
 
     const problems = await Promise.all(LARGEST_QUERIES.map((sql) => problemOf(asked, sql)))
     expect(problems).toContainEqual(expect.stringMatching(/needs more than \d+ MB of memory/))

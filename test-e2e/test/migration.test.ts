@@ -23,7 +23,7 @@ const SOURCE = [
 ]
 const PAGE = join(import.meta.dirname, '../../docs/operate/from-kafka.md')
 /** Tells a hang, and nothing about speed. */
-const PATIENT = { timeout: 120_000, interval: 500 }
+const LONG_TIMEOUT = { timeout: 120_000, interval: 500 }
 const run = promisify(execFile)
 
 describe.skipIf(!hasKafka)('from Apache Kafka', () => {
@@ -93,14 +93,16 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
         .catch(() => undefined)
     // A transaction has ended for its producer before its markers are written.
     const places = [0, 1].map((partition) => ({ topic: 'payments', partition }))
-    await expect.poll(() => source.admin.partitionOffsets(places, 'last-stable'), PATIENT).toEqual([6, 6])
+    await expect.poll(() => source.admin.partitionOffsets(places, 'last-stable'), LONG_TIMEOUT).toEqual([6, 6])
     await source.producer().sendAll(['1', '2', '3'].map((value) => ({ topic: 'prices', key: 'apple', value })))
     await source.admin.groups.alterOffsets('billing', [{ topic: 'payments', partition: 0, offset: 2 }])
 
     expect(await millrace('migrate', 'plan', '--from', from)).toContain('allow.everyone.if.no.acl.found')
     expect(await millrace('migrate', 'start', '--from', from)).toBe('2 copies created, 0 there already.\n')
     const status = (): Promise<string> => millrace('migrate', 'status', '--from', from)
-    await expect.poll(status, PATIENT).toMatch(/payments +payments +2 +0 .*in step\nprices +prices +1 +0 .*in step/)
+    await expect
+      .poll(status, LONG_TIMEOUT)
+      .toMatch(/payments +payments +2 +0 .*in step\nprices +prices +1 +0 .*in step/)
     expect(await millrace('migrate', 'verify', '--from', from)).toContain('all are the same')
     expect(await millrace('migrate', 'promote', '--from', from)).toContain(
       'Promoted 2 topics. 1 group can resume here.',
@@ -117,7 +119,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
     expect(read).toEqual(['0 aborted: false', '4 aborted: false'])
     expect(await client.admin.groups.offsets('billing')).toMatchObject([{ partition: 0, offset: 2 }])
     await expect
-      .poll(() => client.admin.acls.list({ resourceType: 'topic' }), PATIENT)
+      .poll(() => client.admin.acls.list({ resourceType: 'topic' }), LONG_TIMEOUT)
       .toMatchObject([{ resourceName: 'prices', principal: 'User:alice' }])
 
     await target.send('prices', [{ key: 'pear', value: '4' }])

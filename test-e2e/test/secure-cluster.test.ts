@@ -5,19 +5,19 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { waitFor } from '../src/harness/cluster/cluster-view.ts'
 import { badLines } from '../src/harness/cluster/log-lines.ts'
 import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
-import { addLoginListener, type LoginListener } from '../src/harness/cluster/secure-listeners.ts'
+import { addSaslListener, type SaslListener } from '../src/harness/cluster/secure-listeners.ts'
 
 const TOPIC = 'secret'
 const authority = new TestCa()
 let cluster: ProcessCluster
-let listeners: readonly LoginListener[]
+let listeners: readonly SaslListener[]
 let kafka: Kafka
 let producer: Producer
 
 beforeAll(async () => {
   cluster = await ProcessCluster.prepare(3)
   listeners = await Promise.all(
-    cluster.nodes.map((node) => addLoginListener(node, { authority, tls: true, peers: true })),
+    cluster.nodes.map((node) => addSaslListener(node, { authority, tls: true, peers: true })),
   )
   await cluster.startAll()
   kafka = new Kafka({
@@ -72,7 +72,7 @@ it('nodes with certificates copy records and replace a node that was killed', as
 
 it('a node uses a renewed certificate without a restart, and nobody is disconnected', async () => {
   const node = cluster.node(1)
-  const [{ certificate }] = listeners as [LoginListener]
+  const [{ certificate }] = listeners as [SaslListener]
   copyFileSync(authority.issue('/OU=nodes/CN=renewed').path, certificate?.path ?? '')
   const renewed = (): number => node.lines().filter(({ event }) => event.includes('uses the new certificate')).length
   // The listener for clients and the one for nodes. One that looks while the file is being copied reads it again.
@@ -87,7 +87,7 @@ it('a program with the certificate of a client is not a node', async () => {
   const intruder = await ProcessCluster.prepare(1)
   try {
     const [node] = intruder.nodes as [ProcessCluster['nodes'][number]]
-    const { certificate } = await addLoginListener(node, { authority, tls: true, peers: true })
+    const { certificate } = await addSaslListener(node, { authority, tls: true, peers: true })
     copyFileSync(authority.issue('/OU=clients/CN=alice').path, certificate?.path ?? '')
     node.start()
     expect(await node.ended()).not.toBe(0)

@@ -1,4 +1,4 @@
-// Runs the first example of docs/operate/security.md as a new user does, on other ports.
+// Runs the first example of docs/operate/security.md, on other ports.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'

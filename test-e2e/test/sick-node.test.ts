@@ -20,8 +20,8 @@ describe.skipIf(missing !== null)(`running and new clients write and read all pa
 
   afterAll(() => cluster?.[Symbol.asyncDispose]())
 
-  it('while a broker is cut off from its peers', async () => {
-    const { says } = await cluster.suffer('a broker is cut off from its peers', ONSET_MS)
+  it('while a broker is partitioned from its peers', async () => {
+    const { says } = await cluster.suffer('a broker is partitioned from its peers', ONSET_MS)
     expect(says).toContain('isolated')
   })
 

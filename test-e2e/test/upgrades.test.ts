@@ -10,7 +10,7 @@ import { MILLRACE } from '../src/harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 import { readBack } from '../src/harness/cluster/clients/read-back.ts'
 import { FIRST_RELEASE, releasedProgram, releases, upgradeNode } from '../src/harness/cluster/released-program.ts'
-import { addLoginListener } from '../src/harness/cluster/secure-listeners.ts'
+import { addSaslListener } from '../src/harness/cluster/secure-listeners.ts'
 import { compare, KafkaJsWriter, progress } from '../src/harness/cluster/clients/writers.ts'
 
 const TOPIC = 'upgraded'
@@ -87,7 +87,7 @@ async function startMixed(release: string, protocol: string): Promise<void> {
   if (protocol === 'SSL') {
     const authority = new TestCa()
     onTestFinished(() => authority.remove())
-    for (const node of cluster.nodes) await addLoginListener(node, { authority, tls: false, peers: true })
+    for (const node of cluster.nodes) await addSaslListener(node, { authority, tls: false, peers: true })
   }
   // The released nodes found the cluster, as they have done before any upgrade.
   await cluster.startAll()

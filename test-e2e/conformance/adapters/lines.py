@@ -5,7 +5,7 @@ import json
 import os
 import sys
 
-# How the client must log in; None if it connects in plain text.
+# How the client must authenticate; None if it connects in plain text.
 LOGIN = json.loads(os.environ.get("CONFORMANCE_LOGIN", "null"))
 
 

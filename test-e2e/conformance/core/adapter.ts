@@ -42,7 +42,7 @@ interface AnswerLine {
   readonly error?: string
 }
 
-const ANSWER_MS = 40_000
+const RESPONSE_MS = 40_000
 const CLOSE_MS = 5_000
 const STDERR_TAIL = 600
 
@@ -79,8 +79,8 @@ export class ProcessAdapter implements Adapter {
       this.waiting.set(id, { resolve, reject, operation })
     })
     const late = setTimeout(
-      () => this.waiting.get(id)?.reject(new ClientError(operation, `no response within ${ANSWER_MS / 1000} s`)),
-      ANSWER_MS,
+      () => this.waiting.get(id)?.reject(new ClientError(operation, `no response within ${RESPONSE_MS / 1000} s`)),
+      RESPONSE_MS,
     )
     if (this.child.exitCode === null) this.child.stdin?.write(`${JSON.stringify({ id, operation, ...args })}\n`)
     else this.waiting.get(id)?.reject(new ClientError(operation, `the program has exited: ${this.errors}`))

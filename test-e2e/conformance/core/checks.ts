@@ -90,7 +90,7 @@ export async function eventually(
 }
 
 /** Checks that an operation fails with an expected error. */
-export async function expectRefused(what: string, attempt: Promise<unknown>, reason: RegExp): Promise<void> {
+export async function expectRejected(what: string, attempt: Promise<unknown>, reason: RegExp): Promise<void> {
   const outcome = await attempt.then(
     () => null,
     (error: unknown) => (error instanceof Error ? error.message : String(error)),

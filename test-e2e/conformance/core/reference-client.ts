@@ -42,7 +42,7 @@ export interface PartitionContents {
 const FETCH_BYTES = 50_000_000
 const INFLATED_LIMIT = 10_000_000
 const ATTEMPTS = 20
-const ANSWER_MS = 15_000
+const RESPONSE_MS = 15_000
 const EARLIEST = -2
 const LATEST = -1
 
@@ -58,7 +58,7 @@ export class ReferenceClient {
   }
 
   static async open(bootstrap: readonly string[], brokers: number): Promise<ReferenceClient> {
-    const reference = new ReferenceClient(createClient({ bootstrap: [...bootstrap], retryTimeoutMs: ANSWER_MS }))
+    const reference = new ReferenceClient(createClient({ bootstrap: [...bootstrap], retryTimeoutMs: RESPONSE_MS }))
     await reference.client.admin.waitForBrokers(brokers)
     const { brokers: alive } = await reference.client.admin.describeCluster()
     reference.replication = Math.min(3, alive.length)

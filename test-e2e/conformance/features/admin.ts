@@ -1,4 +1,4 @@
-import { eventually, expectTrue, expectRefused, expectEqual, expectRecords } from '../core/checks.ts'
+import { eventually, expectTrue, expectRejected, expectEqual, expectRecords } from '../core/checks.ts'
 import { sampleRecords, type TestContext } from '../core/test-context.ts'
 import type { Feature } from './feature.ts'
 
@@ -20,7 +20,7 @@ async function administersTopics(context: TestContext): Promise<void> {
     )
   })
   const again = context.ask('createTopic', { topic, partitions: 3, replication, config: {} })
-  await expectRefused('CreateTopics of a topic that exists', again, /exist/i)
+  await expectRejected('CreateTopics of a topic that exists', again, /exist/i)
   const entries = await context.reference.client.admin.topicConfigs(topic)
   expectEqual(
     'retention.ms given to CreateTopics',
@@ -44,7 +44,7 @@ async function altersConfigs(context: TestContext): Promise<void> {
     return JSON.stringify(found) === JSON.stringify(set) || JSON.stringify(found)
   })
   const wrong = context.ask('alterTopicConfig', { topic, set: { 'retention.ms': 'soon' } })
-  await expectRefused('a retention.ms of "soon"', wrong, /invalid|config|40|42/i)
+  await expectRejected('a retention.ms of "soon"', wrong, /invalid|config|40|42/i)
 }
 
 async function createsPartitions(context: TestContext): Promise<void> {
@@ -54,7 +54,7 @@ async function createsPartitions(context: TestContext): Promise<void> {
     const { partitions } = await context.ask('describeTopic', { topic })
     return partitions.length === 5 || `there are ${partitions.length}`
   })
-  await expectRefused(
+  await expectRejected(
     'CreatePartitions to fewer',
     context.ask('createPartitions', { topic, count: 3 }),
     /partition|37/i,
@@ -71,7 +71,7 @@ async function deletesRecords(context: TestContext): Promise<void> {
   const kept = records.filter(({ partition }) => partition === 1).slice(12)
   expectRecords('what DeleteRecords left', (await context.reference.contents(topic, 1)).records, kept, { 1: 12 })
   const beyond = context.ask('deleteRecords', { topic, partition: 1, before: 1000 })
-  await expectRefused('DeleteRecords beyond the end', beyond, /range|OFFSET_OUT|requested offset/i)
+  await expectRejected('DeleteRecords beyond the end', beyond, /range|OFFSET_OUT|requested offset/i)
   expectTrue((await context.reference.offset(topic, 1, -2)) === 12, 'a rejected DeleteRecords moved the start')
 }
 

@@ -2,7 +2,7 @@ import { adminFeatures } from './admin.ts'
 import { assignmentFeature, timeFeature } from './consume.ts'
 import type { Feature } from './feature.ts'
 import { groupFeatures } from './group.ts'
-import { loginFeatures } from './login.ts'
+import { saslFeatures } from './sasl.ts'
 import { acksFeatures, codecFeatures, idempotenceFeature, shapesFeature } from './produce.ts'
 import { toolFeatures } from './tools.ts'
 import { transactionFeatures } from './transactions.ts'
@@ -19,5 +19,5 @@ export const FEATURES: readonly Feature[] = [
   ...transactionFeatures,
   ...adminFeatures,
   ...toolFeatures,
-  ...loginFeatures,
+  ...saslFeatures,
 ]

@@ -1,4 +1,4 @@
-import { eventually, expectEqual, expectRefused } from '../core/checks.ts'
+import { eventually, expectEqual, expectRejected } from '../core/checks.ts'
 import type { PlainRecord } from '../core/operations.ts'
 import { sampleRecords, type TestContext } from '../core/test-context.ts'
 import type { Feature } from './feature.ts'
@@ -62,7 +62,7 @@ async function fences(context: TestContext): Promise<void> {
   const records = sampleRecords(PARTITIONS, 2, 'new')
   await transact(context, 'new', { topic, records, commit: true })
   const late = context.ask('end', { producer: 'old', commit: true })
-  await expectRefused('the commit of the older producer (EndTxn)', late, /fenced|newer producer|epoch/i)
+  await expectRejected('the commit of the older producer (EndTxn)', late, /fenced|newer producer|epoch/i)
   await expectCommitted(context, topic, records)
 }
 

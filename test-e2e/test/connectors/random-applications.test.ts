@@ -12,7 +12,7 @@ const PLAN: Omit<Plan, 'database'> = {
   disturbances: ['kills of a worker'],
   steps: Math.min(300, 100 * inject('depth')),
   scale: 0.2,
-  patienceMs: 100_000,
+  stableMs: 100_000,
   out: join(import.meta.dirname, '../../../.cache/random-applications'),
 }
 

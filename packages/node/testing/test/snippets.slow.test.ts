@@ -9,7 +9,7 @@ const CACHE = fileURLToPath(new URL('../.cache', import.meta.url))
 
 /** Node loads the packages itself, as it does when they are installed in node_modules. */
 const CONFIG = String.raw`export default {
-  test: { testTimeout: 120_000, hookTimeout: 120_000, server: { deps: { external: [/\/packages\/[^/]+\/src\//] } } },
+  test: { testTimeout: 120_000, hookTimeout: 120_000, server: { deps: { external: [/\/packages\/[^/]+\/[^/]+\/src\//] } } },
 }`
 
 /** The code blocks of a page that begin with the name of their file. */

@@ -70,7 +70,7 @@ public final class Adapter {
         return properties;
     }
 
-    /** Adds how to log in. */
+    /** Adds the authentication settings. */
     private static void load(Properties properties, String path) {
         try (Reader file = new FileReader(path, StandardCharsets.UTF_8)) {
             properties.load(file);

@@ -1,7 +1,7 @@
 // The steps that change no log.
 import { DescribeLogDirsApi, DescribeProducersApi, OffsetForLeaderEpochApi } from '@millrace/protocol'
 import { CLICKS, type Contents, FIRST_OFFSET, HISTORY, PAYMENTS, PROFILES, UPDATE_EVERY } from './contents.ts'
-import { EARLIEST, expectSame, LATEST, PATIENT, type Scene, type Step, succeeded } from './scene.ts'
+import { EARLIEST, expectSame, LATEST, LONG_TIMEOUT, type Scene, type Step, succeeded } from './scene.ts'
 
 const MAX_TIMESTAMP = -3
 const EARLIEST_LOCAL = -4
@@ -126,8 +126,8 @@ async function describeLogDirs(scene: Scene): Promise<void> {
 
 async function consumeInGroup({ client, contents, written }: Scene): Promise<void> {
   const offset = contents.segmentAt(0.5) + 1
-  await client.admin.groups.alterOffsets(GROUP, [{ topic: HISTORY, partition: 0, offset }], PATIENT)
-  const { total } = await client.admin.groups.lag(GROUP, PATIENT)
+  await client.admin.groups.alterOffsets(GROUP, [{ topic: HISTORY, partition: 0, offset }], LONG_TIMEOUT)
+  const { total } = await client.admin.groups.lag(GROUP, LONG_TIMEOUT)
   expectSame('the lag', total, written.newest.offset + 1 - offset)
   for await (const record of client.consumer({ group: GROUP, topics: [HISTORY] }))
     return expectSame('the first record of the group', record.offset, offset)

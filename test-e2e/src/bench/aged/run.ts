@@ -6,7 +6,7 @@ import { CLICK_BYTES, CLICKS, Contents, FIRST_OFFSET, type Sizes } from './conte
 import { buildDirectory } from './directory.ts'
 import { ProbedNode, type Usage } from './probed-node.ts'
 import { READING_STEPS } from './reading-steps.ts'
-import { expectSame, LATEST, PATIENT, Scene, type Step, type Written } from './scene.ts'
+import { expectSame, LATEST, LONG_TIMEOUT, Scene, type Step, type Written } from './scene.ts'
 import { click, REMOVING_STEPS, WRITING_STEPS } from './writing-steps.ts'
 
 const LINES = [
@@ -30,7 +30,7 @@ const START: Step = { name: 'start', run: start }
 async function start(scene: Scene): Promise<void> {
   const { node, contents, written } = scene
   node.start()
-  await node.listening(PATIENT.timeoutMs)
+  await node.listening(LONG_TIMEOUT.timeoutMs)
   for (const { topic, partition, endOffset } of contents.partitions) {
     let end = -1
     await scene.until(async () => {

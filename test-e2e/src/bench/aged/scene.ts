@@ -11,7 +11,7 @@ import { type Contents, MIB } from './contents.ts'
 export const LATEST = -1
 export const EARLIEST = -2
 /** Longer than any step may take. A step that times out is aborted by killing its node. */
-export const PATIENT = { timeoutMs: 3_600_000 } as const
+export const LONG_TIMEOUT = { timeoutMs: 3_600_000 } as const
 
 export interface Step {
   readonly name: string
@@ -76,7 +76,7 @@ export class Scene implements AsyncDisposable {
   }
 
   ask<Q, R>(api: Api<Q, R>, version: number, request: Q): Promise<R> {
-    return withWire(this.node.port, (wire) => wire.ask(api, version, request, PATIENT.timeoutMs))
+    return withWire(this.node.port, (wire) => wire.ask(api, version, request, LONG_TIMEOUT.timeoutMs))
   }
 
   async listOffset(name: string, timestamp: number, { partition = 0, isolation }: Reading = {}): Promise<Found> {
@@ -98,7 +98,7 @@ export class Scene implements AsyncDisposable {
       clusterId: null,
       replicaId: -1,
       replicaState: { replicaId: -1, replicaEpoch: -1 },
-      maxWaitMs: PATIENT.timeoutMs,
+      maxWaitMs: LONG_TIMEOUT.timeoutMs,
       minBytes: 1,
       maxBytes: MIB,
       isolationLevel: isolation === undefined ? 0 : 1,
@@ -120,7 +120,7 @@ export class Scene implements AsyncDisposable {
     const { responses } = await this.ask(ProduceApi, 9, {
       transactionalId: null,
       acks: -1,
-      ...PATIENT,
+      ...LONG_TIMEOUT,
       topicData: [{ name, topicId: ZERO_UUID, partitionData: partitions.map((index) => ({ index, records })) }],
     })
     const answers = responses[0]?.partitionResponses ?? []

@@ -6,7 +6,7 @@ import { encodeBatch } from '@millrace/records'
 import { CLICK_BYTES, CLICK_PARTITIONS, CLICKS, FIRST_OFFSET, HISTORY, MIB, PAYMENTS, PROFILES } from './contents.ts'
 import { fileName } from './log-files.ts'
 import { outdatedProfiles, textOf } from './reading-steps.ts'
-import { EARLIEST, expectSame, LATEST, PATIENT, type Scene, type Step } from './scene.ts'
+import { EARLIEST, expectSame, LATEST, LONG_TIMEOUT, type Scene, type Step } from './scene.ts'
 
 /** Two of these do not fit into a segment of `history` or `payments`. */
 const LARGE_VALUE = new Uint8Array(0.6 * MIB)
@@ -94,21 +94,21 @@ async function untilHistoryStarts(scene: Scene, start: number): Promise<void> {
 async function deleteRecords(scene: Scene): Promise<void> {
   const { contents, client } = scene
   const payment = contents.offsetOfTransaction(Math.floor(contents.transactions / 2))
-  expectSame('the start of payments', await client.admin.deleteRecords(PAYMENTS, 0, payment, PATIENT), payment)
-  await client.admin.deleteRecords(HISTORY, 0, contents.segmentAt(0.2), PATIENT)
+  expectSame('the start of payments', await client.admin.deleteRecords(PAYMENTS, 0, payment, LONG_TIMEOUT), payment)
+  await client.admin.deleteRecords(HISTORY, 0, contents.segmentAt(0.2), LONG_TIMEOUT)
   await untilHistoryStarts(scene, contents.segmentAt(0.2))
 }
 
 async function lowerRetention(scene: Scene): Promise<void> {
   const start = scene.contents.segmentAt(0.6)
   const retentionMs = Date.now() - scene.contents.timeOf(start)
-  await scene.client.admin.alterTopicConfigs(HISTORY, { 'retention.ms': String(retentionMs) }, PATIENT)
+  await scene.client.admin.alterTopicConfigs(HISTORY, { 'retention.ms': String(retentionMs) }, LONG_TIMEOUT)
   await untilHistoryStarts(scene, start)
 }
 
 async function compact(scene: Scene): Promise<void> {
   const { contents, client, node } = scene
-  await client.admin.alterTopicConfigs(PROFILES, { 'min.cleanable.dirty.ratio': '0' }, PATIENT)
+  await client.admin.alterTopicConfigs(PROFILES, { 'min.cleanable.dirty.ratio': '0' }, LONG_TIMEOUT)
   const isDone = (line: string): boolean => line.includes(`"cleanedEnd":${contents.profilesEnd}`)
   await scene.until(() => node.output().some(isDone))
   for (const from of [FIRST_OFFSET, contents.cleanedEnd - 500, contents.profilesEnd - 500])
@@ -117,7 +117,7 @@ async function compact(scene: Scene): Promise<void> {
 
 async function deleteTopics(scene: Scene): Promise<void> {
   const topics = [...scene.written.topicBytes.keys()]
-  await scene.client.admin.deleteTopics(topics, PATIENT)
+  await scene.client.admin.deleteTopics(topics, LONG_TIMEOUT)
   await untilRemoved(scene, scene.node.data, (name) => topics.some((topic) => name.startsWith(`${topic}-`)))
 }
 

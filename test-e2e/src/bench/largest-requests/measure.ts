@@ -21,7 +21,7 @@ import { type Content, type Known, type LargestRequest, largestRequests } from '
 const HEAP_MB = 512
 /** The largest request without records. */
 const REQUEST_BYTES = 8 * 1024 * 1024
-const ANSWER_MS = 60_000
+const RESPONSE_MS = 60_000
 const PARTITIONS = 500
 const SMALL: NodeProgram = {
   ...MILLRACE,
@@ -160,7 +160,7 @@ async function measure(
     () => ({ codes: [], text: 'closed the connection' }),
   )
   wire.write(frame)
-  const late = new Promise<null>((resolve) => void setTimeout(resolve, ANSWER_MS, null).unref())
+  const late = new Promise<null>((resolve) => void setTimeout(resolve, RESPONSE_MS, null).unref())
   const answer = await Promise.race([answered, late])
   const noticed = await other.noticed()
   wire.close()

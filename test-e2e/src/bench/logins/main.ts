@@ -13,7 +13,7 @@ import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
 import { median } from '../../harness/cluster/members/pauses.ts'
 import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
 import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import { addLoginListener } from '../../harness/cluster/secure-listeners.ts'
+import { addSaslListener } from '../../harness/cluster/secure-listeners.ts'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 
 const USAGE = `npm run e2e -- logins [--seconds 60] [--rate 1000] [--plaintext]
@@ -62,7 +62,7 @@ export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOp
   const other = await ProcessCluster.prepare(1)
   const node = cluster.node(1)
   try {
-    const { port } = await addLoginListener(node, { authority, tls })
+    const { port } = await addSaslListener(node, { authority, tls })
     const [honest, control] = await Promise.all([HonestClient.start(cluster), HonestClient.start(other)])
     await Promise.all([honest.writeFor(2_000), control.writeFor(2_000)])
     const before = await honest.writeFor(Math.min(10, seconds) * 1_000)

@@ -93,7 +93,7 @@ public class Nexmark {
     config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 100);
     config.put(StreamsConfig.NUM_STREAM_THREADS_CONFIG, 1);
     config.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
-    // On a busy machine, the default of ten seconds ends transactions.
+    // On a busy machine, the default of ten seconds aborts transactions.
     config.put(StreamsConfig.producerPrefix("transaction.timeout.ms"), 60_000);
     // Everything is there when it starts.
     config.put(StreamsConfig.consumerPrefix("auto.offset.reset"), "earliest");

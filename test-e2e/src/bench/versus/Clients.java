@@ -91,7 +91,7 @@ class Clients {
     return consumer;
   }
 
-  /** Plays the load, and waits until all that was sent is acknowledged and read. Returns a `Played` of java-clients.ts. */
+  /** Runs the load, and waits until all that was sent is acknowledged and read. Returns a `Played` of java-clients.ts. */
   Map<String, Number> window(long milliseconds) throws Exception {
     double requestsBefore = requests();
     Tally tally = new Tally();

@@ -7,7 +7,7 @@ import { Comparison } from './comparison.ts'
 import { classPath, JavaClients } from './java-clients.ts'
 import { LOADS } from './loads.ts'
 import { picture } from './picture.ts'
-import { leastSeconds, type Plan } from './plan.ts'
+import { minSeconds, type Plan } from './plan.ts'
 import { tables } from './report.ts'
 import type { Result } from './results.ts'
 import { COLUMNS, SYSTEMS } from './systems.ts'
@@ -60,7 +60,8 @@ const { values, say, whole } = program(USAGE, {
 /** Those of `all` that an option names, in the order of `all`. */
 function chosen<T>(option: 'loads' | 'systems' | 'flush', all: readonly T[], nameOf: (one: T) => string): readonly T[] {
   const known = all.map(nameOf)
-  const names = values[option]?.split(',').map((name) => (option === 'systems' && name === 'limit' ? 'baseline' : name)) ?? known
+  const names =
+    values[option]?.split(',').map((name) => (option === 'systems' && name === 'limit' ? 'baseline' : name)) ?? known
   const unknown = names.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`--${option} ${unknown}: use some of ${known.join(', ')}`)
   return all.filter((one) => names.includes(nameOf(one)))
@@ -103,7 +104,7 @@ async function measure(): Promise<readonly Result[]> {
   const before = values.before === undefined ? undefined : commitOf(values.before)
   const warmUpSeconds = whole('warm-up', 0)
   const allowedMs = values.minutes === undefined ? Infinity : positive('minutes', values.minutes) * 60_000
-  const least = sum(plans.map(leastSeconds))
+  const least = sum(plans.map(minSeconds))
   const minutes = (seconds: number): string => (Math.min(seconds, allowedMs / 1_000) / 60).toFixed(1)
   progress(
     `takes about ${minutes(least)} minutes, and with all of the warm-up ${minutes(least + warmUpSeconds)}; results go to ${values.save}`,
@@ -133,7 +134,7 @@ async function measure(): Promise<readonly Result[]> {
     }
     running = new Comparison(plan, tools, { say: progress, save })
     results.push(...running.results)
-    const share = leastSeconds(plan) / sum(plans.slice(at).map(leastSeconds))
+    const share = minSeconds(plan) / sum(plans.slice(at).map(minSeconds))
     const endMs = performance.now() + (allowedMs - performance.now()) * share
     try {
       await running.run({ warmUpSeconds: warmUpSeconds / plans.length, endMs })

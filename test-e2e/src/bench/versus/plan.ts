@@ -93,7 +93,7 @@ export function failoverSeconds(plan: Plan): number {
 }
 
 /** The estimated time of a run with the least warm-up. */
-export function leastSeconds(plan: Plan): number {
+export function minSeconds(plan: Plan): number {
   const starts = entrantsOf(plan).filter((entrant) => entrant.system !== 'Kafka' || isFirst(entrant, plan))
   return sum([
     ...starts.map(({ system }) => START_SECONDS[system]),

@@ -10,7 +10,7 @@ import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 
 const TICK_MS = 10
 const SECTOR_BYTES = 512
-const ANSWER_MS = 30_000
+const RESPONSE_MS = 30_000
 
 /** What all nodes together have used. The kernel counts it anyway, so reading it costs them nothing. */
 export interface Usage {
@@ -65,7 +65,7 @@ export function tracedMs(trace: string): number {
 
 /** Sends a command to probe.mjs or ProbedKafka.java. */
 export async function askProbe<T>({ configFile }: NodeProcess, command: string): Promise<T> {
-  const socket = connect({ path: probeSocket(configFile), signal: AbortSignal.timeout(ANSWER_MS) })
+  const socket = connect({ path: probeSocket(configFile), signal: AbortSignal.timeout(RESPONSE_MS) })
   socket.write(`${command}\n`)
   return JSON.parse(await text(socket)) as T
 }

@@ -29,7 +29,7 @@ const RETRIED: ReadonlySet<number> = new Set([
 const RETRY_FOR_MS = 30_000
 const RETRY_AFTER_MS = 10
 /** A request that waits for other members can wait as long as the sequence takes. */
-const ANSWER_MS = 600_000
+const RESPONSE_MS = 600_000
 
 /** The connections of one sequence. */
 export class Connections {
@@ -46,7 +46,7 @@ export class Connections {
     const deadline = Date.now() + RETRY_FOR_MS
     for (;;) {
       const wire = await this.open(lane, await this.portOf(to))
-      const response = await wire.ask(api, version, request, ANSWER_MS)
+      const response = await wire.ask(api, version, request, RESPONSE_MS)
       if (!errorsOf(response).some((code) => RETRIED.has(code)) || Date.now() > deadline) return response
       this.places.clear()
       await sleep(RETRY_AFTER_MS)

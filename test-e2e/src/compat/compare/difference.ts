@@ -20,7 +20,7 @@ export interface Comparison {
 }
 
 /** How long a request must have no response to be treated as waiting. A difference must remain when both systems get more time. */
-const PATIENCE_MS = [20, 100, 300] as const
+const SETTLE_MS = [20, 100, 300] as const
 
 export class Comparer {
   private readonly kafka: System
@@ -34,8 +34,8 @@ export class Comparer {
 
   async compare(steps: readonly Step[]): Promise<Comparison> {
     let found: Comparison | null = null
-    for (const patienceMs of PATIENCE_MS) {
-      found = await this.compareOnce(steps, patienceMs)
+    for (const settleMs of SETTLE_MS) {
+      found = await this.compareOnce(steps, settleMs)
       if (found.difference === null) break
     }
     return found as Comparison
@@ -44,8 +44,8 @@ export class Comparer {
   /** The responses of Kafka; null if they are not always the same. */
   async certainAnswers(steps: readonly Step[]): Promise<readonly string[] | null> {
     const played: (readonly string[])[] = []
-    for (const patienceMs of PATIENCE_MS.slice(1))
-      played.push(await play(steps, { ports: this.kafka.ports, prefix: this.prefixes.next(), patienceMs }))
+    for (const settleMs of SETTLE_MS.slice(1))
+      played.push(await play(steps, { ports: this.kafka.ports, prefix: this.prefixes.next(), settleMs }))
     const [first, ...others] = played as [readonly string[], ...(readonly string[])[]]
     return others.every((answers) => answers.join('\n') === first.join('\n')) ? first : null
   }
@@ -59,16 +59,16 @@ export class Comparer {
         const steps = shortest.steps.filter(
           (_, at) => at < from || at >= from + size || at === shortest.steps.length - 1,
         )
-        const { difference: next } = await this.compareOnce(steps, PATIENCE_MS[1])
+        const { difference: next } = await this.compareOnce(steps, SETTLE_MS[1])
         if (next !== null && signatureOf(next) === signature) shortest = next
         else from += size
       }
     return shortest
   }
 
-  private async compareOnce(steps: readonly Step[], patienceMs: number): Promise<Comparison> {
+  private async compareOnce(steps: readonly Step[], settleMs: number): Promise<Comparison> {
     const prefix = this.prefixes.next()
-    const played = [this.kafka, this.millrace].map(({ ports }) => play(steps, { ports, prefix, patienceMs }))
+    const played = [this.kafka, this.millrace].map(({ ports }) => play(steps, { ports, prefix, settleMs }))
     await Promise.allSettled(played)
     const [kafka, millrace] = (await Promise.all(played)) as [readonly string[], readonly string[]]
     return judge(steps, kafka, millrace)

@@ -7,16 +7,16 @@ export interface PlayOptions {
   readonly ports: readonly number[]
   readonly prefix: string
   /** How long a request must have no response to be treated as waiting for others. */
-  readonly patienceMs: number
+  readonly settleMs: number
 }
 
 /** On a busy machine any request may exceed that timeout. So one is treated as waiting only after this many later ones have completed. */
-const PATIENCE_PER_QUESTION_MS = 5
+const SETTLE_MS_PER_PROBE = 5
 
 /** Sends the requests of a sequence one after the other. Returns a text for each: its response, and those that earlier requests got because of it. */
 export async function play(steps: readonly Step[], options: PlayOptions): Promise<readonly string[]> {
   const scene = new Scene(options)
-  const stage = new Stage(scene, options.patienceMs)
+  const stage = new Stage(scene, options.settleMs)
   await scene.begin()
   try {
     const answers: string[] = []
@@ -30,14 +30,14 @@ export async function play(steps: readonly Step[], options: PlayOptions): Promis
 /** The requests without a response, and the responses that were not reported yet. */
 class Stage {
   private readonly scene: Scene
-  private readonly patienceMs: number
+  private readonly settleMs: number
   private readonly waiting = new Set<number>()
   private answered = new Map<number, unknown>()
   private count = 0
 
-  constructor(scene: Scene, patienceMs: number) {
+  constructor(scene: Scene, settleMs: number) {
     this.scene = scene
-    this.patienceMs = patienceMs
+    this.settleMs = settleMs
   }
 
   async next({ action: name, chosen }: Step): Promise<string> {
@@ -66,10 +66,10 @@ class Stage {
     let open = -1
     while (this.waiting.size > 0 && this.waiting.size !== open) {
       open = this.waiting.size
-      const deadline = Date.now() + this.patienceMs
-      let questions = Math.ceil(this.patienceMs / PATIENCE_PER_QUESTION_MS)
-      while (this.waiting.size === open && (questions > 0 || Date.now() < deadline)) {
-        if (questions-- > 0) await this.scene.askForState()
+      const deadline = Date.now() + this.settleMs
+      let probes = Math.ceil(this.settleMs / SETTLE_MS_PER_PROBE)
+      while (this.waiting.size === open && (probes > 0 || Date.now() < deadline)) {
+        if (probes-- > 0) await this.scene.askForState()
         await sleep(2)
       }
     }

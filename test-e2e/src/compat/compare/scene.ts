@@ -51,7 +51,7 @@ export interface SceneOptions {
   /** Begins the names of the sequence's group, topics and transactional id. */
   readonly prefix: string
   /** How long to wait for what a system does by itself. */
-  readonly patienceMs: number
+  readonly settleMs: number
 }
 
 /** What the clients of one sequence know about one system. */
@@ -72,13 +72,13 @@ export class Scene {
   protocol = 'range'
   readonly ports: readonly number[]
   private readonly prefix: string
-  private readonly patienceMs: number
+  private readonly settleMs: number
   private readonly connections: Connections
 
-  constructor({ ports, prefix, patienceMs }: SceneOptions) {
+  constructor({ ports, prefix, settleMs }: SceneOptions) {
     this.ports = ports
     this.prefix = prefix
-    this.patienceMs = patienceMs
+    this.settleMs = settleMs
     this.connections = new Connections(ports)
     this.labels = new Labels(prefix)
     this.group = groupName(prefix)
@@ -105,7 +105,7 @@ export class Scene {
 
   /** The system may need a moment for what follows from the last response. */
   pause(): Promise<void> {
-    return sleep(this.patienceMs)
+    return sleep(this.settleMs)
   }
 
   /** A request without side effects. The coordinator responds after it has read the earlier requests. */

@@ -9,7 +9,7 @@ import { exitWith, program } from '../../harness/program.ts'
 import { HAS_WINE, runOnWindows } from './wine.ts'
 
 const USAGE = `npm run e2e -- windows [--step NAME] [--tarball FILE]
-Runs the Windows build of Node under Wine, with the package as users install it.
+Runs the Windows build of Node under Wine, with the package installed from its tarball.
   --step      only this one, may be repeated: memory, data, names, three-nodes, failover, test-cluster
   --tarball   of the package millrace, from npm run pack:packages; without it the package is built first
 The exit code is 1 if a step has failed.`

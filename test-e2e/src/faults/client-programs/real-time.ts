@@ -7,9 +7,9 @@ import { createSchedule } from '@millrace/sim-world'
  * After a pause of this process its time advances in steps of this length, with a turn of the event loop between them. So what the sockets have received comes
  * before later timers, as in a process that was not held up.
  */
-const LONGEST_STEP_MS = 5
+const MAX_STEP_MS = 5
 /** A busy machine may pause this process for longer. Its clients did not run during that time. */
-const LONGEST_PAUSE_MS = 1_000
+const MAX_PAUSE_MS = 1_000
 
 /** Runs the schedule of the simulator in real time. Each event is a turn of the event loop. */
 export class RealTime {
@@ -43,8 +43,8 @@ export class RealTime {
   /** Lets time pass. Returns false if there was none. */
   private pass(): boolean {
     const nowMs = performance.now()
-    this.reachedMs = Math.max(this.reachedMs, nowMs - LONGEST_PAUSE_MS)
-    const passedMs = Math.min(nowMs - this.reachedMs, LONGEST_STEP_MS)
+    this.reachedMs = Math.max(this.reachedMs, nowMs - MAX_PAUSE_MS)
+    const passedMs = Math.min(nowMs - this.reachedMs, MAX_STEP_MS)
     if (passedMs < 1) return false
     this.reachedMs += passedMs
     this.schedule.pass(this.schedule.nowUs + Math.round(passedMs * 1_000))

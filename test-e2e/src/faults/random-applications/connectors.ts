@@ -1,7 +1,7 @@
 import { CAPTURED, type Surroundings, WITH_TARGET } from './application.ts'
 import { type Draw, pick, type World } from './dialect.ts'
 import type { Journal } from './journal.ts'
-import { rest } from './patience.ts'
+import { rest } from './retry.ts'
 import type { Replay } from './replay.ts'
 import { FILES, FOLDERS } from './tree.ts'
 import type { Workers } from './workers.ts'
@@ -11,7 +11,7 @@ type Kind = (typeof KINDS)[number]
 type Settings = Readonly<Record<string, string>>
 
 const TICK_MS = 250
-const LONGEST_ABSENCE_MS = 8_000
+const MAX_ABSENCE_MS = 8_000
 
 /** The sink needs schemas to know the units of times. */
 const CONVERTER: Settings = {
@@ -132,7 +132,7 @@ export class Connectors implements Surroundings {
     if (order === 'configure') return this.configure(kind)
     await this.ask(kind, 'PUT', `/${order}`)
     this.away = kind
-    await rest(draw(LONGEST_ABSENCE_MS), signal)
+    await rest(draw(MAX_ABSENCE_MS), signal)
     this.away = null
     journal.write(`-- resume the ${kind}`)
     await this.ask(kind, 'PUT', '/resume')

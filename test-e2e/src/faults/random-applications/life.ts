@@ -13,7 +13,7 @@ const LOOK_MS = 500
 /** A comparison is expensive, so it is repeated less and less often while nothing changes, but at least after this many polls. */
 const MAX_LOOKS_BETWEEN = 16
 /** An endless stream of records is not progress: after this multiple of the timeout, a difference is reported anyway. */
-const MAX_PATIENCE = 6
+const MAX_STABLE_PERIODS = 6
 const SNAPSHOT_LOOKS = 400
 
 export interface LifeOptions {
@@ -105,23 +105,23 @@ export class Life {
   }
 
   /**
-   * Waits until topics and target have what the source has. Returns the differences if they stay the same for `patienceMs`. That time is counted in polls, each with
+   * Waits until topics and target have what the source has. Returns the differences if they stay the same for `stableMs`. That time is counted in polls, each with
    * a response of a worker, so it passes more slowly on a busy machine.
    */
-  async judge(patienceMs: number): Promise<readonly string[]> {
+  async judge(stableMs: number): Promise<readonly string[]> {
     const { replay, sessions } = this
-    const patience = patienceMs / LOOK_MS
+    const stablePolls = stableMs / LOOK_MS
     let last = { records: replay.records, found: '', look: 0 }
     for (let look = 0, due = 0; ; look++) {
       await sleep(LOOK_MS)
       const failures = await this.connectors.failures()
-      const isLate = look >= MAX_PATIENCE * patience
+      const isLate = look >= MAX_STABLE_PERIODS * stablePolls
       if (replay.records > last.records) [last, due] = [{ ...last, records: replay.records, look }, look + 1]
       if (look < due && !isLate) continue
       const found = await differences(this.options.world, sessions.tables.values(), replay)
       if (found.join() !== last.found) last = { ...last, found: found.join(), look }
       if (found.length === 0) return sessions.refused
-      if (isLate || look - last.look >= patience) return [...failures, ...sessions.refused, ...found]
+      if (isLate || look - last.look >= stablePolls) return [...failures, ...sessions.refused, ...found]
       due = look + Math.min(MAX_LOOKS_BETWEEN, 2 + look - last.look)
     }
   }

@@ -86,7 +86,7 @@ function readPlan(): Plan {
     disturbances: ['kills of a worker', 'kills of a worker', 'pauses of a worker', 'crashes of the database'],
     steps: 120,
     scale: 1,
-    patienceMs: 1_000 * options.whole('patience', 1),
+    stableMs: 1_000 * options.whole('patience', 1),
     out: values.out,
   }
 }

@@ -1,7 +1,7 @@
 import type { TestServer } from '@millrace/test-servers'
 import { connect, loginOf, queryOnce } from '../../harness/databases/connection.ts'
 import { type Dialect, type Draw, documentKind, hexOf, pick, type ValueKind, type World } from './dialect.ts'
-import { persist } from './patience.ts'
+import { persist } from './retry.ts'
 
 const WORDS = ["'plain'", "''", "'tab\t, line\n and \\ back'", "'é€😀'", "'NULL'", "'it''s \"quoted\"'", "'{a,b}'"]
 

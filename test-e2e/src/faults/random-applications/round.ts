@@ -27,7 +27,7 @@ export interface Plan {
   /** Multiplies the sizes of tables and transactions, and the pauses; at most 1. */
   readonly scale: number
   /** How long a difference must stay the same before it counts. */
-  readonly patienceMs: number
+  readonly stableMs: number
   /** Gets a directory for each application with a difference. */
   readonly out: string
 }
@@ -65,7 +65,7 @@ export interface Outcome {
   readonly evidence: string | null
 }
 
-const LONGEST_CALM_MS = 10_000
+const MAX_CALM_MS = 10_000
 const STALL_MS = 4_000
 
 /** Several applications at once, whose connectors share the workers. An application with a difference leaves the round. */
@@ -131,7 +131,7 @@ export class Round {
     const faults = results.flatMap((one) => (one.status === 'rejected' ? `error: ${String(one.reason)}` : []))
     faults.push(...workers.crashes())
     const compare = (): Promise<readonly string[]> =>
-      life.judge(plan.patienceMs).catch((error: unknown) => [`error: ${String(error)}`])
+      life.judge(plan.stableMs).catch((error: unknown) => [`error: ${String(error)}`])
     const all = faults.length > 0 ? faults : await compare()
     counts.add('comparisons')
     const { seed } = life.options
@@ -145,7 +145,7 @@ export class Round {
     const { counts, plan, workers } = this.stage
     this.disturbances = Array.from({ length: 1 + draw(2 * plan.scale) }, () => pick(draw, plan.disturbances))
     for (const disturbance of this.disturbances) {
-      await sleep(draw(LONGEST_CALM_MS))
+      await sleep(draw(MAX_CALM_MS))
       const worker = pick(draw, workers.processes)
       const tell = (text: string): void => this.lives.forEach(({ journal }) => journal.write(`-- ${text}`))
       tell(`${disturbance}: one begins${disturbance.endsWith('worker') ? `, of worker ${worker.id}` : ''}`)

@@ -1,7 +1,7 @@
 import type { Sql } from '../../harness/databases/connection.ts'
 import type { Draw, Migration, Table, World } from './dialect.ts'
 import type { Journal } from './journal.ts'
-import { persist } from './patience.ts'
+import { persist } from './retry.ts'
 
 /** A session, with what its open transaction has done. */
 export interface Actor {

@@ -3,7 +3,7 @@ import type { TestCluster } from '@millrace/testing'
 import { endSessions } from '../../../../packages/connect/connect/e2e/sessions.ts'
 import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
 import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
-import { persist } from './patience.ts'
+import { persist } from './retry.ts'
 
 /** Longer than a worker stalls on a busy machine. Otherwise its tasks would keep restarting. */
 const SESSION_MS = 15_000

@@ -7,7 +7,7 @@ import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
 
 const READY_MS = 90_000
 /** Longer than a registry is paused, and than it waits for its cluster. */
-const ANSWER_MS = 60_000
+const RESPONSE_MS = 60_000
 
 export interface Answer {
   readonly status: number
@@ -42,7 +42,7 @@ export async function ready({ url }: RegistryProcess): Promise<void> {
 export async function request(url: string, method: string, body?: object): Promise<Omit<Answer, 'isRepeated'>> {
   const answer = await fetch(url, {
     method,
-    signal: AbortSignal.timeout(ANSWER_MS),
+    signal: AbortSignal.timeout(RESPONSE_MS),
     headers: { 'content-type': 'application/vnd.schemaregistry.v1+json' },
     ...(body !== undefined && { body: JSON.stringify(body) }),
   })
@@ -69,7 +69,7 @@ export class AnyRegistry {
     const begunMs = performance.now()
     let [at, isRepeated] = [Math.floor(this.chance() * this.urls.length), false]
     this.requests++
-    const answer = await waitFor(`${method} ${path}`, 3 * ANSWER_MS, async () => {
+    const answer = await waitFor(`${method} ${path}`, 3 * RESPONSE_MS, async () => {
       const url = this.urls[at++ % this.urls.length] as string
       const answer = await request(url + path, method, body).catch((error: unknown) => {
         isRepeated ||= !isUnsent(error)

@@ -13,7 +13,7 @@ import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-
 const TOPIC = 'slow'
 /** The node whose disk becomes slow. */
 export const LEADER = 1
-const PATIENCE_MS = 90_000
+const TIMEOUT_MS = 90_000
 
 /** What happens to the disk. */
 export interface Trouble {
@@ -67,7 +67,7 @@ export class SlowLeader {
     this.throttle = new Throttle(node.pid, disk.folder)
     await view.createTopic(TOPIC, [[LEADER, 2, 3]], { 'min.insync.replicas': '2' })
     await view.inSync(TOPIC, 3)
-    await progress(await this.writer.start(), 100, PATIENCE_MS)
+    await progress(await this.writer.start(), 100, TIMEOUT_MS)
   }
 
   /** The median time of a synced write of 4 KiB to the disk. */
@@ -97,7 +97,7 @@ export class SlowLeader {
     throttle.lift()
     const answersMs = await answers
     wire.close()
-    await progress(writer, 100, PATIENCE_MS)
+    await progress(writer, 100, TIMEOUT_MS)
     return {
       acknowledged: writer.times.filter((time) => time >= since && time < until).length,
       longestGapMs: longestGap(writer, since),
@@ -109,7 +109,7 @@ export class SlowLeader {
   /** Stops the producer when all replicas are in sync, and returns how many records were acknowledged, and those that cannot be read. */
   async check(): Promise<{ readonly acknowledged: number; readonly lost: readonly string[] }> {
     const { acknowledged, prefix } = this.writer
-    await this.view.inSync(TOPIC, 3, PATIENCE_MS)
+    await this.view.inSync(TOPIC, 3, TIMEOUT_MS)
     await this.writer.stop()
     const { values } = await readBack(this.cluster.bootstrap, TOPIC, 0)
     return { acknowledged: acknowledged.length, lost: compare(acknowledged, values, prefix).lost }

@@ -22,13 +22,13 @@ export class Churn {
     Object.keys(KINDS).map((kind) => [kind, { lives: 0, retries: 0, lastError: null }]),
   )
   private readonly cluster: SoakCluster
-  private readonly mostCores: number
+  private readonly maxCores: number
   private savedMs = 0
   private last: { readonly atMs: number; readonly cpuMs: number }
 
-  /** `mostCores` is for the nodes and this process together. */
-  constructor(cluster: SoakCluster, mostCores: number) {
-    this.mostCores = mostCores
+  /** `maxCores` is for the nodes and this process together. */
+  constructor(cluster: SoakCluster, maxCores: number) {
+    this.maxCores = maxCores
     this.cluster = cluster
     this.last = { atMs: performance.now(), cpuMs: cluster.cpuMs() }
   }
@@ -59,7 +59,7 @@ export class Churn {
 
   private hasProcessorTime(): boolean {
     const now = { atMs: performance.now(), cpuMs: this.cluster.cpuMs() }
-    const earnedMs = (now.atMs - this.last.atMs) * this.mostCores - (now.cpuMs - this.last.cpuMs)
+    const earnedMs = (now.atMs - this.last.atMs) * this.maxCores - (now.cpuMs - this.last.cpuMs)
     this.savedMs = Math.min(MAX_SAVED_MS, this.savedMs + earnedMs)
     this.last = now
     return this.savedMs >= 0

@@ -61,7 +61,7 @@ function openFiles({ process: { pid } }: SoakNode): string[] {
 
 /** The sockets that the node has open for clients. */
 function acceptedSockets(node: SoakNode): string[] {
-  const ports = [node.process.port, node.loginPort, ...Object.values(node.ports)]
+  const ports = [node.process.port, node.saslPort, ...Object.values(node.ports)]
   const open = new Set(openFiles(node))
   return readFileSync(`/proc/${node.process.pid}/net/tcp`, 'utf8')
     .split('\n')

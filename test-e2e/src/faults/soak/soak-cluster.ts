@@ -38,7 +38,7 @@ const SHORT_LIVES = [
   'journal.file.bytes=262144',
 ]
 /** A busy machine must not look like a failed node. */
-const PATIENCE = ['broker.session.timeout.ms=60000', 'controller.quorum.election.timeout.ms=5000']
+const LONG_TIMEOUTS = ['broker.session.timeout.ms=60000', 'controller.quorum.election.timeout.ms=5000']
 
 const PROBE = ['--expose-gc', '--import', join(import.meta.dirname, 'probe.ts')]
 /** The nodes run from their sources, because the probe cannot reach the limits in a bundle. */
@@ -50,7 +50,7 @@ const PROBED: NodeProgram = {
 export interface SoakNode {
   readonly process: NodeProcess
   /** The port of the SASL listener. */
-  readonly loginPort: number
+  readonly saslPort: number
   readonly ports: Readonly<Record<Service, number>>
 }
 
@@ -73,7 +73,7 @@ export class SoakCluster {
   }
 
   static async start(count = 3): Promise<SoakCluster> {
-    const lines = [...FEW_INTERNAL_PARTITIONS, ...SHORT_LIVES, ...PATIENCE, `default.replication.factor=${count}`]
+    const lines = [...FEW_INTERNAL_PARTITIONS, ...SHORT_LIVES, ...LONG_TIMEOUTS, `default.replication.factor=${count}`]
     const processes = await ProcessCluster.prepare(count, lines, PROBED)
     const cluster = new SoakCluster(processes, await Promise.all(processes.nodes.map(addServices)))
     try {
@@ -94,7 +94,7 @@ export class SoakCluster {
 
   /** With `sasl` it uses the SASL listener. */
   client(options: Partial<ClientOptions> = {}): Client {
-    const ports = this.nodes.map((node) => (options.sasl === undefined ? node.process.port : node.loginPort))
+    const ports = this.nodes.map((node) => (options.sasl === undefined ? node.process.port : node.saslPort))
     return createClient({ bootstrap: ports.map((port) => `127.0.0.1:${port}`), retryTimeoutMs: TIMEOUT_MS, ...options })
   }
 
@@ -134,8 +134,8 @@ export class SoakCluster {
 }
 
 async function addServices(node: NodeProcess): Promise<SoakNode> {
-  const [loginPort = 0, consolePort = 0, registryPort = 0] = await freePorts(3)
-  const forClients = `PLAINTEXT://127.0.0.1:${node.port},LOGIN://127.0.0.1:${loginPort}`
+  const [saslPort = 0, consolePort = 0, registryPort = 0] = await freePorts(3)
+  const forClients = `PLAINTEXT://127.0.0.1:${node.port},LOGIN://127.0.0.1:${saslPort}`
   const lines = [
     `listeners=${forClients},CONTROLLER://127.0.0.1:${node.peerPort}`,
     `advertised.listeners=${forClients}`,
@@ -149,7 +149,7 @@ async function addServices(node: NodeProcess): Promise<SoakNode> {
     `schema.registry.listener=127.0.0.1:${registryPort}`,
   ]
   appendFileSync(node.configFile, `${lines.join('\n')}\n`)
-  return { process: node, loginPort, ports: { http: node.httpPort, console: consolePort, registry: registryPort } }
+  return { process: node, saslPort, ports: { http: node.httpPort, console: consolePort, registry: registryPort } }
 }
 
 /** The node deletes files and directories meanwhile. */

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { freePorts } from '@millrace/testing'
 import { KillableProcess } from '../../harness/cluster/killable-process.ts'
 import { MAIN } from '../../harness/cluster/node-program.ts'
-import { Person } from './person.ts'
+import { PageClient } from './page-client.ts'
 
 /** Ends the console when this process ends. */
 const END_WITH_PARENT = fileURLToPath(new URL('../../harness/cluster/end-with-parent.ts', import.meta.url))
@@ -28,7 +28,7 @@ export class ConsoleProcess extends KillableProcess {
     const args = ['console', '--bootstrap', bootstrap.join(), '--listener', `127.0.0.1:${port}`]
     console.spawnWithFiles([process.execPath, '--import', END_WITH_PARENT, MAIN, ...args], console.logFile)
     try {
-      await new Person(console.url).untilRead(START_MS, () => console.running)
+      await new PageClient(console.url).untilRead(START_MS, () => console.running)
     } catch (error) {
       await console.kill()
       throw new Error(`the console did not start; its log:\n${readFileSync(console.logFile, 'utf8')}`, { cause: error })

@@ -6,7 +6,7 @@ import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { ConsoleProcess } from './console-process.ts'
 import { makeNewGroups } from './new-groups.ts'
 import { pagesOf } from './pages.ts'
-import { Person } from './person.ts'
+import { PageClient } from './page-client.ts'
 
 const RECORDS = 1_000
 /** Until the console has read the cluster again. */
@@ -15,7 +15,7 @@ const READ_AGAIN_MS = 60_000
 const NO_RULES = 'This cluster has no rules'
 
 interface Place {
-  readonly person: Person
+  readonly pageClient: PageClient
   readonly client: Client
   readonly bootstrap: readonly string[]
   readonly topic: string
@@ -59,7 +59,7 @@ export async function useBesideKafka(bootstrap: readonly string[], say: (text: s
   const failures: string[] = []
   try {
     await using client = createClient({ bootstrap })
-    const place = { person: new Person(console.url), client, bootstrap, topic: name, group: `${name}-reader` }
+    const place = { pageClient: new PageClient(console.url), client, bootstrap, topic: name, group: `${name}-reader` }
     for (const [what, run] of CHECKS)
       await run(place).then(
         (exception) => say(exception === undefined ? `works: ${what}` : `not tried: ${what}: ${exception}`),
@@ -75,8 +75,11 @@ export async function useBesideKafka(bootstrap: readonly string[], say: (text: s
   return failures.length === 0
 }
 
-async function createTopic({ person, client, topic }: Place): Promise<void> {
-  const page = await person.press(`/topics/new?name=${topic}&partitions=2&replicas=1&kept=7+days`, `Create ${topic}`)
+async function createTopic({ pageClient, client, topic }: Place): Promise<void> {
+  const page = await pageClient.press(
+    `/topics/new?name=${topic}&partitions=2&replicas=1&kept=7+days`,
+    `Create ${topic}`,
+  )
   expectText(page.text, new RegExp(`Created topic ${topic}\\.`))
   await using producer = client.producer()
   const value = (order: number): string => JSON.stringify({ order, status: order % 10 === 0 ? 'paid' : 'new' })
@@ -85,50 +88,50 @@ async function createTopic({ person, client, topic }: Place): Promise<void> {
   )
 }
 
-async function showMessages({ person, topic }: Place): Promise<void> {
-  const { records } = await person.data<{ readonly records: readonly unknown[] }>(`/topics/${topic}`)
+async function showMessages({ pageClient, topic }: Place): Promise<void> {
+  const { records } = await pageClient.data<{ readonly records: readonly unknown[] }>(`/topics/${topic}`)
   if (records.length !== 50) throw new Error(`the page has ${records.length} records`)
 }
 
-async function findRecord({ person, topic }: Place): Promise<void> {
+async function findRecord({ pageClient, topic }: Place): Promise<void> {
   const address = `/topics/${topic}?filter=${encodeURIComponent('value.order = 7')}`
   await waitFor('the record', READ_AGAIN_MS, async () => {
-    const { found } = await person.data<{ readonly found: readonly { readonly offset: number }[] }>(address)
+    const { found } = await pageClient.data<{ readonly found: readonly { readonly offset: number }[] }>(address)
     return found[0]?.offset === 3 ? true : null
   })
 }
 
-async function count({ person, topic }: Place): Promise<void> {
+async function count({ pageClient, topic }: Place): Promise<void> {
   const sql = `select count(*) as records from "${topic}" where value->>'status' = 'paid'`
-  const { html } = await person.press('/query', 'Run', { sql, max: '1GB' })
+  const { html } = await pageClient.press('/query', 'Run', { sql, max: '1GB' })
   const run = /run=([\w-]+)/.exec(html)?.[1] ?? ''
   await waitFor('the result', READ_AGAIN_MS, async () => {
-    const { text } = await person.open(`/query?run=${run}&sql=${encodeURIComponent(sql)}`)
+    const { text } = await pageClient.open(`/query?run=${run}&sql=${encodeURIComponent(sql)}`)
     return /\b100\b/.test(text) ? true : null
   })
 }
 
-async function setSetting({ person, client, topic }: Place): Promise<void> {
-  await person.press(`/topics/${topic}/settings?change=retention.ms&to=3d`, 'Set to')
+async function setSetting({ pageClient, client, topic }: Place): Promise<void> {
+  await pageClient.press(`/topics/${topic}/settings?change=retention.ms&to=3d`, 'Set to')
   await waitFor('the setting', READ_AGAIN_MS, async () => {
     const [settings = []] = await client.admin.configs.describe([{ type: 'topic', name: topic }])
     return settings.find(({ name }) => name === 'retention.ms')?.value === String(3 * 86_400_000) ? true : null
   })
 }
 
-async function addPartitions({ person, client, topic }: Place): Promise<void> {
-  await person.press(`/topics/${topic}/partitions?change=partitions&to=3`, 'Add 1 partition')
+async function addPartitions({ pageClient, client, topic }: Place): Promise<void> {
+  await pageClient.press(`/topics/${topic}/partitions?change=partitions&to=3`, 'Add 1 partition')
   await waitFor('the partition', READ_AGAIN_MS, async () =>
     (await client.admin.describeTopic(topic)).partitions.length === 3 ? true : null,
   )
 }
 
-async function listGroups({ person, client, bootstrap, topic, group }: Place): Promise<void> {
+async function listGroups({ pageClient, client, bootstrap, topic, group }: Place): Promise<void> {
   const offsets = [0, 1].map((partition) => ({ topic, partition, offset: RECORDS / 2 }))
   await client.admin.groups.alterOffsets(group, offsets)
   await makeNewGroups(bootstrap[0] as string, topic, topic)
   await waitFor('a group of each type', READ_AGAIN_MS, async () => {
-    const { groups } = await person.data<{ readonly groups: readonly { readonly type: string }[] }>(
+    const { groups } = await pageClient.data<{ readonly groups: readonly { readonly type: string }[] }>(
       `/groups?q=${topic}`,
     )
     const types = groups.map(({ type }) => type).toSorted()
@@ -136,57 +139,57 @@ async function listGroups({ person, client, bootstrap, topic, group }: Place): P
     throw new Error(`there are ${types.join(', ') || 'none'}`)
   })
   for (const type of ['consumer', 'share', 'streams']) {
-    const { status, text } = await person.open(`/groups/${topic}-${type}`)
+    const { status, text } = await pageClient.open(`/groups/${topic}-${type}`)
     if (status !== 200) throw new Error(`the ${type} group returned status ${status}: ${text}`)
   }
 }
 
-async function rewind({ person, client, group }: Place): Promise<void> {
-  await person.press(`/groups/${group}?rewind=start`, 'Rewind 2 partitions')
+async function rewind({ pageClient, client, group }: Place): Promise<void> {
+  await pageClient.press(`/groups/${group}?rewind=start`, 'Rewind 2 partitions')
   const offsets = (await client.admin.groups.offsets(group)).map(({ offset }) => offset)
   if (offsets.join() !== '0,0') throw new Error(`its offsets are ${offsets.join(', ')}`)
 }
 
-async function changeRules({ person, topic }: Place): Promise<string | void> {
-  if ((await person.open('/access')).text.includes(NO_RULES)) return NO_RULES
+async function changeRules({ pageClient, topic }: Place): Promise<string | void> {
+  if ((await pageClient.open('/access')).text.includes(NO_RULES)) return NO_RULES
   const user = `${topic}-user`
-  await person.press(`/access?change=add&user=${user}&op-read=1&type=topic&name=${topic}`, 'Add the rule')
-  const html = await pageWith(person, `/access?user=${user}`, /1 rule says what/)
+  await pageClient.press(`/access?change=add&user=${user}&op-read=1&type=topic&name=${topic}`, 'Add the rule')
+  const html = await pageWith(pageClient, `/access?user=${user}`, /1 rule says what/)
   const remove = /href="([^"]*change=remove[^"]*)"/.exec(html)?.[1]?.replaceAll('&amp;', '&') ?? ''
-  await person.press(remove, 'Remove the rule')
-  await pageWith(person, `/access?user=${user}`, /No rule allows/)
+  await pageClient.press(remove, 'Remove the rule')
+  await pageWith(pageClient, `/access?user=${user}`, /No rule allows/)
 }
 
-async function changeQuota({ person, topic }: Place): Promise<void> {
+async function changeQuota({ pageClient, topic }: Place): Promise<void> {
   const address = `/clients?change=quota&set=1&client=${topic}`
-  await person.press(`${address}&writes=5`, 'Set the quota')
-  await pageWith(person, '/clients', new RegExp(`Quotas .*${topic}`))
-  await person.press(address, 'Set the quota')
+  await pageClient.press(`${address}&writes=5`, 'Set the quota')
+  await pageWith(pageClient, '/clients', new RegExp(`Quotas .*${topic}`))
+  await pageClient.press(address, 'Set the quota')
 }
 
-async function openPages({ person, topic, group }: Place): Promise<void> {
+async function openPages({ pageClient, topic, group }: Place): Promise<void> {
   for (const path of pagesOf(topic, group)) {
-    const { status, html, text } = await person.open(path)
+    const { status, html, text } = await pageClient.open(path)
     if (status !== 200 || html.includes('role="alert"')) throw new Error(`${path} answered ${status}: ${text}`)
   }
 }
 
-async function nameGaps({ person, group }: Place): Promise<void> {
-  for (const [path, reason] of UNKNOWN) expectText((await person.open(path.replace('GROUP', group))).text, reason)
+async function nameGaps({ pageClient, group }: Place): Promise<void> {
+  for (const [path, reason] of UNKNOWN) expectText((await pageClient.open(path.replace('GROUP', group))).text, reason)
 }
 
-async function deleteAll({ person, client, topic, group }: Place): Promise<void> {
-  await person.press(`/groups/${group}?change=delete`, `Delete ${group}`)
-  await person.press(`/topics/${topic}/partitions?change=topic`, 'Delete topic', { name: topic })
+async function deleteAll({ pageClient, client, topic, group }: Place): Promise<void> {
+  await pageClient.press(`/groups/${group}?change=delete`, `Delete ${group}`)
+  await pageClient.press(`/topics/${topic}/partitions?change=topic`, 'Delete topic', { name: topic })
   await waitFor('the end of the topic', READ_AGAIN_MS, async () =>
     (await client.admin.listTopics()).some(({ name }) => name === topic) ? null : true,
   )
 }
 
 /** Brokers of Apache Kafka show a change a moment after they have acknowledged it. */
-function pageWith(person: Person, address: string, wanted: RegExp): Promise<string> {
+function pageWith(pageClient: PageClient, address: string, wanted: RegExp): Promise<string> {
   return waitFor(address, READ_AGAIN_MS, async () => {
-    const { html, text } = await person.open(address)
+    const { html, text } = await pageClient.open(address)
     expectText(text, wanted)
     return html
   })

@@ -3,7 +3,7 @@ import { createClient } from '@millrace/client'
 import { median } from '../../harness/cluster/members/pauses.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { ConsoleProcess } from './console-process.ts'
-import { Person } from './person.ts'
+import { PageClient } from './page-client.ts'
 
 const TOPIC = 'orders'
 const AT_ONCE = 10_000
@@ -28,10 +28,10 @@ export async function searchMillion(records: number, say: (text: string) => void
   try {
     await write(cluster, records)
     const console = await ConsoleProcess.start(cluster.bootstrap, cluster.folder)
-    const person = new Person(console.url)
+    const pageClient = new PageClient(console.url)
     say(`${records} records in one partition`)
     for (const offset of [records - 1, 0]) {
-      const { foundMs, othersMs } = await search(person, offset)
+      const { foundMs, othersMs } = await search(pageClient, offset)
       const others = `${median(othersMs).toFixed(0)} ms, at most ${Math.max(...othersMs).toFixed(0)} ms`
       say(`offset ${offset}: found after ${(foundMs / 1000).toFixed(1)} s; other pages meanwhile took ${others}`)
     }
@@ -58,23 +58,23 @@ async function write({ bootstrap }: ProcessCluster, records: number): Promise<vo
 }
 
 /** Looks for the record at an offset by a field of its value, while another client opens other pages. */
-async function search(person: Person, offset: number): Promise<Found> {
-  const found = searchAlone(person, offset)
+async function search(pageClient: PageClient, offset: number): Promise<Found> {
+  const found = searchAlone(pageClient, offset)
   const over = new AbortController()
   const end = found.catch(() => undefined).finally(() => over.abort())
   const othersMs: number[] = []
   while (!over.signal.aborted) {
-    for (const path of ['/', '/topics', '/groups']) othersMs.push((await person.open(path)).tookMs)
+    for (const path of ['/', '/topics', '/groups']) othersMs.push((await pageClient.open(path)).tookMs)
     await Promise.race([end, sleep(LOOK_MS)])
   }
   return { foundMs: await found, othersMs }
 }
 
-async function searchAlone(person: Person, offset: number): Promise<number> {
+async function searchAlone(pageClient: PageClient, offset: number): Promise<number> {
   const address = `/topics/${TOPIC}?filter=${encodeURIComponent(`value.order = 'o-${offset}'`)}`
   const startMs = performance.now()
   while (performance.now() - startMs < LONGEST_MS) {
-    const { search: state, found } = await person.data<SearchAnswer>(address)
+    const { search: state, found } = await pageClient.data<SearchAnswer>(address)
     const foundMs = performance.now() - startMs
     if (found.length === 1 && found[0]?.offset === offset) return foundMs
     if (found.length > 0 || state.isDone)

@@ -8,7 +8,7 @@ import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { pagesOf } from './pages.ts'
-import { Person } from './person.ts'
+import { PageClient } from './page-client.ts'
 
 const TIMEOUT_MS = 900_000
 const AT_ONCE = 1_000
@@ -51,10 +51,10 @@ export async function measureSize(size: Size, say: (text: string) => void): Prom
     await sleep(LOOK_MS)
     const pids = cluster.nodes.map(({ pid }) => pid)
     sayLoad('the console of node 1 is idle', await loadOf(pids, size.seconds), say)
-    const person = new Person(`http://127.0.0.1:${port}`)
-    await person.untilRead(TIMEOUT_MS)
-    sayLoad('its overview is open', await loadOf(pids, size.seconds, person), say)
-    const times = await timePages(person, size)
+    const pageClient = new PageClient(`http://127.0.0.1:${port}`)
+    await pageClient.untilRead(TIMEOUT_MS)
+    sayLoad('its overview is open', await loadOf(pids, size.seconds, pageClient), say)
+    const times = await timePages(pageClient, size)
     say(tableOf(times))
     isGood = times.every(({ slowestMs }) => slowestMs < MAX_MS)
     say(`${isGood ? 'Every' : 'Not every'} response took less than ${MAX_MS} ms.`)
@@ -114,12 +114,12 @@ async function allLed(client: Client, topics: readonly string[]): Promise<void> 
 }
 
 /** The resources that the nodes use during an interval, optionally with the overview open. */
-export async function loadOf(pids: readonly number[], seconds: number, person?: Person): Promise<Load> {
+export async function loadOf(pids: readonly number[], seconds: number, pageClient?: PageClient): Promise<Load> {
   const before = pids.map(cpuMs)
   const startMs = performance.now()
   const endMs = startMs + seconds * 1000
   while (performance.now() < endMs) {
-    await person?.open('/')
+    await pageClient?.open('/')
     await sleep(Math.min(LOOK_MS, Math.max(0, endMs - performance.now())))
   }
   const tookMs = performance.now() - startMs
@@ -135,11 +135,11 @@ function sayLoad(when: string, { cpuPercent, residentMb }: Load, say: (text: str
 }
 
 /** Opens all pages one after the other, again and again. The console reads the cluster meanwhile. */
-export async function timePages(person: Person, { topics, seconds }: Size): Promise<readonly PageTimes[]> {
+export async function timePages(pageClient: PageClient, { topics, seconds }: Size): Promise<readonly PageTimes[]> {
   const times = new Map(pagesOf(topicName(topics - 1), 'reader-0').map((path) => [path, [] as number[]]))
   for (const endMs = performance.now() + seconds * 1000; performance.now() < endMs;)
     for (const [path, taken] of times) {
-      const { status, text, tookMs } = await person.open(path)
+      const { status, text, tookMs } = await pageClient.open(path)
       if (status !== 200) throw new Error(`${path} answered ${status}: ${text}`)
       taken.push(tookMs)
     }

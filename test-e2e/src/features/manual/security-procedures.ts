@@ -7,7 +7,7 @@ import { freePort } from '../../../../packages/cli/test/dev-ports.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { CLI, MILLRACE } from '../../harness/cluster/node-program.ts'
 import { NodeProcess } from '../../harness/cluster/process-cluster.ts'
-import { addLoginListener } from '../../harness/cluster/secure-listeners.ts'
+import { addSaslListener } from '../../harness/cluster/secure-listeners.ts'
 import type { Procedure } from './procedure.ts'
 
 /** The error for the former password, if the interrupted command had replaced or removed it. */
@@ -104,7 +104,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
       try {
         const files: string[] = []
         for (const node of nodes)
-          files.push((await addLoginListener(node, { authority, tls: true, peers: true })).certificate?.path ?? '')
+          files.push((await addSaslListener(node, { authority, tls: true, peers: true })).certificate?.path ?? '')
         await Promise.all(nodes.map(({ id }) => site.start(id)))
         await site.whole()
         const logHas = (text: string) => (): true | null =>

@@ -11,7 +11,7 @@ const END_WITH_PARENT = fileURLToPath(new URL('end-with-parent.ts', import.meta.
 const ID = 10
 const MAX_REPLICAS = 3
 /** How long it may be down or paused. */
-const ANSWER_MS = 90_000
+const RESPONSE_MS = 90_000
 const REQUEST_MS = 30_000
 
 export interface WorkerOptions {
@@ -85,12 +85,12 @@ export class KillableWorker {
     const before = process.output().length
     process.start()
     const isReady = (): boolean => process.lines(before).some(({ event }) => event === 'worker ready')
-    await waitFor('the worker is ready again', ANSWER_MS, () => isReady() || null)
+    await waitFor('the worker is ready again', RESPONSE_MS, () => isReady() || null)
   }
 
   /** Sends it a request, and retries while it or the cluster is not ready. */
   ask(method: string, path: string, body?: object): Promise<unknown> {
-    return waitFor(`${method} ${path}`, ANSWER_MS, async () => {
+    return waitFor(`${method} ${path}`, RESPONSE_MS, async () => {
       const headers = { 'content-type': 'application/json' }
       const signal = AbortSignal.timeout(REQUEST_MS)
       const content = body === undefined ? {} : { body: JSON.stringify(body), headers }

@@ -5,7 +5,7 @@ import type { NodeProcess } from './process-cluster.ts'
 
 const USERS = { alice: 'alice-secret' }
 
-export interface LoginListener {
+export interface SaslListener {
   readonly port: number
   /** The certificate of the node; null without TLS. */
   readonly certificate: TestCertificate | null
@@ -22,10 +22,10 @@ export interface SecureOptions {
 }
 
 /** Adds a SASL listener to the configuration of a node, beside the plaintext listener that the test itself uses. */
-export async function addLoginListener(
+export async function addSaslListener(
   node: NodeProcess,
   { authority, tls, peers = false, users = USERS }: SecureOptions,
-): Promise<LoginListener> {
+): Promise<SaslListener> {
   const [port] = (await freePorts(1)) as [number]
   const certificate = tls || peers ? authority.issue(`/OU=nodes/CN=node-${node.id}`) : null
   const passwords = Object.entries(users).map(([name, password]) => ` user_${name}="${password}"`)

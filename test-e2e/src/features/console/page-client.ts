@@ -14,7 +14,7 @@ export interface SeenPage {
 }
 
 /** An HTTP client that opens the pages of a console and submits their forms. */
-export class Person {
+export class PageClient {
   private readonly url: string
 
   constructor(url: string) {

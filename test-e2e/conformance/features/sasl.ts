@@ -6,7 +6,7 @@ import type { Feature } from './feature.ts'
 const EARLIEST = -2
 
 /** A test for each mechanism of SASL, over TLS. */
-export const loginFeatures: readonly Feature[] = MECHANISMS.map((mechanism: Mechanism) => ({
+export const saslFeatures: readonly Feature[] = MECHANISMS.map((mechanism: Mechanism) => ({
   name: `sasl-ssl-${mechanism.toLowerCase()}`,
   shows: `authenticates with ${mechanism} over TLS, writes, reads and joins a group`,
   login: mechanism,
