@@ -290,7 +290,7 @@ describe('schema delete', () => {
     const again = await schema('delete', 'old')
     expect(again.code).toBe(1)
     expect(again.stderr).toMatch(/already soft-deleted[^]*use --permanent/)
-    expect((await schema('delete', 'old', '--permanent')).stdout).toBe('Deleted old for good.\n')
+    expect((await schema('delete', 'old', '--permanent')).stdout).toBe('Deleted old permanently.\n')
     expect(await schema('delete', 'old', '--permanent')).toMatchObject({ code: 0, stdout: 'There is no old.\n' })
     expect((await schema('show', '--id', `${id}`)).code).toBe(1)
     await schema('register', at)

@@ -40,7 +40,7 @@ export async function server(options: ServerOptions): Promise<void> {
   }
   const ending = new Ending(log, orphaned)
   let node: Node | null = null
-  process.on('message', (question) => void (question === SHUTDOWN || response(node, question as NodeRequest)))
+  process.on('message', (question) => void (question === SHUTDOWN || respond(node, question as NodeRequest)))
   node = await startNode(world, config, { lock: lockDirectory, isNew: options.temporary !== undefined })
   ending.started(node)
   await node.ready
@@ -68,7 +68,7 @@ function memoryUsers({ broker, controller, logDirs, listeners, registry, console
 }
 
 /** A node started by `--nodes` responds to its supervisor. */
-async function response(node: Node | null, { id, path, caller }: NodeRequest): Promise<void> {
+async function respond(node: Node | null, { id, path, caller }: NodeRequest): Promise<void> {
   const found = await node?.http?.read(path, caller).catch(() => undefined)
   const response = found === undefined ? null : { ...found, body: [...found.body] }
   if (process.connected) process.send?.({ id, response } satisfies NodeReply)

@@ -33,7 +33,7 @@ export interface NodeRequest {
 /** The response to the request with this id; null if the node has not started yet. */
 export interface NodeReply {
   readonly id: number
-  readonly answer: NodeResponse | null
+  readonly response: NodeResponse | null
 }
 
 export interface NodeResponse extends HttpResponse {
@@ -56,7 +56,7 @@ export class NodeProcess {
   private stopping = false
   private pauseMs = FIRST_PAUSE_MS
   private hasServed = false
-  private readonly waiting = new Map<number, (answer: NodeResponse | null) => void>()
+  private readonly waiting = new Map<number, (response: NodeResponse | null) => void>()
   private lastRequestId = 0
   private readonly failedToStart: (code: number) => void
 
@@ -79,12 +79,12 @@ export class NodeProcess {
     const startedMs = performance.now()
     this.child = child
     child.on('message', (message) => {
-      const { id: question, answer } = message as NodeReply
-      this.waiting.get(question)?.(answer)
+      const { id: requestId, response } = message as NodeReply
+      this.waiting.get(requestId)?.(response)
     })
     child.once('exit', (code, signal) => {
       this.child = null
-      for (const answer of this.waiting.values()) answer(null)
+      for (const resolve of this.waiting.values()) resolve(null)
       if (!this.stopping) void this.startAgain({ code, signal }, performance.now() - startedMs)
     })
     this.launch.log.info({ node: id, pid: child.pid }, 'node process started')
@@ -113,7 +113,7 @@ export class NodeProcess {
     if (child === null || !child.connected) return null
     const id = ++this.lastRequestId
     let timeout: NodeJS.Timeout | undefined
-    const answer = await new Promise<NodeResponse | null>((resolve) => {
+    const response = await new Promise<NodeResponse | null>((resolve) => {
       this.waiting.set(id, resolve)
       timeout = setTimeout(() => resolve(null), ASK_TIMEOUT_MS)
       child.send({ id, path, caller } satisfies NodeRequest, (error) => {
@@ -122,18 +122,18 @@ export class NodeProcess {
     })
     clearTimeout(timeout)
     this.waiting.delete(id)
-    return answer
+    return response
   }
 
   /** The readiness that the node reports. A node that does not respond is not ready. */
   async readiness(): Promise<NodeReadiness> {
-    const answer = await this.ask('/readyz', null)
-    if (answer === null) {
+    const response = await this.ask('/readyz', null)
+    if (response === null) {
       const message =
         this.child === null ? 'The process has exited and will be restarted.' : 'The node does not respond.'
       return { ready: false, reasons: [{ reason: 'unreachable', message }], warnings: [] }
     }
-    const readiness = JSON.parse(answer.body.join('')) as NodeReadiness
+    const readiness = JSON.parse(response.body.join('')) as NodeReadiness
     this.hasServed ||= readiness.ready
     return readiness
   }

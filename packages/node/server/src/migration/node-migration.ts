@@ -125,9 +125,9 @@ export class NodeMigration {
     const bytesPerSecond = (): number => this.bytesPerSecond
     const clients = new ClientActivity(broker, () => fetchedBytes() - this.led.reads.bytes)
     // An operator who sets a limit has decided what the copies may take.
-    const givesWay = (): boolean => clients.isActive && !Number.isFinite(this.bytesPerSecond)
+    const isThrottled = (): boolean => clients.isActive && !Number.isFinite(this.bytesPerSecond)
     const partitions = (): ReturnType<LedPartitions['all']> => this.led.all()
-    const mirror = new Mirror({ source, clock, log: world.log, partitions, bytesPerSecond, givesWay })
+    const mirror = new Mirror({ source, clock, log: world.log, partitions, bytesPerSecond, isThrottled })
     const follower = new Follower({ clock, source, target, copies: () => (this.follows ? this.copies : null) })
     return { source, target, mirror, follower, clients }
   }
