@@ -40,7 +40,7 @@ export function settingsReference(): string {
     'These apply to groups with `group.protocol=consumer`.',
     inheritingTable([...GROUP_KEYS.values()]),
     '## Settings without effect',
-    'These settings of Kafka are accepted, so that its configuration files and tools work. A node logs a warning for those in its configuration.',
+    'These settings of Kafka are accepted, so that its configuration files and tools work, but have no effect unless the remark names one. A node logs a warning for those in its configuration.',
     withoutEffect([...node, ...topic].filter((key) => !hasEffect(key))),
   ])
 }
