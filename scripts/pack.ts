@@ -1,4 +1,4 @@
-// Makes the tarballs of all packages that users install: `node scripts/pack.ts FOLDER`.
+// Makes the tarballs of all packages that users install: `node scripts/pack.ts DIR`.
 import { execFileSync, execSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,8 +6,8 @@ import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { PackageBuilder } from './public-packages.ts'
 
-const USAGE = `The tarballs are made together. Run this in the root of the repository, with the folder for them:
-  npm run pack:packages -- FOLDER
+const USAGE = `The tarballs are made together. Run this in the root of the repository, with the directory for them:
+  npm run pack:packages -- DIR
 `
 
 async function pack(target: string): Promise<void> {
