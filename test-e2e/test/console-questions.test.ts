@@ -31,7 +31,7 @@ const QUESTIONS: readonly Question[] = [
   {
     question: 'Is everything all right?',
     clicks: [],
-    answer: [/All topics work, but /, /promo-codes has only one replica/, /billing\t.*\t90\t/],
+    answer: [/All topics are available, but /, /promo-codes has only one replica/, /billing\t.*\t90\t/],
   },
   { question: 'What is in this topic?', clicks: ['Topics', 'orders'], answer: ['order 269', 'customer-9'] },
   { question: 'Why is this group behind?', clicks: ['billing'], answer: [/behind/, 'no members'] },
@@ -42,7 +42,7 @@ const QUESTIONS: readonly Question[] = [
   {
     question: 'When is a disk full?',
     clicks: [],
-    answer: [/Grows by\tFull\n1.*\d [kMGT]?B\t.*(measuring|not soon|\d)\n/],
+    answer: [/Growth\tFull\n1.*\d [kMGT]?B\t.*(measuring|not soon|\d)\n/],
   },
   {
     question: 'What would a balance move?',
@@ -58,12 +58,12 @@ const QUESTIONS: readonly Question[] = [
     question: 'Where does the group restart if I rewind to a time?',
     clicks: ['billing'],
     typed: { to: new Date(timeOf(90)).toISOString() },
-    answer: [/0\t60\t30\t30 again/, '90 records are read again'],
+    answer: [/0\t60\t30\t30 replayed/, '90 records are replayed'],
   },
   {
     question: 'Who may do what, and what expires?',
-    clicks: ['Access'],
-    answer: [/ann\tread\t.*orders/, /certificate of broker 1 ends/],
+    clicks: ['ACLs'],
+    answer: [/ann\tread\t.*orders/, /certificate of broker 1 expires/],
   },
 ]
 

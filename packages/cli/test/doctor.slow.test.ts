@@ -31,7 +31,9 @@ describe('millrace doctor', () => {
     await using cluster = await createTestCluster({ nodes: 1, http: true, properties })
     const at = ['doctor', '--json', '-b', cluster.bootstrap.join(',')]
     const disks = async () => jsonLines(await run(at)).filter(({ check }) => check === 'disks')
-    await expect.poll(disks).toMatchObject([{ severity: 'problem', message: expect.stringContaining('no records') }])
+    await expect
+      .poll(disks)
+      .toMatchObject([{ severity: 'problem', message: expect.stringContaining('is full and rejects writes') }])
   })
 
   it('checks disks also for users who may not see the settings of brokers', async () => {
@@ -61,7 +63,9 @@ describe('millrace doctor', () => {
     }
     cluster.kill(3)
     await cluster.advance('10s')
-    expect(await controllers()).toEqual(['Controller 3 votes, but does not answer. Of the 3 voters none may fail.'])
+    expect(await controllers()).toEqual([
+      'Controller 3 is a voter, but does not respond. Of the 3 voters none may fail.',
+    ])
     cluster.kill(2)
     await cluster.advance('10s')
     expect(await controllers()).toEqual([expect.stringContaining('No controller is active')])

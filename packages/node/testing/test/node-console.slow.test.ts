@@ -38,7 +38,7 @@ test('a node without logins shows the cluster in its console, and lets nobody ch
   expect(shown).toMatchObject({ topics: expect.arrayContaining([expect.objectContaining({ name: 'orders' })]) })
   expect(await (await fetch(`${url}/schemas`)).text()).toContain('href="/schemas/orders-value"')
   const change = await fetch(`${url}/groups/billing/delete`, { method: 'POST', body: new URLSearchParams() })
-  expect([change.status, await change.text()]).toEqual([403, expect.stringContaining('only shows the cluster')])
+  expect([change.status, await change.text()]).toEqual([403, expect.stringContaining('is read-only')])
   await cluster.stop(1)
   await expect(fetch(url)).rejects.toThrow('fetch failed')
 })

@@ -1,4 +1,4 @@
-/** Puts a text into the clipboard of the person. */
+/** Copies text to the clipboard. */
 export function copy(text: string): void {
   // Browsers offer the clipboard only to pages that came over HTTPS, or from the same machine.
   if (isSecureContext) return void navigator.clipboard.writeText(text)
@@ -12,7 +12,7 @@ export function copy(text: string): void {
   if (focused instanceof HTMLElement) focused.focus()
 }
 
-/** What the button at this place copies; null if there is none. An empty address is that of the page. */
+/** What the button at this element copies; null if there is none. An empty URL means that of the page. */
 export function copiedAt(target: Element): string | null {
   const { copy: text, copyAddress: address } =
     target.closest<HTMLElement>('[data-copy], [data-copy-address]')?.dataset ?? {}

@@ -1,6 +1,6 @@
-// What the pages of the console do beyond HTML. They also work without it, except that nothing moves by itself.
+// Progressive enhancement of the console's pages. They work without it, but do not refresh automatically.
 import { copiedAt, copy } from './copy.ts'
-import { addKeys } from './keys.ts'
+import { addKeys } from './shortcuts.ts'
 import { refreshAgain } from './refresh.ts'
 import { visit } from './visit.ts'
 
@@ -28,7 +28,7 @@ addEventListener('submit', (event) => {
   void visit(addressOf(form, submitter), 'push')
 })
 
-/** Filters count while they are typed, and some choices at once. */
+/** Filters apply while they are typed, and some choices apply immediately. */
 addEventListener('input', ({ target }) => {
   if (!(target instanceof HTMLInputElement || target instanceof HTMLSelectElement)) return
   const { form } = target
@@ -52,9 +52,9 @@ function addressOf(form: HTMLFormElement, submitter: HTMLElement | null): string
   return url.href
 }
 
-/** Further rows come when the end of the list gets near. */
+/** Loads more rows when the end of the list is near. */
 function watchEnd(): void {
-  // The link stays the same element when the page comes again.
+  // The link stays the same element when the page is refreshed.
   nearEnd?.disconnect()
   const more = document.querySelector<HTMLAnchorElement>('main a[data-more]')
   if (more === null) return

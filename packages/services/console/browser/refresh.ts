@@ -1,11 +1,11 @@
 import { visit } from './visit.ts'
 
-/** A page that takes long is asked for less often, so that one that stays open costs the console at most a part of its time. */
+/** A slow page is refreshed less often, so that an open tab uses only a bounded share of the console's time. */
 const PAUSE = 4
 
 let timer = 0
 
-/** Asks again as often as the page wants it, while somebody looks at it and does not fill in the form of a change. */
+/** Refreshes at the page's interval, while the page is visible and no change form is being filled in. */
 export function refreshAgain(tookMs = 0): void {
   clearTimeout(timer)
   const every = Number(document.getElementById('main')?.dataset['refresh'])
@@ -18,7 +18,7 @@ async function refresh(): Promise<void> {
   refreshAgain(performance.now() - begunMs)
 }
 
-/** What a change will do must stay as the person has seen it. */
+/** The preview of a change must stay as the user saw it. */
 function isBusy(): boolean {
   const change = 'main form:focus-within[method=post]:not([data-changes-nothing])'
   return document.querySelector(`${change}, main :popover-open`) !== null

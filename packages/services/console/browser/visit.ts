@@ -1,17 +1,17 @@
 import { Idiomorph } from 'idiomorph'
 
-/** A connection can break without a sign, and the page would never be asked for again. */
+/** A connection can fail silently, and the page would never refresh again. */
 const TIMEOUT_MS = 60_000
 
-/** Ends the answers that nobody waits for any more. */
+/** Aborts requests that have been superseded. */
 let asking = new AbortController()
-/** The address that a person has asked for, until it is shown. */
+/** The URL that the user requested, until it is shown. */
 let awaited: AbortSignal | null = null
 
 /**
- * Shows another address without loading the whole page again: what is equal stays as it is, with the focus, the scroll position and what was typed.
- * `how` says what becomes of the address of the browser. With `open` it is a new one as with `push`, but the page stays where it was scrolled to. A `refresh` gives
- * way to what the person has asked for.
+ * Navigates without a full page load: unchanged elements stay, with their focus, scroll position and input.
+ * `how` selects the effect on the browser history. `open` adds an entry like `push`, but keeps the scroll position. A `refresh` yields
+ * to a navigation by the user.
  */
 export async function visit(address: string, how: 'push' | 'open' | 'replace' | 'keep' | 'refresh'): Promise<boolean> {
   if (how === 'refresh' && awaited !== null) return false
@@ -26,7 +26,7 @@ export async function visit(address: string, how: 'push' | 'open' | 'replace' | 
     if (signal.aborted) return false
     // Such as the login, which has another frame.
     if (page.querySelector('#nav') === null) {
-      // A proxy answers while the console starts again.
+      // A proxy responds while the console restarts.
       if (how === 'refresh' && !answer.ok) throw new Error(`status ${answer.status}`)
       location.assign(answer.url)
       return true
@@ -61,12 +61,12 @@ function show(page: Document, how: Parameters<typeof visit>[1]): void {
   document.dispatchEvent(new Event('shown'))
 }
 
-/** What a person has opened stays open. */
+/** What a user has opened stays open. */
 function keepsOpen(name: string, node: Element): boolean {
   return !(name === 'open' && node instanceof HTMLDetailsElement)
 }
 
-/** What a person has typed or chosen stays, too, when the page comes again by itself. */
+/** User input also survives an automatic refresh. */
 function isUntouched(name: string, node: Element): boolean {
   if (name === 'value' && (node instanceof HTMLInputElement || node instanceof HTMLTextAreaElement))
     return node.value === node.defaultValue
@@ -79,5 +79,5 @@ function isUntouched(name: string, node: Element): boolean {
 function markOld(error: unknown): void {
   const age = document.querySelector('.top > :last-child')
   age?.classList.add('warn')
-  age?.setAttribute('title', `The console does not answer: ${String(error)}`)
+  age?.setAttribute('title', `The console does not respond: ${String(error)}`)
 }

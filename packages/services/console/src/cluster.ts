@@ -8,7 +8,7 @@ export interface ConsoleCluster {
   readonly client: Client
   /** The HTTP endpoints of Millrace's nodes; null for clusters that have none. */
   readonly nodes: NodeEndpoints | null
-  /** Has the schemas with which records were written, if there is a registry. People see the subjects that the rules for topics allow them. */
+  /** The schema registry, if there is one. Users see the subjects that their topic ACLs allow. */
   readonly schemas?: SchemaRegistry | null
   readonly entrance: Entrance
   /** What pages call the cluster. Default: its id. */
@@ -18,20 +18,20 @@ export interface ConsoleCluster {
 export type Entrance =
   /** Everybody who reaches the console sees what `client` sees. `mayChange` is for consoles that only this machine reaches. */
   | { readonly kind: 'open'; readonly mayChange: boolean }
-  /** People log in as users of the cluster, and may do there what these may. */
+  /** Users log in with their cluster credentials, and have their cluster permissions. */
   | { readonly kind: 'login'; enter(login: ConsoleLogin): Promise<Entered> }
 
 export interface ConsoleLogin {
   readonly user: string
   readonly password: string
-  /** The address from which the browser came. */
+  /** The IP address of the browser. */
   readonly host: string
-  /** Who the browser is by its certificate, where servers ask for one. */
+  /** The principal of the browser's client certificate, if the server requests one. */
   readonly certificateSubject: string | undefined
 }
 
 export type Entered =
-  /** `client` does everything in the name of the user. The console closes it. */
+  /** `client` is authenticated as the user. The console closes it. */
   | { readonly user: string; readonly client: Client }
-  /** Why nobody is let in, in a sentence for the person who tries. */
+  /** Why authentication failed, in a sentence for the user. */
   | { readonly refusal: string }

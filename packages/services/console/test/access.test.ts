@@ -2,7 +2,7 @@ import type { Acl } from '@millrace/client'
 import { expect, it } from 'vitest'
 import type { AccessState } from '../src/pages/access/access-reading.ts'
 import { viewOf } from '../src/pages/access/access-page.ts'
-import { grouped, ruleCommand, ruleText } from '../src/pages/access/rules.ts'
+import { grouped, aclCommand, aclText } from '../src/pages/access/acls.ts'
 import { requestFor, textOf } from './pages.ts'
 import { finding, NOW_MS, snapshot } from './snapshot.ts'
 
@@ -19,14 +19,14 @@ function acl(change: Partial<Acl>): Acl {
   }
 }
 
-const RULES = [
+const ACLS = [
   acl({}),
   acl({ operation: 'describe' }),
   acl({ principal: 'User:*', resourceName: 'news', patternType: 'prefixed' }),
   acl({ principal: 'User:mara', permission: 'deny', operation: 'delete', resourceName: '*' }),
 ]
 const STATE: AccessState = {
-  rules: RULES,
+  rules: ACLS,
   users: [{ user: 'ann', credentials: [{ mechanism: 'SCRAM-SHA-256', iterations: 8_192 }] }],
   quotas: [{ entity: { user: 'ann' }, quotas: { consumer_byte_rate: 2e6 } }],
 }
@@ -35,37 +35,37 @@ function read(query: Readonly<Record<string, string>> = {}, state = STATE): stri
   return textOf(viewOf(state, requestFor(snapshot(), { query })))
 }
 
-it('tells each rule in words, and puts those together that differ only in what they allow', () => {
-  expect(grouped(RULES).map(ruleText)).toEqual([
-    'everybody may read topics that begin with news',
-    'ann may read and see topic orders',
+it('tells each ACL in words, and puts those together that differ only in what they allow', () => {
+  expect(grouped(ACLS).map(aclText)).toEqual([
+    'everybody may read topics with prefix news',
+    'ann may read and describe topic orders',
     'mara may not delete any topic',
   ])
 })
 
 it('shows what a user may do, with what everybody may', () => {
   const text = read({ user: 'ann' })
-  expect(text).toContain('2 rules say what ann may do.')
-  expect(text).toMatch(/everybody read topics that begin with news .* ann read and see topic orders/)
+  expect(text).toContain('2 ACLs apply to ann.')
+  expect(text).toMatch(/everybody read topics with prefix news .* ann read and describe topic orders/)
   expect(text).not.toContain('mara')
-  expect(read({ user: 'mara', on: 'orders' })).toMatch(/mara not delete all topics/)
-  expect(read({ user: 'bob', on: 'orders' })).toContain('No rule allows bob anything with orders.')
+  expect(read({ user: 'mara', on: 'orders' })).toMatch(/mara deny delete all topics/)
+  expect(read({ user: 'bob', on: 'orders' })).toContain('No ACL applies to bob on orders.')
 })
 
-it('shows the effect of a new rule and the command that adds it, as soon as it is whole', () => {
+it('shows the effect of a new ACL and the command that adds it, as soon as it is whole', () => {
   expect(read({ change: 'add', user: 'ann', 'op-write': '1' })).not.toContain('millrace acl add')
   const text = read({ change: 'add', user: 'ann', 'op-read': '1', name: 'pay ments', prefixed: '1', type: 'group' })
-  expect(text).toContain('ann may read groups that begin with pay ments.')
+  expect(text).toContain('ann may read groups with prefix pay ments.')
   expect(text).toContain('millrace acl add --group &#39;pay ments&#39; --prefixed --user ann --allow read')
-  expect(text).toContain('This is the first rule for')
+  expect(text).toContain('This is the first ACL for')
 })
 
-it('shows what somebody loses before a rule is removed, and warns of the own one', () => {
-  const [, rule] = grouped(RULES)
+it('shows what somebody loses before an ACL is removed, and warns of the own one', () => {
+  const [, rule] = grouped(ACLS)
   const text = read({ change: 'remove', rule: JSON.stringify(rule) })
-  expect(text).toContain('Afterwards ann is refused, unless another rule allows it.')
+  expect(text).toContain('Afterwards ann is denied access, unless another ACL allows it.')
   expect(text).toContain('millrace acl remove --topic orders --user ann --allow read,describe')
-  expect(read({ change: 'remove', rule: '{"operations":[1]}' })).toContain('This rule does not exist any more.')
+  expect(read({ change: 'remove', rule: '{"operations":[1]}' })).toContain('This ACL no longer exists.')
 })
 
 it('makes commands for the cluster, for hosts and for what is denied', () => {
@@ -73,23 +73,23 @@ it('makes commands for the cluster, for hosts and for what is denied', () => {
     ...acl({ resourceType: 'cluster', resourceName: 'kafka-cluster', host: '10.0.0.1' }),
     permission: 'deny',
   }
-  expect(grouped([rule as Acl]).map((one) => ruleCommand('add', one))).toEqual([
+  expect(grouped([rule as Acl]).map((one) => aclCommand('add', one))).toEqual([
     'millrace acl add --cluster --user ann --host 10.0.0.1 --deny read',
   ])
 })
 
 it('lists users with their quotas, and what ends soon', () => {
-  expect(read()).toContain('1 user with a password, 4 rules.')
-  expect(read()).toMatch(/ann SCRAM-SHA-256 reads at most 2 MB\/s/)
+  expect(read()).toContain('1 SCRAM user, 4 ACLs.')
+  expect(read()).toMatch(/ann SCRAM-SHA-256 consume rate 2 MB\/s/)
   const findings = [
     finding({
       kind: 'expires',
-      message: 'The certificate of broker 2 ends in 24 days.',
+      message: 'The certificate of broker 2 expires in 24 days.',
       dueMs: NOW_MS + 24 * 86_400_000,
     }),
   ]
   expect(textOf(viewOf(STATE, requestFor(snapshot({ findings }))))).toContain(
-    '16 Jan 2027 The certificate of broker 2 ends',
+    '16 Jan 2027 The certificate of broker 2 expires',
   )
 })
 
@@ -97,15 +97,15 @@ it('keeps the type of users whose names look as if they had one', () => {
   const rules = [acl({ principal: 'User:spiffe://shop/web' })]
   const { main } = viewOf({ ...STATE, rules }, requestFor(snapshot()))
   expect(main.text).toContain('href="/access?user=User%3Aspiffe%3A%2F%2Fshop%2Fweb"')
-  expect(read({ user: 'User:spiffe://shop/web' }, { ...STATE, rules })).toContain('1 rule says what')
-  expect(grouped(rules).map((rule) => ruleCommand('remove', rule))).toEqual([
+  expect(read({ user: 'User:spiffe://shop/web' }, { ...STATE, rules })).toContain('1 ACL applies to')
+  expect(grouped(rules).map((rule) => aclCommand('remove', rule))).toEqual([
     'millrace acl remove --topic orders --user User:spiffe://shop/web --allow read',
   ])
 })
 
-it('says that a cluster without rules lets everybody do everything', () => {
-  const why = 'This cluster has no rules: whoever reaches it may do everything.'
+it('says that a cluster without ACLs lets everybody do everything', () => {
+  const why = 'This cluster has no authorizer: every client has full access.'
   const text = read({}, { ...STATE, rules: { why } })
   expect(text).toContain(why)
-  expect(text).not.toContain('New rule')
+  expect(text).not.toContain('Create ACL')
 })

@@ -12,8 +12,8 @@ const NEVER = new AbortController().signal
 test('the console reads what the nodes write about changes, the newest first and in parts', async () => {
   await using cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' } })
   const { admin } = cluster.client
-  const read = async (most: number, beforeMs: number | null = null) => {
-    const found = await readChanges(cluster.client, { most, beforeMs, signal: NEVER })
+  const read = async (max: number, beforeMs: number | null = null) => {
+    const found = await readChanges(cluster.client, { max, beforeMs, signal: NEVER })
     return 'why' in found
       ? { texts: [], ...found }
       : { ...found, texts: found.changes.map(({ change }) => changeText(change)) }
@@ -27,7 +27,7 @@ test('the console reads what the nodes write about changes, the newest first and
   await admin.deleteTopic('orders')
   const texts = [
     'deleted topic orders',
-    'limited user ann: producer_byte_rate 1000',
+    'set a quota for user ann: producer_byte_rate 1000',
     'changed topic orders: retention.ms default → 1000',
     'created topic orders: partitions 2, replication.factor 1',
   ]
@@ -46,7 +46,7 @@ test('the page leads past many changes of one time, and does not take a lost lea
     .toEqual([1_010])
   const visitor = new Visitor({ name: null, client, mayChange: true })
   const open = (query = {}) => changesPage.show(requestFor(snapshot(), { visitor, query }))
-  const [, link = ''] = /href="\/changes\?([^"]*)">Earlier ones/.exec((await open()).main.text) ?? []
+  const [, link = ''] = /href="\/changes\?([^"]*)">Older changes/.exec((await open()).main.text) ?? []
   const earlier = await open(Object.fromEntries(new URLSearchParams(link.replaceAll('&amp;', '&'))))
   expect.soft(textOf(earlier)).toMatch(/ 10 of 10 changes$/)
   expect.soft(textOf(await open({ before: '1969-01-01' }))).toContain('0 of 0 changes')

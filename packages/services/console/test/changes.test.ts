@@ -25,7 +25,7 @@ it.each<[string, Change]>([
   ],
   ['allowed ann to read topic seller.…', { type: 'acl', name: 'topic:seller.', action: 'create', settings: rule }],
   [
-    'moved group billing in 1 partition: orders 9 from offset 6 to 7',
+    'reset the offsets of group billing in 1 partition: orders 9 from offset 6 to 7',
     {
       type: 'group',
       name: 'billing',
@@ -61,7 +61,7 @@ it('names the program and its address if nobody has logged in', () => {
 
 it('lists the newest first, and leads to earlier ones', () => {
   const view = viewOf(READ, requestFor(snapshot()))
-  expect(textOf(view)).toContain('The newest change was made at 14:31 by mara.')
+  expect(textOf(view)).toContain('The latest change was made at 14:31 by mara.')
   expect(view.main.text).toContain('created topic <a href="/topics/%3Cb%3Enew%3C%2Fb%3E">&lt;b&gt;new&lt;/b&gt;</a>')
   expect(view.main.text).toContain('before=2026-12-23+13%3A32%3A10.001')
 })
@@ -71,7 +71,7 @@ it('filters by name, person and kind', () => {
     textOf(viewOf(READ, requestFor(snapshot(), { query })))
   expect(found({ kind: 'group' })).toMatch(/deleted group billing 1 of 2 changes/)
   expect(found({ user: 'mara' })).not.toContain('billing')
-  expect(found({ q: 'nothing' })).toContain('No change fits.')
+  expect(found({ q: 'nothing' })).toContain('No change matches.')
 })
 
 it('leads to all changes of one request, which have the same time', () => {
@@ -81,12 +81,12 @@ it('leads to all changes of one request, which have the same time', () => {
   const read = { changes, hasEarlier: false, unreadable: 0 }
   const first = viewOf(read, requestFor(snapshot())).main.text
   expect(first).toContain('href="/changes?rows=200"')
-  expect(first).not.toContain('Earlier')
+  expect(first).not.toContain('Older changes')
   expect(textOf(viewOf(read, requestFor(snapshot(), { query: { rows: '300' } })))).toContain('shop-249')
 })
 
 it('says why nothing is known', () => {
   expect(textOf(viewOf({ why: 'Kafka has none.' }, requestFor(snapshot())))).toBe(
-    'No changes are known. Kafka has none.',
+    'The audit log is not available. Kafka has none.',
   )
 })

@@ -80,9 +80,7 @@ it('does not let a page wait for nodes that answer slowly, and shows their count
   const slow = Promise.withResolvers<string>()
   const meter = new TrafficMeter({ get: () => slow.promise })
   const first = await meter.read([1])
-  expect(textOf(viewOf({ traffic: first, quotas: [] }, requestFor(snapshot())))).toContain(
-    'The clients are being counted.',
-  )
+  expect(textOf(viewOf({ traffic: first, quotas: [] }, requestFor(snapshot())))).toContain('Collecting client metrics.')
   slow.resolve(metrics({ written: 9, requests: 1 }))
   expect(await meter.read([1])).toMatchObject({ clients: [{ written: 9 }] })
 })
@@ -148,23 +146,23 @@ function read(query: Readonly<Record<string, string>> = {}, traffic: Traffic | n
 
 it('says who is slowed, and shows the busiest clients first', () => {
   const text = read()
-  expect(text).toContain('notebook-7 was slowed by its quota for 3 min 34 s.')
+  expect(text).toContain('notebook-7 was throttled for 3 min 34 s.')
   expect(text).toMatch(/web-tracker shop-web 2\.8 MB\/s 0 B\/s 100\/s 1\.0 ms 0 s notebook-7 ann 0 B\/s 2 MB\/s/)
-  expect(text).toContain('user ann reads at most 2 MB/s')
+  expect(text).toContain('user ann consume rate 2 MB/s')
   expect(read({ sort: 'slowed' })).toMatch(/notebook-7 ann .*web-tracker shop-web/)
 })
 
 it('says that Kafka does not tell what clients do, and still has their quotas', () => {
   const text = read({}, null)
-  expect(text).toContain('This cluster does not tell what its clients do. Kafka’s protocol does not tell it.')
-  expect(text).toContain('reads at most 2 MB/s')
+  expect(text).toContain('This cluster does not report client metrics. The Kafka protocol does not report it.')
+  expect(text).toContain('consume rate 2 MB/s')
 })
 
 it('shows the difference that a new quota makes', () => {
-  expect(read({ change: 'quota', user: 'ann' })).not.toContain('Now Then')
+  expect(read({ change: 'quota', user: 'ann' })).not.toContain('Current New')
   const text = read({ change: 'quota', user: 'ann', set: '1', writes: '10' })
-  expect(text).toContain('Limit user ann')
-  expect(text).toMatch(/writes at most no limit 10 MB\/s reads at most 2 MB\/s no limit/)
+  expect(text).toContain('Set a quota for user ann')
+  expect(text).toMatch(/produce rate no limit 10 MB\/s consume rate 2 MB\/s no limit/)
   expect(text).toContain(
     'millrace quota set producer_byte_rate=10000000 --user ann millrace quota remove consumer_byte_rate --user ann',
   )
@@ -173,7 +171,7 @@ it('shows the difference that a new quota makes', () => {
 it('shows no difference where none was typed', () => {
   const quotas = [{ entity: { user: 'ann' }, quotas: { producer_byte_rate: 1_001_000 } }]
   const query = { change: 'quota', user: 'ann', set: '1', writes: '1.001' }
-  expect(textOf(viewOf({ traffic: null, quotas }, requestFor(snapshot(), { query })))).not.toContain('Now Then')
+  expect(textOf(viewOf({ traffic: null, quotas }, requestFor(snapshot(), { query })))).not.toContain('Current New')
 })
 
 it('refuses a form without a quota', async () => {

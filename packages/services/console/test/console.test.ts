@@ -170,7 +170,7 @@ describe('a console with a login', () => {
     const answer = await fetch(`${url}/topics/orders/delete`, form({ id: '1' }, { referer: `${url}${page}` }))
     const to = answer.headers.get('location') ?? ''
     expect([answer.status, to]).toEqual([303, `/login?ended=1&to=${encodeURIComponent(page)}`])
-    expect(await (await fetch(`${url}${to}`)).text()).toContain('Your login has ended, so nothing was changed.')
+    expect(await (await fetch(`${url}${to}`)).text()).toContain('Your session has expired, so nothing was changed.')
   })
 
   it('forgets people who log out', async () => {

@@ -18,7 +18,7 @@ const STANDS = finding({
   kind: 'group-stands-still',
   severity: 'problem',
   message: 'Group billing is 33 min behind: it stops at offset 80 of partition 9 of orders.',
-  brief: 'stops at one record',
+  brief: 'is stuck at one record',
   subject: { type: 'group', name: 'billing', topic: 'orders', partition: 9, offset: 80 },
   sinceMs: NOW_MS - 33 * 60_000,
 })
@@ -62,7 +62,7 @@ export function shop(sellers = 9_003): ClusterSnapshot {
       ),
     ],
     groups: [
-      group('billing', { unread: 6_060, behindMs: 33 * 60_000 + 29_000, because: 'stops at one record' }),
+      group('billing', { unread: 6_060, behindMs: 33 * 60_000 + 29_000, because: 'is stuck at one record' }),
       group('fraud', { unread: 1_966, behindMs: 48_000, because: 'reads in batches' }),
       group('revenue'),
     ],

@@ -1,4 +1,4 @@
-/** What is wrong, or will be. The order is that of the overview: the worst first. */
+/** The kinds of findings, in the order of the overview: the worst first. */
 export const FINDING_KINDS = [
   'no-leader',
   'writes-refused',
@@ -16,7 +16,7 @@ export const FINDING_KINDS = [
   'no-spare-replica',
 ] as const
 
-/** What is wrong, or will be. */
+/** The kind of a current or predicted problem. */
 export type FindingKind = (typeof FINDING_KINDS)[number]
 
 /** What a finding is about, so that a page can link to it. */
@@ -31,7 +31,7 @@ export interface Subject {
   readonly offset?: number
 }
 
-/** A fact about the cluster that needs somebody, with its remedy. */
+/** A cluster condition that needs an operator's attention, with its fix. */
 export interface Finding {
   readonly kind: FindingKind
   /** `problem`: something does not work now. `warning`: it works, but needs attention. */
@@ -44,8 +44,8 @@ export interface Finding {
   readonly fix: string | null
   /** Null if it is about several things, or about the whole cluster. */
   readonly subject: Subject | null
-  /** Milliseconds since 1970 of the time at which it began; null if unknown. */
+  /** When it began, in epoch milliseconds; null if unknown. */
   readonly sinceMs: number | null
-  /** Milliseconds since 1970 of the time at which it will happen; null if it is so now. */
+  /** When it will happen, in epoch milliseconds; null if it already has. */
   readonly dueMs: number | null
 }

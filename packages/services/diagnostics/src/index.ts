@@ -1,5 +1,5 @@
 export { checkAddresses } from './doctor/addresses.ts'
-export { checkCertificates, endingCertificates } from './doctor/certificates.ts'
+export { checkCertificates, expiringCertificates } from './doctor/certificates.ts'
 export type { CheckResult } from './doctor/check-result.ts'
 export { checkClocks } from './doctor/clocks.ts'
 export type { NodeReport } from './doctor/clocks.ts'

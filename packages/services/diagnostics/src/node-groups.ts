@@ -1,4 +1,4 @@
-// What the HTTP endpoint of a node answers at `/groups`, `/groups/NAME` and `/groups/NAME/rebalances`.
+// The responses of a node's HTTP endpoint at `/groups`, `/groups/NAME` and `/groups/NAME/rebalances`.
 
 export interface LagStatus {
   readonly status: string

@@ -2,31 +2,31 @@ import { countOf } from '@millrace/base'
 import type { Finding } from './finding.ts'
 import type { ClusterSnapshot } from './snapshot.ts'
 
-/** What the overview says first. */
+/** The headline of the overview. */
 export interface Overview {
-  /** The worst fact with its cause, or that all is well. */
+  /** The worst finding with its cause, or that the cluster is healthy. */
   readonly sentence: string
   /** What to do; null if nothing, or if only waiting helps. */
   readonly fix: string | null
-  /** The finding of the sentence; null if all is well. */
+  /** The finding behind the sentence; null if the cluster is healthy. */
   readonly finding: Finding | null
   /** The worst first. */
   readonly others: readonly Finding[]
 }
 
-/** While one of these lasts, not all topics work. */
+/** With one of these findings, some topics are unavailable. */
 const STOPS_TOPICS: ReadonlySet<Finding['kind']> = new Set(['no-leader', 'writes-refused', 'disk-failed'])
 
-/** Says in a sentence how the cluster is. It says only what the cluster knows. */
+/** Summarizes the health of the cluster in one sentence, using only what the cluster reports. */
 export function overviewOf({ findings, brokers, topics, groups }: ClusterSnapshot): Overview {
   const [finding, ...others] = findings
   if (finding !== undefined) return { sentence: sentenceOf(finding), fix: finding.fix, finding, others }
   const counts = [countOf(brokers.length, 'broker'), countOf(topics.size, 'topic'), countOf(groups.size, 'group')]
-  return { sentence: `All is well: ${counts.join(', ')}.`, fix: null, finding: null, others }
+  return { sentence: `Healthy: ${counts.join(', ')}.`, fix: null, finding: null, others }
 }
 
-/** What only threatens begins with what still works. */
+/** A warning is prefixed with what still works. */
 function sentenceOf({ kind, severity, message }: Finding): string {
   if (severity === 'problem' || STOPS_TOPICS.has(kind)) return message
-  return `All topics work, but ${message.replace(/^(The|Topic|Group|Members|Broker|Connector) /, (word) => word.toLowerCase())}`
+  return `All topics are available, but ${message.replace(/^(The|Topic|Group|Members|Broker|Connector) /, (word) => word.toLowerCase())}`
 }

@@ -2,16 +2,16 @@ import type { Finding } from './finding.ts'
 
 /** What a cluster looked like at one time. Everything in it is prepared, so that pages only select and sort. */
 export interface ClusterSnapshot {
-  /** Milliseconds since 1970. */
+  /** Epoch milliseconds. */
   readonly takenMs: number
   readonly clusterId: string
-  /** The active controller; null if there is none, or the cluster does not tell. */
+  /** The active controller; null if there is none, or the cluster does not report it. */
   readonly controller: number | null
-  /** By id, with those that are registered but do not run. */
+  /** By id, including registered brokers that are down. */
   readonly brokers: readonly BrokerState[]
   /** By name, sorted. */
   readonly topics: ReadonlyMap<string, TopicState>
-  /** The settings of topics that do not set them themselves, such as `retention.ms`. Empty until they are known. */
+  /** The defaults of topic settings, such as `retention.ms`. Empty until they are known. */
   readonly topicDefaults: ReadonlyMap<string, string>
   /** By name, sorted. */
   readonly groups: ReadonlyMap<string, GroupState>
@@ -20,7 +20,7 @@ export interface ClusterSnapshot {
   readonly gaps: readonly Gap[]
 }
 
-/** Something that could not be read, or that this cluster cannot tell. */
+/** Something that could not be read, or that this cluster does not report. */
 export interface Gap {
   /** What is missing, such as `Bytes that each topic's readers fetch`. */
   readonly what: string
@@ -47,7 +47,7 @@ export interface BrokerState {
   readonly totalBytes: number | null
   /** Negative if the use shrinks. Null until it is known. */
   readonly growthBytesPerHour: number | null
-  /** When its fullest disk will be full, in milliseconds since 1970. Null if it does not grow, or this is not known. */
+  /** When its fullest disk will be full, in epoch milliseconds. Null if it is not growing, or if unknown. */
   readonly fullAtMs: number | null
   /** Bytes per second that producers write to it; null if unknown. */
   readonly writtenPerSecond: number | null
@@ -55,22 +55,22 @@ export interface BrokerState {
   readonly readPerSecond: number | null
 }
 
-/** A directory with logs. Sizes are null if the broker does not tell them. */
+/** A log directory. Sizes are null if the broker does not report them. */
 export interface DirectoryState {
   readonly path: string
-  /** Of its disk, whoever uses it. */
+  /** Of the whole disk, including other data on it. */
   readonly usedBytes: number | null
   readonly totalBytes: number | null
   readonly freeBytes: number | null
   /** Why it cannot be used; null if it can. */
   readonly error: string | null
-  /** Its disk does not answer. It is used again when it does. */
+  /** Its disk does not respond. The directory is used again when it does. */
   readonly isStalled?: boolean
 }
 
 export interface TopicState {
   readonly name: string
-  /** Another one if the topic was deleted and created again. */
+  /** Changes when the topic is recreated. */
   readonly id: string
   readonly isInternal: boolean
   /** By number. */
@@ -83,7 +83,7 @@ export interface TopicState {
   readonly writtenPerSecond: number | null
   /** Bytes that consumers read per second; null if unknown. */
   readonly readPerSecond: number | null
-  /** Those that are set on the topic itself. */
+  /** The topic-level overrides. */
   readonly settings: ReadonlyMap<string, string>
   /** The groups that have read it, sorted. */
   readonly groups: readonly string[]
@@ -118,9 +118,9 @@ export interface GroupState {
   readonly coordinator: number | null
   /** The topics of its offsets, sorted. */
   readonly topics: readonly string[]
-  /** Records that it has not read yet; null if unknown. */
+  /** Its lag in records; null if unknown. */
   readonly unread: number | null
-  /** The age of the oldest record that it has not read, as far as it is known; 0 if it has read all. */
+  /** Its time lag: the age of the oldest unread record, as far as known; 0 if it is caught up. */
   readonly behindMs: number | null
   /** Why it is behind, in a few words; null if unknown, or if it is not. */
   readonly because: string | null

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from './snapshot.ts'
 
 /** Values at even intervals, the oldest first; NaN where unknown. */
 export interface Series {
-  /** Milliseconds since 1970 of the first value. */
+  /** Epoch milliseconds of the first value. */
   readonly startMs: number
   readonly stepMs: number
   readonly values: Float64Array | readonly number[]
@@ -24,13 +24,13 @@ export interface History {
   writtenTo(topic: string): Series
 }
 
-/** What pages see of a cluster. None of it waits for the cluster. */
+/** A view of a cluster for pages. None of its members waits for the cluster. */
 export interface ClusterView {
-  /** The last one, also while the cluster cannot be reached; null before the first. */
+  /** The latest snapshot, even while the cluster is unreachable; null before the first. */
   readonly snapshot: ClusterSnapshot | null
   /** Why there is no newer snapshot; null if there is one. */
   readonly problem: { readonly sinceMs: number; readonly message: string } | null
   readonly history: History
-  /** Somebody looks at a page. A view that nobody looks at is refreshed less often. */
+  /** Signals that a page is being viewed. An idle view is refreshed less often. */
   lookedAt(): void
 }

@@ -33,7 +33,7 @@ const expiry = {
   what: 'The certificate of broker 2',
   subject: { type: 'broker', name: '2' },
   endsMs: NOW + 24 * 24 * HOUR,
-  afterwards: 'Clients refuse broker 2',
+  afterwards: 'Clients reject broker 2',
   fix: 'Give the node a new one.',
 } as const
 
@@ -45,7 +45,7 @@ function overview(findings: readonly Finding[]) {
 
 describe('the overview', () => {
   it('says that all is well, and counts', () => {
-    expect(overview([])).toMatchObject({ sentence: 'All is well: 3 brokers, 9,012 topics, 1 group.', finding: null })
+    expect(overview([])).toMatchObject({ sentence: 'Healthy: 3 brokers, 9,012 topics, 1 group.', finding: null })
   })
 
   it('says what comes, why and what to do, before what is less bad', () => {
@@ -53,12 +53,12 @@ describe('the overview', () => {
     const task = { connector: 'search-index', task: 1, error: 'mapper_parsing_exception' }
     const found = overview([expiring(expiry, NOW), taskFailed(task), ...judgeBroker(broker(), growing, NOW)])
     expect(found.sentence).toBe(
-      'All topics work, but the disk of broker 3 will be full tomorrow at about 03:00. Topic page-views grows most, by 5 GB an hour.',
+      'All topics are available, but the disk of broker 3 will be full tomorrow at about 03:00. Topic page-views grows fastest, by 5 GB an hour.',
     )
-    expect(found.fix).toBe('Make room, or lower retention.ms or retention.bytes of page-views.')
+    expect(found.fix).toBe('Free up disk space, or lower retention.ms or retention.bytes of page-views.')
     expect(found.others.map(({ message }) => message)).toEqual([
       'Task 1 of connector search-index has failed: mapper_parsing_exception.',
-      'The certificate of broker 2 ends in 24 days, on 2027-01-16. Clients refuse broker 2 afterwards.',
+      'The certificate of broker 2 expires in 24 days, on 2027-01-16. Clients reject broker 2 afterwards.',
     ])
   })
 
@@ -76,7 +76,7 @@ describe('the overview', () => {
     const names = ['a', 'b', 'c', 'd', 'e', 'f']
     expect(overview(names.map(single))).toMatchObject({
       sentence:
-        'All topics work, but 6 topics have only one replica: with its disk the records are lost: a, b, c, d, e, ….',
+        'All topics are available, but 6 topics have only one replica: a disk failure loses their records: a, b, c, d, e, ….',
       others: [],
     })
   })
@@ -92,7 +92,7 @@ describe('a broker', () => {
     const error = { code: ErrorCode.REQUEST_TIMED_OUT, message: 'timed out' }
     track.directoriesAt([{ path: '/d', error, totalBytes: null, usableBytes: null } as never], NOW)
     expect(judgeBroker(broker({ fullAtMs: null, directories: track.directories }), null, NOW)).toMatchObject([
-      { kind: 'disk-failed', brief: 'a disk does not answer', fix: 'Check the disk and its mount.' },
+      { kind: 'disk-failed', brief: 'a disk does not respond', fix: 'Check the disk and its mount.' },
     ])
   })
 
@@ -103,7 +103,7 @@ describe('a broker', () => {
       return judgeBroker(changed, null, NOW).map(({ kind, message }) => `${kind}: ${message}`)
     }
     expect(kinds({ freeBytes: 0 })).toEqual([
-      'disk-failed: The log directory /data of broker 3 is full and takes no records.',
+      'disk-failed: The log directory /data of broker 3 is full and rejects writes.',
     ])
     expect(kinds({ error: 'KAFKA_STORAGE_ERROR' })).toEqual([expect.stringContaining('cannot be used')])
     expect(kinds({})).toEqual(['disk-low: The log directory /data of broker 3 has only 8 % of its space left.'])

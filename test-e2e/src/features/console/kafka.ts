@@ -12,7 +12,7 @@ const RECORDS = 1_000
 /** Until the console has read the cluster again. */
 const READ_AGAIN_MS = 60_000
 /** As the console says of a cluster without an authorizer. */
-const NO_RULES = 'This cluster has no rules'
+const NO_RULES = 'This cluster has no authorizer'
 
 interface Place {
   readonly pageClient: PageClient
@@ -28,11 +28,11 @@ type Check = readonly [name: string, run: (place: Place) => Promise<string | voi
 
 /** What Apache Kafka does not report, and where the console notes that. */
 const UNKNOWN: readonly (readonly [path: string, reason: RegExp])[] = [
-  ['/changes', /Apache Kafka does not keep who changed what/],
-  ['/clients', /does not tell what its clients do\. Kafka’s protocol does not tell it/],
-  ['/brokers', /What this cluster does not tell .*Bytes that consumers read Kafka’s protocol does not tell it/],
-  ['/brokers', /Progress of share groups Brokers keep them for each record/],
-  ['/groups/GROUP', /Rebalances Unknown: only the nodes of Millrace keep them/],
+  ['/changes', /Apache Kafka keeps no audit log/],
+  ['/clients', /does not report client metrics\. The Kafka protocol does not report it/],
+  ['/brokers', /Not reported by this cluster .*Bytes that consumers read The Kafka protocol does not report it/],
+  ['/brokers', /Progress of share groups Brokers track it per record/],
+  ['/groups/GROUP', /Rebalances Unknown: only Millrace nodes report them/],
 ]
 
 const CHECKS: readonly Check[] = [
@@ -145,7 +145,7 @@ async function listGroups({ pageClient, client, bootstrap, topic, group }: Place
 }
 
 async function rewind({ pageClient, client, group }: Place): Promise<void> {
-  await pageClient.press(`/groups/${group}?rewind=start`, 'Rewind 2 partitions')
+  await pageClient.press(`/groups/${group}?rewind=start`, 'Reset 2 partitions')
   const offsets = (await client.admin.groups.offsets(group)).map(({ offset }) => offset)
   if (offsets.join() !== '0,0') throw new Error(`its offsets are ${offsets.join(', ')}`)
 }
@@ -153,11 +153,11 @@ async function rewind({ pageClient, client, group }: Place): Promise<void> {
 async function changeRules({ pageClient, topic }: Place): Promise<string | void> {
   if ((await pageClient.open('/access')).text.includes(NO_RULES)) return NO_RULES
   const user = `${topic}-user`
-  await pageClient.press(`/access?change=add&user=${user}&op-read=1&type=topic&name=${topic}`, 'Add the rule')
-  const html = await pageWith(pageClient, `/access?user=${user}`, /1 rule says what/)
+  await pageClient.press(`/access?change=add&user=${user}&op-read=1&type=topic&name=${topic}`, 'Create ACL')
+  const html = await pageWith(pageClient, `/access?user=${user}`, /1 ACL applies to/)
   const remove = /href="([^"]*change=remove[^"]*)"/.exec(html)?.[1]?.replaceAll('&amp;', '&') ?? ''
-  await pageClient.press(remove, 'Remove the rule')
-  await pageWith(pageClient, `/access?user=${user}`, /No rule allows/)
+  await pageClient.press(remove, 'Remove ACL')
+  await pageWith(pageClient, `/access?user=${user}`, /No ACL applies to/)
 }
 
 async function changeQuota({ pageClient, topic }: Place): Promise<void> {

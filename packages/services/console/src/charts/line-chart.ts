@@ -11,7 +11,7 @@ const LABEL = 11
 const MAX_POINTS = 250
 
 export interface LineChart {
-  /** What the chart shows, in a sentence, for people who do not see it. */
+  /** The text alternative of the chart, for screen readers. */
   readonly says: string
   readonly fromMs: number
   readonly toMs: number
@@ -29,7 +29,7 @@ export interface Scale {
 
 export interface ChartLine {
   readonly series: Series
-  /** Stands at the end of the line. */
+  /** The label at the end of the line. */
   readonly text: string
   /** `a`: what the chart is about. `e`: a problem. */
   readonly tone: 'a' | 'e' | ''
@@ -111,7 +111,7 @@ function percentOf(x: number): string {
   return `${Number(((100 * x) / WIDTH).toFixed(1))}%`
 }
 
-/** At most as many as can be seen. Of several values the largest is kept, so that peaks stay. */
+/** Downsamples to the visible resolution, keeping the max of each bucket so that peaks stay. */
 function pointsOf({ startMs, stepMs, values }: Series): readonly Point[] {
   const size = Math.max(1, Math.ceil(values.length / MAX_POINTS))
   return Array.from({ length: Math.ceil(values.length / size) }, (_, at) => {

@@ -3,9 +3,9 @@ import type { Scale } from './line-chart.ts'
 
 const LEVELS = 3
 
-/** A scale for bytes up to `most`, whose texts are numbers of `unit`. */
-export function byteScale(most: number): Scale & { readonly unit: string } {
-  const wanted = Math.max(most, LEVELS) / LEVELS
+/** A scale for bytes up to `max`, whose texts are numbers of `unit`. */
+export function byteScale(max: number): Scale & { readonly unit: string } {
+  const wanted = Math.max(max, LEVELS) / LEVELS
   const size = 10 ** Math.floor(Math.log10(wanted))
   const step = ([1, 2, 4, 5, 10].find((factor) => factor * size >= wanted) ?? 10) * size
   const power = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log10(step * LEVELS * 1.001) / 3))
@@ -17,7 +17,7 @@ export function byteScale(most: number): Scale & { readonly unit: string } {
   }
 }
 
-/** A share from nothing to all. */
+/** A scale from 0 to 100 %. */
 export const SHARE_SCALE: Scale = {
   top: 1,
   levels: [

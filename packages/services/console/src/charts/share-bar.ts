@@ -1,6 +1,6 @@
 import { html, type Markup } from '@millrace/base'
 
-/** A share of a whole as a bar. Its number stands beside it, so screen readers leave the bar out. */
+/** A fraction as a bar. Its number is shown next to it, so screen readers skip the bar. */
 export function shareBar(share: number, tone: 'a' | 'e' | '' = ''): Markup {
   const width = Math.round(100 * Math.min(1, Math.max(0, share)))
   return html`<svg class="share wide" viewBox="0 0 100 6" preserveAspectRatio="none" aria-hidden="true">
@@ -9,7 +9,7 @@ export function shareBar(share: number, tone: 'a' | 'e' | '' = ''): Markup {
   </svg>`
 }
 
-/** `91 %`. A little is not nothing. */
+/** `91 %`. A small value is not rounded to zero. */
 export function shareText(share: number): string {
   const percent = 100 * share
   return percent > 0 && percent < 1 ? '< 1 %' : `${Math.round(percent)} %`

@@ -5,15 +5,15 @@ const WIDTH = 64
 const HEIGHT = 16
 const MAX_POINTS = 64
 
-/** A small line without scale, for a row of a table. It shows how something has changed; the number beside it says how much there is. */
+/** A sparkline for a table row. It shows the trend; the number next to it shows the value. */
 export function spark({ values }: Series, tone: 'a' | 'e' | '' = ''): Markup {
   const step = Math.max(1, Math.ceil(values.length / MAX_POINTS))
   const points = Array.from(values).filter((_, at) => at % step === 0)
   const known = points.filter((value) => !Number.isNaN(value))
   if (known.length < 2) return html``
-  const most = Math.max(...known, Number.MIN_VALUE)
+  const max = Math.max(...known, Number.MIN_VALUE)
   const path = lineThrough(
-    points.map((value, at) => [(WIDTH * at) / (points.length - 1), HEIGHT - 1 - ((HEIGHT - 2) * value) / most]),
+    points.map((value, at) => [(WIDTH * at) / (points.length - 1), HEIGHT - 1 - ((HEIGHT - 2) * value) / max]),
   )
   return html`<svg class="spark" viewBox="0 0 ${WIDTH} ${HEIGHT}" aria-hidden="true">
     <path class="${tone}" d="${path}" />

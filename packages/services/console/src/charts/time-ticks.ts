@@ -4,7 +4,7 @@ import type { Series } from '@millrace/diagnostics'
 const MINUTE = 60_000
 const DAY = 1_440 * MINUTE
 const STEPS = [1, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440].map((minutes) => minutes * MINUTE)
-const MOST = 5
+const MAX_TICKS = 5
 /** The share of the width that a text needs. */
 const TEXT = 0.12
 
@@ -29,10 +29,10 @@ export function pastOf(lines: readonly Series[], nowMs: number): { readonly from
   }
 }
 
-/** Round times for the lower edge of a chart, and `now` if the chart goes on after it. */
+/** Round times for the x axis, and `now` if the chart extends into the future. */
 export function timeTicks({ fromMs, toMs, nowMs }: Span): readonly { readonly atMs: number; readonly text: string }[] {
   const length = toMs - fromMs
-  const step = STEPS.find((one) => length / one <= MOST) ?? Math.ceil(length / MOST / DAY) * DAY
+  const step = STEPS.find((one) => length / one <= MAX_TICKS) ?? Math.ceil(length / MAX_TICKS / DAY) * DAY
   const first = Math.ceil(fromMs / step) * step
   const isAhead = toMs - nowMs > TEXT * length
   const round = Array.from({ length: Math.floor((toMs - first) / step) + 1 }, (_, at) => first + at * step)

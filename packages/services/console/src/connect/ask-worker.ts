@@ -16,8 +16,8 @@ export interface WorkerQuestion {
 }
 
 /**
- * Asks the REST API of a worker. Resolves with the JSON of its answer, or null if the answer is empty. It follows no redirections. Rejects with `MillraceError`
- * if the worker does not answer, or refuses.
+ * Calls the REST API of a worker. Resolves with the JSON response, or null if it is empty. Does not follow redirects. Rejects with `MillraceError`
+ * if the worker does not respond, or rejects the request.
  */
 export function askWorker(address: WorkerAddress, question: WorkerQuestion): Promise<unknown> {
   const { url, host, login } = address
@@ -43,7 +43,7 @@ export function askWorker(address: WorkerAddress, question: WorkerQuestion): Pro
       answer.on('data', (chunk: Buffer) => {
         chunks.push(chunk)
         size += chunk.length
-        if (size > MAX_BYTES) asked.destroy(new Error(`its answer is larger than ${MAX_BYTES >> 20} MB`))
+        if (size > MAX_BYTES) asked.destroy(new Error(`its response is larger than ${MAX_BYTES >> 20} MB`))
       })
       answer.on('error', fail)
       answer.on('end', () => {
@@ -61,20 +61,20 @@ export function askWorker(address: WorkerAddress, question: WorkerQuestion): Pro
 
 function contentOf(url: URL, status: number, text: string): unknown {
   if (status === 401 || status === 403)
-    throw new MillraceError('REQUEST_REFUSED', `The worker at ${url.origin} wants a login.`, {
-      fix: 'Give the console its address with a user and password.',
+    throw new MillraceError('REQUEST_REFUSED', `The worker at ${url.origin} requires authentication.`, {
+      fix: 'Include a user name and password in the worker URL.',
     })
   let content: unknown = null
   try {
     if (text !== '') content = JSON.parse(text) as unknown
   } catch {
     if (status < 300)
-      throw new MillraceError('REQUEST_REFUSED', `${url.origin} does not answer as a worker of Kafka Connect does.`)
+      throw new MillraceError('REQUEST_REFUSED', `${url.origin} does not respond like a Kafka Connect worker.`)
   }
   if (status >= 200 && status < 300) return content
   const { message } = (content ?? {}) as { readonly message?: unknown }
   const why = typeof message === 'string' ? message.slice(0, MAX_MESSAGE) : `status ${status}`
-  throw new MillraceError('REQUEST_REFUSED', `The worker at ${url.origin} refuses: ${why}`)
+  throw new MillraceError('REQUEST_REFUSED', `The worker at ${url.origin} rejected the request: ${why}`)
 }
 
 function notReached({ origin }: URL, cause: Error, timeoutMs: number): MillraceError {
@@ -82,5 +82,8 @@ function notReached({ origin }: URL, cause: Error, timeoutMs: number): MillraceE
     cause.name === 'TimeoutError' || cause.name === 'AbortError'
       ? `within ${timeoutMs / 1_000} s`
       : `(${cause.message})`
-  return new MillraceError('UNREACHABLE', `The worker at ${origin} does not answer ${why}.`, { cause, retriable: true })
+  return new MillraceError('UNREACHABLE', `The worker at ${origin} does not respond ${why}.`, {
+    cause,
+    retriable: true,
+  })
 }

@@ -10,12 +10,12 @@ import { SourceTopics } from './source-topics.ts'
 const EVERY_MS = 10_000
 const FRESH_MS = 2_000
 const WAIT_MS = 1_000
-/** Whoever may join groups can make any number of them. */
+/** Any user who may join groups can create any number of them. */
 const MAX_GROUPS = 100
-/** So many workers of a group are asked until one answers. */
+/** The max number of workers of a group that are tried. */
 const MAX_ADDRESSES = 3
 
-/** What is known about programs besides their groups. Both see everything, whoever asks. */
+/** What is known about connectors and applications besides their groups. Neither is filtered by the user's permissions. */
 export interface ProgramWatches {
   readonly connect: ConnectWatch
   readonly topologies: Topologies
@@ -23,9 +23,9 @@ export interface ProgramWatches {
 
 /** Workers that share their connectors. */
 export interface ConnectCluster {
-  /** Their group; null if the operator has given their address. */
+  /** Their group; null if the operator configured their URL. */
   readonly group: string | null
-  /** The worker that has answered. */
+  /** The worker that responded. */
   readonly address: WorkerAddress
   readonly connectors: readonly ConnectorState[]
 }
@@ -34,19 +34,19 @@ export interface ConnectWatchParts {
   readonly client: Client
   /** The names of all groups of workers. */
   readonly groups: () => readonly string[]
-  /** Addresses from the settings. With them no others are asked. */
+  /** Configured URLs. If there are any, no workers are discovered. */
   readonly urls: readonly string[]
   readonly report: (findings: readonly Finding[]) => void
 }
 
-/** Knows what all connectors do. It asks the workers that the operator has named, or else those that are members of groups of Kafka Connect. */
+/** Tracks the state of all connectors. It polls the configured workers, or else the members of Kafka Connect groups. */
 export class ConnectWatch {
   clusters: readonly ConnectCluster[] = []
   /** Workers that could not be asked. */
   gaps: readonly Gap[] = []
   private readonly parts: ConnectWatchParts
   private readonly given: readonly WorkerAddress[]
-  /** By group. While a group divides its tasks, its workers tell no address. */
+  /** By group. Workers advertise no URL during a rebalance. */
   private readonly known = new Map<string, readonly WorkerAddress[]>()
   private readonly sources = new SourceTopics()
   /** By workers: when failures were seen first, by connector and task. */
@@ -76,7 +76,7 @@ export class ConnectWatch {
     return this.refreshing
   }
 
-  /** For a page: asks again if the answers are older than a moment. Slow workers hold it up for a second at most, except for the first time. */
+  /** For a page: polls again if the state is stale. Slow workers delay it by at most a second, except the first time. */
   async upToDate(): Promise<void> {
     if (performance.now() - this.refreshedMs < FRESH_MS) return
     const refreshing = this.refresh()
@@ -99,7 +99,7 @@ export class ConnectWatch {
     const gaps: Gap[] = []
     const groups = this.given.length > 0 ? [] : this.parts.groups()
     if (groups.length > MAX_GROUPS) {
-      const why = `The console asks at most ${MAX_GROUPS} groups of workers. Name those that matter: millrace console --connect URL`
+      const why = `The console polls at most ${MAX_GROUPS} worker groups. Specify the ones you need: millrace console --connect URL`
       gaps.push({ what: `Connectors of ${groups.length - MAX_GROUPS} groups`, why })
     }
     const places = [
@@ -112,7 +112,7 @@ export class ConnectWatch {
         addresses()
           .then((all) => this.readCluster(group, all))
           .catch((error: Error) => {
-            const what = `Connectors of ${group === null ? 'a given address' : `group ${group}`}`
+            const what = `Connectors of ${group === null ? 'a configured URL' : `group ${group}`}`
             gaps.push({ what, why: error.message })
             return null
           }),
@@ -130,7 +130,7 @@ export class ConnectWatch {
     return this.known.get(group) ?? []
   }
 
-  /** Every worker knows all connectors, so the first one that answers is enough. Null for a group without workers. */
+  /** Every worker knows all connectors, so the first response is enough. Null for a group without workers. */
   private async readCluster(group: string | null, addresses: readonly WorkerAddress[]): Promise<ConnectCluster | null> {
     let problem: unknown = null
     for (const address of addresses.slice(0, MAX_ADDRESSES)) {
@@ -145,7 +145,7 @@ export class ConnectWatch {
     return null
   }
 
-  /** Those of workers that do not answer now are left out. Since when their tasks have failed stays known. */
+  /** Omits the connectors of unresponsive workers, but keeps the times at which their tasks failed. */
   private findings(groups: readonly (string | null)[]): readonly Finding[] {
     for (const workers of this.failures.keys())
       if (this.given.length === 0 && !groups.includes(workers)) this.failures.delete(workers)
@@ -162,7 +162,7 @@ export class ConnectWatch {
           const known = before === undefined ? null : before.get(key)
           const sinceMs = known === undefined ? Date.now() : known
           failures.set(key, sinceMs)
-          const task = { connector: name, task: id, error: causeIn(trace ?? '') || 'it has reported no error' }
+          const task = { connector: name, task: id, error: causeIn(trace ?? '') || 'it reported no error' }
           return taskFailed(sinceMs === null ? task : { ...task, sinceMs })
         })
       })

@@ -4,7 +4,7 @@ const MAX_CONNECTORS = 5_000
 const MAX_TASKS = 10_000
 const MAX_TRACE = 64 << 10
 
-/** What a connector or a task does. */
+/** The state of a connector or a task. */
 export interface PartState {
   /** `RUNNING`, `PAUSED`, `STOPPED`, `FAILED`, `UNASSIGNED` or `RESTARTING`. */
   readonly state: string
@@ -12,12 +12,12 @@ export interface PartState {
   readonly worker: string
   /** The error of a failed one with its causes, as its worker has reported it. */
   readonly trace: string | null
-  /** What a task of Millrace says about itself. */
+  /** The status detail that a Millrace task reports. */
   readonly detail: string | null
 }
 
 export interface TaskState extends PartState {
-  /** As Kafka Connect counts: from 0. */
+  /** Zero-based, as in Kafka Connect. */
   readonly id: number
 }
 
@@ -31,11 +31,11 @@ export interface ConnectorState extends PartState {
   readonly topics: readonly string[]
   /** The consumer group of a sink. */
   readonly group: string | null
-  /** The topic for records that a sink cannot handle. */
+  /** The dead letter queue of a sink. */
   readonly deadLetters: string | null
 }
 
-/** Reads the answer to `/connectors?expand=status&expand=info`. What it has in another form than Kafka Connect's is left out. Sorted by name. */
+/** Parses the response to `/connectors?expand=status&expand=info`, ignoring anything not in Kafka Connect's format. Sorted by name. */
 export function connectorsIn(answer: unknown): readonly ConnectorState[] {
   return Object.entries(objectOf(answer))
     .slice(0, MAX_CONNECTORS)
@@ -78,7 +78,7 @@ function partOf(given: unknown): PartState {
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** A worker may be any program: what it answers is checked field by field. */
+/** A worker's response is untrusted, so it is validated field by field. */
 export function objectOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }
@@ -92,7 +92,7 @@ export function failedTasks({ tasks }: Pick<ConnectorState, 'tasks'>): readonly 
   return tasks.filter(({ state }) => state === 'FAILED')
 }
 
-/** The line of an error that says most: the last cause, without the name of its class. */
+/** The most informative line of an error: the root cause, without its class name. */
 export function causeIn(trace: string): string {
   const lines = trace.split('\n').filter((line) => !/^\s+at |^\s*\.\.\. \d+ more/.test(line) && line.trim() !== '')
   const last = lines.findLast((line) => line.startsWith('Caused by: ')) ?? lines[0] ?? ''

@@ -7,7 +7,7 @@ const AT_ONCE = 8
 /** Further sources show only the topics of their configuration. */
 const MAX_SOURCES = 300
 
-/** The topics that sources write. Workers count them while they run, and tell them for one connector at a time. */
+/** The topics that sources write. Workers track them at run time, and report them for one connector at a time. */
 export class SourceTopics {
   private readonly known = new Map<string, { readonly topics: readonly string[]; readonly untilMs: number }>()
 
@@ -29,7 +29,7 @@ export class SourceTopics {
     })
   }
 
-  /** Operators can turn this off (`topic.tracking.enable`). Then the configuration must do. */
+  /** Operators can disable this (`topic.tracking.enable`). Then only the configuration is used. */
   private async read(address: WorkerAddress, name: string): Promise<void> {
     const answer = await askWorker(address, { path: `/connectors/${encodeURIComponent(name)}/topics` }).catch(
       () => null,

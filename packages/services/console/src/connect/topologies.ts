@@ -6,13 +6,13 @@ const READ_MS = 3_000
 const AT_ONCE = 8
 const MAX_APPLICATIONS = 500
 
-/** The topics of a stream application, without those that only it uses. */
+/** The topics of a streams application, without its internal topics. */
 export interface ApplicationTopics {
   readonly reads: readonly string[]
   readonly writes: readonly string[]
 }
 
-/** The topic in which an application of `@millrace/streams` stores what it does. */
+/** The topic in which an application of `@millrace/streams` stores its topology. */
 export function topologyTopicOf(application: string): string {
   return `${application}-topology`
 }

@@ -2,17 +2,17 @@ import { isIP } from 'node:net'
 import { credentialsInUrl } from '@millrace/base'
 import type { Client, Coordinator, GroupMember } from '@millrace/client'
 
-/** Where a worker of Kafka Connect answers. */
+/** Where a Kafka Connect worker is reached. */
 export interface WorkerAddress {
-  /** The address of its REST API, without a login. */
+  /** The URL of its REST API, without credentials. */
   readonly url: URL
-  /** The machine that is asked, whatever name the address has. Null: the one that the address names. */
+  /** The host to connect to, overriding that of the URL. Null: the host of the URL. */
   readonly host: string | null
   /** `user:password`, if the operator has given one. */
   readonly login: string | null
 }
 
-/** Addresses from the settings of the console, such as `http://ada:PASSWORD@connect-1:8083`. */
+/** URLs from the console's settings, such as `http://ada:PASSWORD@connect-1:8083`. */
 export function givenAddress(text: string): WorkerAddress {
   const url = new URL(text)
   const login = credentialsInUrl(url)
@@ -21,7 +21,7 @@ export function givenAddress(text: string): WorkerAddress {
   return { url, host: null, login }
 }
 
-/** The addresses that the workers of a group tell each other. Empty while the group divides its tasks. */
+/** The URLs that the workers of a group advertise. Empty during a rebalance. */
 export async function addressesIn(client: Client, group: string): Promise<readonly WorkerAddress[]> {
   const { groups } = client.admin
   const [[description], metadata] = await Promise.all([groups.describe([group]), groups.memberMetadata(group)])
@@ -42,7 +42,7 @@ export function machineOf({ host }: Pick<GroupMember, 'host'>, coordinator: Pick
 }
 
 /**
- * The address in what a worker tells the others. Kafka Connect begins with a version and the address; workers of Millrace have JSON in the user data of a
+ * The URL in a worker's member metadata. Kafka Connect starts with a version and the URL; Millrace workers put JSON in the user data of a
  * consumer's subscription. Null if there is none.
  */
 export function workerUrlIn(metadata: Uint8Array): URL | null {
@@ -53,18 +53,18 @@ export function workerUrlIn(metadata: Uint8Array): URL | null {
     const url = typeof text === 'string' && URL.canParse(text) ? new URL(text) : null
     return url?.protocol === 'http:' || url?.protocol === 'https:' ? url : null
   } catch (error) {
-    // Another program may use the same type of group, with bytes of its own.
+    // Another application may use the same protocol type with its own format.
     if (error instanceof RangeError || error instanceof SyntaxError) return null
     throw error
   }
 }
 
-/** A text after its length of two bytes. */
+/** A string with a two-byte length prefix. */
 function textAt(bytes: Buffer, at: number, length: number): string {
   return length <= 0 ? '' : bytes.toString('utf8', at + 2, at + 2 + length)
 }
 
-/** A subscription has a version, the topics, and then bytes of the program. */
+/** A subscription has a version, the topics, and then the user data. */
 function userDataIn(bytes: Buffer): string {
   let at = 6
   for (let left = bytes.readInt32BE(2); left > 0; left--) at += 2 + Math.max(0, bytes.readInt16BE(at))

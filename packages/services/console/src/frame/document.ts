@@ -1,6 +1,6 @@
 import { html, type Markup } from '@millrace/base'
 
-/** The addresses of the files that each page loads. */
+/** The URLs of the files that each page loads. */
 export interface PageAssets {
   readonly style: string
   readonly script: string

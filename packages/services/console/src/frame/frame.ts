@@ -2,10 +2,10 @@ import { html, type Markup, timeText, VERSION } from '@millrace/base'
 import type { ClusterSnapshot, ClusterView } from '@millrace/diagnostics'
 import type { MenuPlace, PageView } from '../pages/page.ts'
 import { documentOf, type PageAssets } from './document.ts'
-import { KEYS } from './keys.ts'
+import { SHORTCUTS } from './shortcuts.ts'
 import { menu } from './menu.ts'
 
-/** After this time the age of what is shown needs attention. */
+/** After this time the snapshot is flagged as stale. */
 const OLD_MS = 30_000
 const REFRESH_MS = 10_000
 
@@ -14,10 +14,10 @@ export interface FrameParts {
   readonly place: MenuPlace | null
   /** Null if the cluster is known by its id. */
   readonly clusterName: string | null
-  /** Null until the cluster has been read, and for people who have not logged in. */
+  /** Null until the cluster has been read, and for users who have not logged in. */
   readonly snapshot: ClusterSnapshot | null
   readonly problem: ClusterView['problem']
-  /** Null if people do not log in. */
+  /** Null if users do not log in. */
   readonly user: string | null
   /** What was just done. */
   readonly notice: string | null
@@ -42,7 +42,7 @@ export function frame({ view, place, clusterName, snapshot, problem, user, notic
       ${notice !== null && html`<p class="note done" role="status">${notice}</p>`}
       ${problem !== null && snapshot !== null && unreachable(problem, snapshot)} ${main}
     </main>
-    ${KEYS}`
+    ${SHORTCUTS}`
   return documentOf(`${title} · ${name}`, body, assets)
 }
 
@@ -54,7 +54,7 @@ function ageOf(snapshot: ClusterSnapshot | null): Markup | string {
 
 function unreachable({ sinceMs, message }: NonNullable<ClusterView['problem']>, { takenMs }: ClusterSnapshot): Markup {
   return html`<p class="note err" role="alert">
-    The cluster has not been reached since ${timeText(sinceMs)} UTC. You see how it was at ${timeText(takenMs)}.
+    The cluster has been unreachable since ${timeText(sinceMs)} UTC. Showing its state at ${timeText(takenMs)}.
     ${message}
   </p>`
 }

@@ -7,14 +7,14 @@ interface Entry {
   readonly place: MenuPlace
   readonly address: string
   readonly name: string
-  /** After G this key goes there. */
+  /** The shortcut: G, then this key. */
   readonly key: string
 }
 
 const MAIN: readonly Entry[] = [
   { place: 'overview', address: '/', name: 'Overview', key: 'O' },
   { place: 'topics', address: '/topics', name: 'Topics', key: 'T' },
-  { place: 'groups', address: '/groups', name: 'Groups', key: 'G' },
+  { place: 'groups', address: '/groups', name: 'Consumer groups', key: 'G' },
   { place: 'pipeline', address: '/pipeline', name: 'Pipeline', key: 'P' },
   { place: 'schemas', address: '/schemas', name: 'Schemas', key: 'S' },
   { place: 'query', address: '/query', name: 'Query', key: 'Q' },
@@ -22,8 +22,8 @@ const MAIN: readonly Entry[] = [
 const CLUSTER: readonly Entry[] = [
   { place: 'brokers', address: '/brokers', name: 'Brokers', key: 'B' },
   { place: 'clients', address: '/clients', name: 'Clients', key: 'C' },
-  { place: 'changes', address: '/changes', name: 'Changes', key: 'H' },
-  { place: 'access', address: '/access', name: 'Access', key: 'A' },
+  { place: 'changes', address: '/changes', name: 'Audit log', key: 'H' },
+  { place: 'access', address: '/access', name: 'ACLs', key: 'A' },
 ]
 
 /** Only clusters that copy topics have it. */
@@ -45,15 +45,15 @@ export function menu(place: MenuPlace | null, snapshot: ClusterSnapshot | null):
     </ul>`
   return html`<nav id="nav" popover aria-label="Console">
     <form action="/find" role="search">
-      <label class="sr" for="jump">Find a topic, group, broker or setting</label>
-      <input id="jump" name="q" type="search" placeholder="Find, or press /" aria-keyshortcuts="/" />
+      <label class="sr" for="jump">Search for a topic, group, broker or setting</label>
+      <input id="jump" name="q" type="search" placeholder="Search (press /)" aria-keyshortcuts="/" />
     </form>
     ${list(MAIN)}
     <h2>Cluster</h2>
     ${list(hasCopies(snapshot) || place === 'migration' ? [...CLUSTER, MIGRATION] : CLUSTER)}
     <p class="wide">
       <small><kbd>G</kbd> <kbd>T</kbd> go to Topics<br /></small
-      ><button class="link" popovertarget="keys"><kbd>?</kbd> All keys</button>
+      ><button class="link" popovertarget="keys"><kbd>?</kbd> Keyboard shortcuts</button>
     </p>
   </nav>`
 }

@@ -1,20 +1,20 @@
 import { html, type Markup, type MarkupPart } from '@millrace/base'
 import type { Visitor } from '../visitors/visitor.ts'
 
-/** What a change does, before somebody makes it. */
+/** The preview of a change. */
 export interface ChangePanel {
   /** Such as `Set retention.ms of orders`. */
   readonly title: string
-  /** What is now and what will be. */
+  /** The current and the new values. */
   readonly rows?: readonly { readonly name: MarkupPart; readonly from: MarkupPart; readonly to: MarkupPart }[]
   /** The effect in whole sentences. */
   readonly effect?: MarkupPart
   /** The command that does the same. */
   readonly command: string
-  /** Why it cannot be made now. It stands where the button would be. */
+  /** Why it cannot be made now. Shown in place of the button. */
   readonly refusal?: string | null
   readonly action: ChangeAction
-  /** The address without the panel. */
+  /** The URL without the panel. */
   readonly cancel: string
 }
 
@@ -23,13 +23,13 @@ interface ChangeAction {
   readonly address: string
   /** The button, with the effect in it: `Keep 30 days`, `Delete orders`. */
   readonly text: string
-  /** What the form carries, with what the person has seen. */
+  /** What the form carries, with what the user has seen. */
   readonly fields: Readonly<Record<string, string | number>>
-  /** Fields that the person fills in. */
+  /** Fields that the user fills in. */
   readonly asks?: MarkupPart
 }
 
-const ONLY_SHOWS = 'This console only shows the cluster, because nobody logs in. The command makes the change.'
+const ONLY_SHOWS = 'This console is read-only, because login is not enabled. Use the command to make this change.'
 
 /** Shows a change with its effect, its command, and the button that makes it. */
 export function changePanel(panel: ChangePanel, { mayChange }: Pick<Visitor, 'mayChange'>): Markup {
@@ -56,8 +56,8 @@ function comparison(rows: NonNullable<ChangePanel['rows']>): Markup {
     <thead>
       <tr>
         <td></td>
-        <th>Now</th>
-        <th>Then</th>
+        <th>Current</th>
+        <th>New</th>
       </tr>
     </thead>
     <tbody>

@@ -1,4 +1,4 @@
-/** An error of a client, the cluster or a schema registry, in words for the person. Every other one is a fault of the console. */
+/** An error of a client, the cluster or a schema registry, worded for the user. Any other error is a bug in the console. */
 export interface Failure extends Error {
   /** What to do. */
   readonly fix: string | null
@@ -8,12 +8,12 @@ export function isFailure(error: unknown): error is Failure {
   return error instanceof Error && 'fix' in error
 }
 
-/** What a page says about the end of work for which nobody waits. */
+/** What a page shows about the failure of a background job. */
 export function problemIn(error: unknown): Pick<Failure, 'message' | 'fix'> {
   return { message: error instanceof Error ? error.message : String(error), fix: isFailure(error) ? error.fix : null }
 }
 
-/** Why the cluster would refuse a change that it was asked to check; null if it would make it. */
+/** Why the cluster rejects a change in validate-only mode; null if it accepts it. */
 export async function refusalOf(checked: Promise<void>): Promise<string | null> {
   try {
     await checked

@@ -5,15 +5,15 @@ import { KafkaError } from '@millrace/client'
 export type Known<T> = readonly T[] | { readonly why: string }
 
 const REASONS = new Map<ErrorCode, string>([
-  [ErrorCode.SECURITY_DISABLED, 'This cluster has no rules: whoever reaches it may do everything.'],
+  [ErrorCode.SECURITY_DISABLED, 'This cluster has no authorizer: every client has full access.'],
   [
     ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
-    'You may not see this. Somebody who may change the rules can allow it: millrace acl add --cluster --user NAME --allow describe,describe-configs',
+    'You are not authorized to view this. An administrator can grant access: millrace acl add --cluster --user NAME --allow describe,describe-configs',
   ],
-  [ErrorCode.UNSUPPORTED_VERSION, 'This cluster is too old to tell it.'],
+  [ErrorCode.UNSUPPORTED_VERSION, 'The brokers are too old to report this.'],
 ])
 
-/** An unexpected error stays one. */
+/** An unexpected error is rethrown. */
 export async function known<T>(reading: Promise<readonly T[]>): Promise<Known<T>> {
   try {
     return await reading

@@ -4,12 +4,12 @@ import { addressOf, type PageRequest } from './page.ts'
 const ROWS = 100
 const MAX_ROWS = 2_000
 
-/** How many rows the address wants. Lists begin with a hundred, and get longer at their end. */
+/** The number of rows that the URL requests. Lists start with a hundred, and grow on scrolling. */
 export function rowsIn({ rows }: PageRequest['query']): number {
   return Math.min(MAX_ROWS, Math.max(ROWS, Math.floor(Number(rows)) || ROWS))
 }
 
-/** What stands below a list: how much of it is shown, and the way to further rows. `query` is that of the page. */
+/** The footer of a list: how much of it is shown, and a link to more rows. `query` is that of the page. */
 export function footOf(
   path: string | readonly string[],
   query: PageRequest['query'],
@@ -44,7 +44,7 @@ function fits(name: string, first: string, parts: readonly string[]): boolean {
   return at <= name.length
 }
 
-/** What was chosen in the address, or the first choice, whose name is empty. */
+/** What was chosen in the URL, or the first choice, whose name is empty. */
 export function choiceOf<T extends object>(choices: T, given: string | undefined): keyof T {
   return (given !== undefined && Object.hasOwn(choices, given) ? given : '') as keyof T
 }

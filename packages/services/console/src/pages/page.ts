@@ -4,7 +4,7 @@ import type { ConsoleCluster } from '../cluster.ts'
 import type { ProgramWatches } from '../connect/connect-watch.ts'
 import type { Visitor } from '../visitors/visitor.ts'
 
-/** The places of the menu. */
+/** The entries of the menu. */
 export type MenuPlace =
   | 'overview'
   | 'topics'
@@ -18,7 +18,7 @@ export type MenuPlace =
   | 'access'
   | 'migration'
 
-/** A page. Everything that it shows is in its address, and its data can be had as JSON. */
+/** A page. Everything that it shows is in its URL, and its data can be had as JSON. */
 export interface Page {
   /** Such as `/topics/:topic`. */
   readonly path: string
@@ -30,7 +30,7 @@ export interface Page {
 export interface PageRequest {
   /** The parts of the path, decoded. */
   readonly params: Readonly<Record<string, string>>
-  /** What stands after the question mark. Of a repeated name the last one counts. */
+  /** The query string. For a repeated name, the last value wins. */
   readonly query: Readonly<Record<string, string | undefined>>
   readonly visitor: Visitor
   /** What this visitor may see of the cluster. */
@@ -39,7 +39,7 @@ export interface PageRequest {
   readonly cluster: ConsoleCluster
   readonly programs: ProgramWatches
   readonly nowMs: number
-  /** Ends when the browser goes away. */
+  /** Aborted when the browser disconnects. */
   readonly signal: AbortSignal
 }
 
@@ -50,21 +50,21 @@ export interface PageView {
   /** At the end of that line. Default: the age of the snapshot. */
   readonly facts?: Markup | string
   readonly main: Markup
-  /** The same as data, for programs that ask with `Accept: application/json`. */
+  /** The same as data, for clients that send `Accept: application/json`. */
   readonly data: object
-  /** How often the browser asks again. Default: every 10 seconds. */
+  /** The refresh interval. Default: 10 seconds. */
   readonly refreshMs?: number
   readonly status?: number
-  /** The browser goes there instead, for example to the only thing that was found. */
+  /** A redirect, for example to the only search result. */
   readonly to?: string
   /** The browser saves this instead of showing the page. */
   readonly file?: { readonly name: string; readonly type: string; readonly text: string }
 }
 
-/** A change that a person makes with a form. The page has shown before what it will do. */
+/** A change that a user makes with a form. The page has shown before what it will do. */
 export interface Change {
   readonly path: string
-  /** Also for people who only look, because the cluster stays as it is. */
+  /** Allowed for read-only users too, because it does not change the cluster. */
   readonly changesNothing?: boolean
   /** Rejects with `Refusal`, or with the error of the cluster. */
   make(request: ChangeRequest): Promise<Changed>
@@ -77,11 +77,11 @@ export interface ChangeRequest extends PageRequest {
 export interface Changed {
   /** A sentence that says what was done; null if the next page shows it. */
   readonly message: string | null
-  /** Where the person goes on. */
+  /** The URL to redirect to. */
   readonly to: string
 }
 
-/** Why a page cannot be shown, or a change not be made, in words for the person who tries. */
+/** Why a page cannot be shown or a change cannot be made, worded for the user. */
 export class Refusal extends Error {
   readonly status: number
   /** What to do. */
@@ -94,7 +94,7 @@ export class Refusal extends Error {
   }
 }
 
-/** An address in the console. Parts of the path and parameters are encoded; parameters without a value are left out. */
+/** A URL in the console. Parts of the path and parameters are encoded; parameters without a value are left out. */
 export function addressOf(
   path: readonly string[],
   query: Readonly<Record<string, string | number | null | undefined>> = {},

@@ -44,7 +44,7 @@ export const PAGES: readonly Page[] = [
   migrationPage,
 ]
 
-/** All changes that people can make. */
+/** All changes that users can make. */
 export const CHANGES: readonly Change[] = [
   ...TOPIC_CHANGES,
   startQuery,

@@ -5,8 +5,8 @@ import { fileURLToPath } from 'node:url'
 import { MillraceError } from '@millrace/base'
 import type { FastifyInstance } from 'fastify'
 
-/** In an installed package beside the bundled code, in the repository in the folder of the package. */
-const FOLDERS = ['../assets/', '../../assets/']
+/** Next to the bundled code in an installed package; in the package directory in the repository. */
+const DIRECTORIES = ['../assets/', '../../assets/']
 const YEAR_S = 31_536_000
 
 interface Asset {
@@ -14,7 +14,7 @@ interface Asset {
   readonly read: () => Promise<string>
 }
 
-/** The style and the script of the pages. Their addresses contain a hash, so browsers keep them until they change. */
+/** The style and the script of the pages. Their URLs contain a hash, so browsers keep them until they change. */
 export class Assets {
   readonly style: string
   private readonly styleText: string
@@ -23,14 +23,14 @@ export class Assets {
   constructor() {
     const style = found('console.css')
     if (style === null)
-      throw new MillraceError('CONFIG_INVALID', 'The console does not find its style sheet beside its code.', {
-        fix: 'A program that was bundled cannot open a console: install the package, and run "millrace console".',
+      throw new MillraceError('CONFIG_INVALID', 'The console cannot find its style sheet next to its code.', {
+        fix: 'A bundled application cannot start a console: install the package, and run "millrace console".',
       })
     this.styleText = readFileSync(style, 'utf8')
     this.style = `/assets/${hashOf(this.styleText)}/console.css`
   }
 
-  async scriptAddress(): Promise<string> {
+  async scriptUrl(): Promise<string> {
     return `/assets/${hashOf(await this.scriptText())}/console.js`
   }
 
@@ -54,7 +54,7 @@ export class Assets {
 }
 
 function found(name: string): string | null {
-  const paths = FOLDERS.map((folder) => fileURLToPath(new URL(`${folder}${name}`, import.meta.url)))
+  const paths = DIRECTORIES.map((folder) => fileURLToPath(new URL(`${folder}${name}`, import.meta.url)))
   return paths.find(existsSync) ?? null
 }
 

@@ -14,11 +14,11 @@ import type { Sessions } from '../visitors/sessions.ts'
 import type { Visitor } from '../visitors/visitor.ts'
 import { Assets } from './assets.ts'
 import { secretIn } from './cookies.ts'
-import { addLogin, loginAddress } from './login-routes.ts'
+import { addLogin, loginUrl } from './login-routes.ts'
 import { Notices } from './notices.ts'
 import { problemOf, waitingView } from './problems.ts'
 
-/** A request that comes right after the start waits so often and so long for the first snapshot. */
+/** How often and how long a request right after startup waits for the first snapshot. */
 const FIRST_WAITS = 60
 const FIRST_WAIT_MS = 50
 const MAX_BODY_BYTES = 1 << 20
@@ -26,8 +26,8 @@ const MAX_PARAMETER_CHARACTERS = 1_000
 /** Browsers do not compress requests, so the console does not accept compressed ones. */
 const COMPRESSION: FastifyCompressOptions = { encodings: ['br', 'gzip'], globalDecompression: false }
 const ADVICE = {
-  name: 'In a browser, use the address of the console or the name of its machine. With logins it may have any name.',
   origin: 'The console allows only same-origin requests.',
+  name: 'Use the IP address or host name of the console, or enable login to allow any name.',
 }
 /** Nothing comes from another server, and text that gets into a page by mistake can neither run nor load anything. */
 const POLICY =
@@ -41,7 +41,7 @@ export interface ConsoleParts {
   readonly log: Logger
 }
 
-/** Answers the pages of the console, and the same as JSON. */
+/** Serves the pages of the console, as HTML or JSON. */
 export function createConsoleServer(parts: ConsoleParts): FastifyInstance {
   const server = fastify({
     bodyLimit: MAX_BODY_BYTES,
@@ -53,7 +53,7 @@ export function createConsoleServer(parts: ConsoleParts): FastifyInstance {
     done(null, Object.fromEntries(new URLSearchParams(body.toString()))),
   )
   protect(server, parts.sessions)
-  const answers = new PageAnswers(parts)
+  const answers = new PageResponder(parts)
   server.setErrorHandler((error, request, reply) => answers.problem(error, request, reply))
   server.setNotFoundHandler(async ({ url }) => {
     throw new Refusal(404, `The console has no page ${url.split('?')[0] ?? ''}.`)
@@ -69,8 +69,8 @@ export function createConsoleServer(parts: ConsoleParts): FastifyInstance {
 }
 
 /**
- * A page of a stranger may not use the console from a browser in its network. Forms are accepted only from the console's own pages. With logins the console may have
- * any name, such as that of a proxy, because browsers send the cookie of a session only to the name where it began.
+ * Protects against DNS rebinding and cross-origin requests. Forms are accepted only from the console's own origin. With login enabled,
+ * any host name is allowed, such as that of a proxy, because browsers send the session cookie only to the name that set it.
  */
 function protect(server: FastifyInstance, { hasLogin }: Sessions): void {
   const further = hasLogin ? ['*'] : []
@@ -87,7 +87,7 @@ function protect(server: FastifyInstance, { hasLogin }: Sessions): void {
   })
 }
 
-class PageAnswers {
+class PageResponder {
   readonly assets = new Assets()
   private readonly parts: ConsoleParts
   private readonly notices = new Notices()
@@ -98,7 +98,7 @@ class PageAnswers {
 
   async page(page: Page, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const visitor = this.visitorOf(request)
-    if (visitor === null) return wantsJson(request) ? loginNeeded() : reply.redirect(loginAddress(request.url), 303)
+    if (visitor === null) return wantsJson(request) ? loginNeeded() : reply.redirect(loginUrl(request.url), 303)
     const asked = await this.requestOf(request, visitor)
     return this.answer(page, asked === null ? waitingView(this.parts.watch) : await page.show(asked), request, reply)
   }
@@ -106,14 +106,12 @@ class PageAnswers {
   async change(change: Change, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const visitor = this.visitorOf(request)
     if (visitor === null)
-      return wantsJson(request)
-        ? loginNeeded()
-        : reply.redirect(loginAddress(pageOfForm(request), { isChange: true }), 303)
+      return wantsJson(request) ? loginNeeded() : reply.redirect(loginUrl(pageOfForm(request), { isChange: true }), 303)
     if (!visitor.mayChange && change.changesNothing !== true)
       throw new Refusal(
         403,
-        'This console only shows the cluster, because nobody logs in.',
-        'Use the command that the page shows, or let people log in.',
+        'This console is read-only, because login is not enabled.',
+        'Use the command that the page shows, or enable login.',
       )
     const asked = await this.requestOf(request, visitor)
     if (asked === null) throw new Refusal(503, 'The cluster has not been read yet.', 'Try again in a few seconds.')
@@ -126,8 +124,8 @@ class PageAnswers {
 
   async problem(error: unknown, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const view = problemOf(error)
-    if ((view.status ?? 500) >= 500) this.parts.log.warn({ error, url: request.url }, 'a page of the console failed')
-    // What is missing or refused can come back. The address of a form has no page that could be asked for again.
+    if ((view.status ?? 500) >= 500) this.parts.log.warn({ error, url: request.url }, 'a console page failed')
+    // A missing or denied resource can become available, so the page refreshes. A form's URL has no page to refresh.
     return this.answer(null, request.method === 'GET' ? view : { ...view, refreshMs: Infinity }, request, reply)
   }
 
@@ -173,7 +171,7 @@ class PageAnswers {
     if (view.to !== undefined) return reply.redirect(view.to, 303)
     const { watch } = this.parts
     const visitor = this.visitorOf(request)
-    // The cluster may not tell the rights of this person, which can be the problem that the page is about.
+    // The cluster may fail to report this user's permissions, which can be the very error that the page shows.
     const snapshot =
       watch.snapshot === null || visitor === null ? null : await visitor.partOf(watch.snapshot).catch(() => null)
     const text = frame({
@@ -184,7 +182,7 @@ class PageAnswers {
       problem: watch.problem,
       user: visitor?.name ?? null,
       notice: this.notices.take((request.query as { readonly notice?: string }).notice),
-      assets: { style: this.assets.style, script: await this.assets.scriptAddress() },
+      assets: { style: this.assets.style, script: await this.assets.scriptUrl() },
     })
     return reply.type('text/html; charset=utf-8').send(text)
   }
@@ -204,7 +202,7 @@ function loginNeeded(): never {
   throw new Refusal(401, 'Log in first.', 'Open the console in a browser.')
 }
 
-/** The address of the page with the form that was sent. */
+/** The URL of the page with the form that was sent. */
 function pageOfForm({ headers: { referer = '' } }: FastifyRequest): string {
   if (!URL.canParse(referer)) return '/'
   const { pathname, search } = new URL(referer)

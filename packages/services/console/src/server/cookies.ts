@@ -1,8 +1,8 @@
 import type { FastifyRequest } from 'fastify'
 
-/** The cookie has the secret of a session. Scripts cannot read it, and browsers do not send it when a page of a stranger asks. */
+/** The cookie holds the session secret. Scripts cannot read it, and browsers do not send it with cross-site requests. */
 const NAME = 'millrace-console'
-const RULES = 'Path=/; HttpOnly; SameSite=Strict'
+const ATTRIBUTES = 'Path=/; HttpOnly; SameSite=Strict'
 
 type Asked = Pick<FastifyRequest, 'headers' | 'protocol' | 'socket'>
 
@@ -16,11 +16,11 @@ export function secretIn(request: Asked): string | undefined {
 
 /** Over HTTPS the cookie must never go over anything else. */
 export function cookieWith(secret: string, request: Asked): string {
-  return `${nameFor(request)}=${secret}; ${RULES}${request.protocol === 'https' ? '; Secure' : ''}`
+  return `${nameFor(request)}=${secret}; ${ATTRIBUTES}${request.protocol === 'https' ? '; Secure' : ''}`
 }
 
 export function clearedCookie(request: Asked): string {
-  return `${nameFor(request)}=; ${RULES}; Max-Age=0`
+  return `${nameFor(request)}=; ${ATTRIBUTES}; Max-Age=0`
 }
 
 /** Browsers send a cookie to all ports of a machine, and there can be a console at several of them. */

@@ -10,26 +10,26 @@ interface LoginForm {
   readonly user?: string
   readonly password?: string
   readonly to?: string
-  /** Whether somebody wanted to change something after the end of a login. */
+  /** Whether the user submitted a change after the session expired. */
   readonly ended?: string
 }
 
-/** A longer address would not fit into a request. */
+/** A longer URL would not fit into a request. */
 const MAX_CHARACTERS = 10_000
-const ENDED = 'Your login has ended, so nothing was changed. Log in, then do it again.'
+const ENDED = 'Your session has expired, so nothing was changed. Log in and try again.'
 
-/** The login for a person who was at this address. */
-export function loginAddress(to: string, { isChange = false } = {}): string {
+/** The login for a user who was at this URL. */
+export function loginUrl(to: string, { isChange = false } = {}): string {
   const isKept = to !== '/' && encodeURIComponent(to).length <= MAX_CHARACTERS
   return addressOf(['login'], { ended: isChange ? 1 : null, to: isKept ? to : null })
 }
 
-/** The login of people. They use the names and passwords that they have on the cluster. */
+/** The login routes. Users authenticate with their cluster credentials. */
 export function addLogin(server: FastifyInstance, sessions: Sessions, assets: Assets): void {
   const page = async (form: LoginForm, refusal: string | null): Promise<string> =>
     documentOf('Log in', loginForm(form, refusal), {
       style: assets.style,
-      script: await assets.scriptAddress(),
+      script: await assets.scriptUrl(),
     })
   server.get<{ Querystring: LoginForm }>('/login', async ({ query: { to = '/', ended } }, reply) =>
     reply.type('text/html; charset=utf-8').send(await page({ to }, ended === undefined ? null : ENDED)),
@@ -44,7 +44,7 @@ export function addLogin(server: FastifyInstance, sessions: Sessions, assets: As
         .code(401)
         .type('text/html; charset=utf-8')
         .send(await page({ user, to }, entered.refusal))
-    return reply.header('set-cookie', cookieWith(entered.secret, request)).redirect(ownAddress(to), 303)
+    return reply.header('set-cookie', cookieWith(entered.secret, request)).redirect(ownUrl(to), 303)
   })
   server.post('/logout', async (request, reply) => {
     await sessions.leave(secretIn(request))
@@ -52,8 +52,8 @@ export function addLogin(server: FastifyInstance, sessions: Sessions, assets: As
   })
 }
 
-/** A link could send people to another server after their login. */
-function ownAddress(to: string): string {
+/** Prevents an open redirect after login. */
+function ownUrl(to: string): string {
   const base = 'http://console'
   const url = URL.canParse(to, base) ? new URL(to, base) : null
   if (url === null || url.origin !== base) return '/'
@@ -64,7 +64,7 @@ function ownAddress(to: string): string {
 function loginForm({ user = '', to = '/' }: LoginForm, refusal: string | null): Markup {
   return html`<main id="main" class="login">
     <h1>Log in</h1>
-    <p class="soft">With a user of the cluster. You may do here what this user may do there.</p>
+    <p class="soft">Use your cluster credentials. Your ACLs determine what you can view and change.</p>
     ${refusal !== null && html`<p class="note err" role="alert">${refusal}</p>`}
     <form method="post" action="/login">
       <input type="hidden" name="to" value="${to}" />

@@ -1,20 +1,20 @@
 import { randomBytes } from 'node:crypto'
 
-const MOST = 1_000
+const MAX_NOTICES = 1_000
 
 /**
- * Sentences that the next page of a person shows once, such as what a change has done. An address has only their ids, so nobody can put words into the
- * console by a link.
+ * Flash messages: the user's next page shows them once, such as the result of a change. A URL has only their ids, so a link cannot inject text
+ * into the console.
  */
 export class Notices {
   private readonly messages = new Map<string, string>()
 
-  /** The address with the message. */
+  /** The URL with the message. */
   add(message: string, to: string): string {
     const id = randomBytes(9).toString('base64url')
     this.messages.set(id, message)
     const [oldest] = this.messages.keys()
-    if (this.messages.size > MOST && oldest !== undefined) this.messages.delete(oldest)
+    if (this.messages.size > MAX_NOTICES && oldest !== undefined) this.messages.delete(oldest)
     return `${to}${to.includes('?') ? '&' : '?'}notice=${id}`
   }
 

@@ -13,7 +13,7 @@ interface Problem {
 export function problemOf(error: unknown): PageView {
   const { status, message, fix } = described(error)
   return {
-    title: TITLES[status] ?? 'This does not work',
+    title: TITLES[status] ?? 'Error',
     status,
     main: html`<h1>${message}</h1>
       ${fix !== null && html`<p class="gap">${fix}</p>`}`,
@@ -24,15 +24,15 @@ export function problemOf(error: unknown): PageView {
 
 const TITLES: Readonly<Record<number, string>> = {
   401: 'Log in',
-  403: 'Not allowed',
+  403: 'Not authorized',
   404: 'Not found',
-  503: 'Not possible now',
+  503: 'Unavailable',
 }
 
 function described(error: unknown): Problem {
   if (error instanceof Refusal) return error
   const { message = String(error), fix = null, statusCode } = error as Partial<Problem> & { statusCode?: number }
-  // If all items were refused, the first refusal says it better than their number.
+  // If all items were rejected, the first error is more useful than their number.
   if (error instanceof BatchError && error.outcomes.every((outcome) => outcome instanceof Error))
     return described(error.cause)
   if (error instanceof BatchError) return { status: 409, message, fix }
@@ -41,12 +41,12 @@ function described(error: unknown): Problem {
     if (UNKNOWN.has(error.code)) return { status: 404, message, fix }
     return { status: isRetriable(error) ? 503 : 409, message, fix }
   }
-  // Fastify refuses requests itself, such as one that is too large.
+  // Fastify rejects some requests itself, such as one that is too large.
   if (typeof statusCode === 'number') return { status: statusCode, message, fix }
   return { status: isRetriable(error) ? 503 : 500, message, fix }
 }
 
-const ASK = 'Somebody who may change the rules of the cluster can allow it: millrace acl add'
+const ASK = 'An administrator can grant access: millrace acl add'
 const NOT_ALLOWED: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   ErrorCode.GROUP_AUTHORIZATION_FAILED,
@@ -61,8 +61,8 @@ const UNKNOWN: ReadonlySet<ErrorCode> = new Set([
 
 /** What every page shows until the cluster has been read for the first time. */
 export function waitingView({ problem }: Pick<ClusterView, 'problem'>): PageView {
-  const heading = problem === null ? 'The console reads the cluster.' : 'The cluster cannot be reached.'
-  const why = problem?.message ?? 'This page appears by itself in a few seconds.'
+  const heading = problem === null ? 'Loading the cluster state.' : 'The cluster cannot be reached.'
+  const why = problem?.message ?? 'This page updates automatically in a few seconds.'
   return {
     title: 'Please wait',
     facts: '',

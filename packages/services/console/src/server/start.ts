@@ -10,15 +10,15 @@ import { createConsoleServer } from './console-server.ts'
 
 export interface ConsoleOptions {
   readonly cluster: ConsoleCluster
-  /** Reads the cluster again and again. */
+  /** Polls the cluster. */
   readonly watch: ClusterView & {
     start(): void
     stop(): void
     report?(source: string, findings: readonly Finding[]): void
   }
   /**
-   * Addresses of the REST API of Kafka Connect, one for each group of workers, such as `http://connect-1:8083`. They can have a user and password. Default: those
-   * that workers tell each other, if the console reaches them there.
+   * URLs of the Kafka Connect REST API, one per worker group, such as `http://connect-1:8083`. They can include credentials. Default: those
+   * that the workers advertise, if the console can reach them.
    */
   readonly connectUrls?: readonly string[]
   readonly log: Logger
@@ -37,11 +37,11 @@ interface Served {
 /** A running console. */
 export interface Console {
   readonly url: string
-  /** Ends the sessions of all people, and the clients of the cluster. */
+  /** Closes all sessions and the clients of the cluster. */
   close(): Promise<void>
 }
 
-/** Starts a console. It answers at once, and begins to read the cluster. */
+/** Starts a console. It responds immediately, and starts to read the cluster. */
 export async function startConsole(options: ConsoleOptions): Promise<Console> {
   const { cluster, watch, log, host, port, serve, connectUrls: urls = [] } = options
   const { client } = cluster
@@ -84,5 +84,8 @@ export async function startConsole(options: ConsoleOptions): Promise<Console> {
 
 function portTaken(address: { readonly host: string; readonly port: number }, cause: unknown): MillraceError {
   const message = `The console cannot listen on ${addressText(address)}, because the port is in use.`
-  return new MillraceError('PORT_TAKEN', message, { cause, fix: 'Stop the other program, or choose another port.' })
+  return new MillraceError('PORT_TAKEN', message, {
+    cause,
+    fix: 'Stop the process that uses it, or choose another port.',
+  })
 }

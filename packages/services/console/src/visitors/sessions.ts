@@ -3,10 +3,10 @@ import type { ConsoleCluster, ConsoleLogin } from '../cluster.ts'
 import { Visitor } from './visitor.ts'
 
 const IDLE_MS = 3_600_000
-/** After this time people log in again, so that a password that was changed does not stay useful for ever. */
+/** The max lifetime of a session, so that an old password does not grant access forever. */
 const LONGEST_MS = 12 * 3_600_000
-const MOST = 1_000
-/** The oldest one ends when a user logs in once more. */
+const MAX_SESSIONS = 1_000
+/** A further login of a user closes that user's oldest session. */
 const MAX_OF_A_USER = 20
 const CLEANING_MS = 60_000
 
@@ -16,7 +16,7 @@ interface Session {
   usedMs: number
 }
 
-/** The people who use a console now. Sessions live in the memory of the process: after its restart people log in again. */
+/** The sessions of a console. They are kept in memory, so users log in again after a restart. */
 export class Sessions {
   private readonly cluster: ConsoleCluster
   private readonly nowMs: () => number
@@ -34,12 +34,12 @@ export class Sessions {
     this.cleaning = setInterval(() => void this.clean(), CLEANING_MS).unref()
   }
 
-  /** Whether people have to log in. */
+  /** Whether users have to log in. */
   get hasLogin(): boolean {
     return this.everybody === null
   }
 
-  /** Null if the person has to log in first. */
+  /** Null if the user has to log in first. */
   visitorOf(secret: string | undefined): Visitor | null {
     if (this.everybody !== null) return this.everybody
     const session = this.sessions.get(secret ?? '')
@@ -50,10 +50,10 @@ export class Sessions {
     return session.visitor
   }
 
-  /** The secret for the cookie, or why the person is not let in. */
+  /** The secret for the cookie, or why authentication failed. */
   async enter(login: ConsoleLogin): Promise<{ readonly secret: string } | { readonly refusal: string }> {
     const { entrance } = this.cluster
-    if (entrance.kind === 'open') return { refusal: 'This console has no login.' }
+    if (entrance.kind === 'open') return { refusal: 'Login is not enabled on this console.' }
     const entered = await entrance.enter(login)
     if ('refusal' in entered) return entered
     const { user: name, client } = entered
@@ -65,7 +65,7 @@ export class Sessions {
       usedMs: now,
     })
     const own = [...this.sessions].filter(([, { visitor }]) => visitor.name === name)
-    const surplus = [...own.slice(0, -MAX_OF_A_USER), ...[...this.sessions].slice(0, -MOST)]
+    const surplus = [...own.slice(0, -MAX_OF_A_USER), ...[...this.sessions].slice(0, -MAX_SESSIONS)]
     await Promise.all(surplus.map(([one]) => this.leave(one)))
     return { secret }
   }

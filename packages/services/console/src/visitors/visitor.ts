@@ -1,20 +1,20 @@
 import { ErrorCode } from '@millrace/base'
 import { type Client, KafkaError } from '@millrace/client'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
-import { type Rights, visibleTo } from './visible.ts'
+import { type Permissions, visibleTo } from './visible.ts'
 
-/** How long a change of somebody's rights may take to count in lists. The cluster checks every single access itself. */
+/** How long a permission change may take to apply to lists. The cluster authorizes every access itself. */
 const VALID_MS = 10_000
 const WAIT_MS = 1_000
 
 interface VisitorParts {
-  /** Null if people do not log in. */
+  /** Null if users do not log in. */
   readonly name: string | null
   readonly client: Client
   readonly mayChange: boolean
 }
 
-/** A person who looks at the console. `client` has that person's rights, so the cluster decides about everything that is done with it. */
+/** A user of the console. `client` has that user's permissions, so the cluster authorizes everything that is done with it. */
 export class Visitor {
   readonly name: string | null
   readonly client: Client
@@ -22,9 +22,10 @@ export class Visitor {
   /** How much work still needs the client. */
   private uses = 0
   private hasLeft = false
-  private rights: Promise<Rights> | null = null
+  private permissions: Promise<Permissions> | null = null
   private readUntilMs = 0
-  private seen: { readonly of: ClusterSnapshot; readonly by: Rights; readonly snapshot: ClusterSnapshot } | null = null
+  private seen: { readonly of: ClusterSnapshot; readonly by: Permissions; readonly snapshot: ClusterSnapshot } | null =
+    null
 
   constructor({ name, client, mayChange }: VisitorParts) {
     this.name = name
@@ -32,21 +33,21 @@ export class Visitor {
     this.mayChange = mayChange
   }
 
-  /** The part of the snapshot that the cluster would show to this person. */
+  /** The part of the snapshot that the cluster would show to this user. */
   async partOf(snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
     if (this.name === null) return snapshot
-    const by = await this.currentRights()
+    const by = await this.currentPermissions()
     if (this.seen?.of !== snapshot || this.seen.by !== by)
       this.seen = { of: snapshot, by, snapshot: visibleTo(snapshot, by) }
     return this.seen.snapshot
   }
 
-  /** Whether this person may see brokers, clients, changes and rights. */
+  /** Whether this user may see brokers, clients, changes and ACLs. */
   async seesCluster(): Promise<boolean> {
-    return this.name === null || (await this.currentRights()).seesCluster
+    return this.name === null || (await this.currentPermissions()).seesCluster
   }
 
-  /** Keeps the client for work that goes on when the person has logged out. Returns what ends that. */
+  /** Keeps the client open for work that continues after logout. Returns a function that releases it. */
   keep(): () => Promise<void> {
     this.uses++
     return async () => {
@@ -55,7 +56,7 @@ export class Visitor {
     }
   }
 
-  /** The person has logged out. */
+  /** The user has logged out. */
   async leave(): Promise<void> {
     this.hasLeft = true
     if (this.uses === 0) await this.close()
@@ -65,28 +66,30 @@ export class Visitor {
     if (this.name !== null) await this.client.close({ timeoutMs: 0 })
   }
 
-  private currentRights(): Promise<Rights> {
+  private currentPermissions(): Promise<Permissions> {
     const now = performance.now()
-    if (this.rights !== null && now < this.readUntilMs) return this.rights
-    const { rights: before } = this
+    if (this.permissions !== null && now < this.readUntilMs) return this.permissions
+    const { permissions: before } = this
     this.readUntilMs = now + VALID_MS
-    const reading = this.readRights()
-    const kept = (error: unknown): Promise<Rights> => (before === null || isLoginRefused(error) ? reading : before)
-    this.rights = before === null ? reading : Promise.race([reading.catch(kept), before.then(later)])
-    const { rights } = this
+    const reading = this.readPermissions()
+    const kept = (error: unknown): Promise<Permissions> =>
+      before === null || isAuthenticationFailure(error) ? reading : before
+    this.permissions = before === null ? reading : Promise.race([reading.catch(kept), before.then(later)])
+    const { permissions } = this
     reading.then(
-      // What comes late counts from now on.
+      // A late result applies from now on.
       () => {
-        if (this.rights === rights) this.rights = reading
+        if (this.permissions === permissions) this.permissions = reading
       },
       (error: unknown) => {
-        if ((before === null || isLoginRefused(error)) && this.rights === rights) this.rights = null
+        if ((before === null || isAuthenticationFailure(error)) && this.permissions === permissions)
+          this.permissions = null
       },
     )
-    return rights
+    return permissions
   }
 
-  private async readRights(): Promise<Rights> {
+  private async readPermissions(): Promise<Permissions> {
     const { admin } = this.client
     const [topics, groups, seesCluster] = await Promise.all([
       admin.listTopics(),
@@ -101,17 +104,17 @@ export class Visitor {
   }
 }
 
-/** While the cluster does not answer, the rights stay as they were, and pages do not wait for it. */
-function later(rights: Rights): Promise<Rights> {
-  return new Promise((resolve) => void setTimeout(() => resolve(rights), WAIT_MS).unref())
+/** While the cluster does not respond, the cached permissions apply, and pages do not wait for it. */
+function later(permissions: Permissions): Promise<Permissions> {
+  return new Promise((resolve) => void setTimeout(() => resolve(permissions), WAIT_MS).unref())
 }
 
 /** The user was deleted, or has another password. */
-function isLoginRefused(error: unknown): boolean {
+function isAuthenticationFailure(error: unknown): boolean {
   return error instanceof KafkaError && error.code === ErrorCode.SASL_AUTHENTICATION_FAILED
 }
 
-/** Who may describe the cluster may list its rules. A cluster without rules lets everybody do everything. */
+/** Listing ACLs requires Describe on the cluster. A cluster without an authorizer allows everything. */
 function mayNot(error: unknown): boolean {
   if (!(error instanceof KafkaError)) throw error
   if (error.code === ErrorCode.SECURITY_DISABLED) return true

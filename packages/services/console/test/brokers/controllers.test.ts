@@ -24,11 +24,11 @@ function read(...silentMs: readonly (number | null)[]): string {
 }
 
 it('tells by the clock of the active controller who was last seen when', () => {
-  expect(read(100, 200)).toMatch(/1 of 3 may stop .* 2 votes 0 now 3 votes 0 now$/)
+  expect(read(100, 200)).toMatch(/1 of 3 may fail .* 2 voter 0 now 3 voter 0 now$/)
 })
 
 it('does not count a controller that is silent already among those that may stop', () => {
-  expect(read(100, 60_000)).toMatch(/no other may stop .* 3 votes 0 1 min ago$/)
-  expect(read(100, 200, 300, null)).toMatch(/1 more may stop .* 5 votes 0 not yet$/)
-  expect(read(60_000, 60_000)).toContain('too few answer')
+  expect(read(100, 60_000)).toMatch(/no further failure tolerated .* 3 voter 0 1 min ago$/)
+  expect(read(100, 200, 300, null)).toMatch(/1 more may fail .* 5 voter 0 not yet$/)
+  expect(read(60_000, 60_000)).toContain('no quorum')
 })

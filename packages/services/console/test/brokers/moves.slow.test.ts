@@ -77,12 +77,10 @@ it('shows what balancing would move, moves it, and then has nothing to do', asyn
   expect(wordsIn(page)).toMatch(/1 6 → 4 .*2 6 → 4 .*3 0 → 4/)
   const { status, words } = await submit(page, '/brokers/balance')
   expect(status).toBe(200)
-  expect(words).toContain('The console began to balance the cluster.')
+  expect(words).toContain('Started to balance the cluster.')
   await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('The cluster is balanced:')
   expect(await replicasOn(3)).toBe(4)
-  await expect
-    .poll(async () => wordsIn(await read('/brokers')))
-    .toContain('The brokers have their shares of replicas, leaders and data.')
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Replicas, leaders and data are balanced.')
 })
 
 it('does not carry out a plan that the person has not seen', async () => {
@@ -93,21 +91,21 @@ it('does not carry out a plan that the person has not seen', async () => {
     headers: { accept: 'text/html' },
   })
   expect(answer.status).toBe(409)
-  expect(await answer.text()).toContain('This plan is too old.')
+  expect(await answer.text()).toContain('This plan has expired.')
 })
 
 it('empties a broker, and lets it get partitions again', async () => {
   const page = await readPlan('/brokers/3?change=drain')
   expect(wordsIn(page)).toContain(
-    'Broker 3 gets no new partitions any more. Then broker 3 can be stopped. Node 3 is also a controller',
+    'Broker 3 will be cordoned. Then broker 3 can be stopped. Node 3 is also a controller',
   )
   expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
   await expect.poll(() => replicasOn(3)).toBe(0)
-  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 has no partitions any more:')
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 is drained:')
   const drained = await read('/brokers/3')
-  expect(wordsIn(drained)).toContain('It gets no new partitions, because it was drained.')
-  expect((await submit(drained, '/brokers/3/open')).words).toContain('Broker 3 gets new partitions again.')
-  expect(wordsIn(await read('/brokers/3'))).not.toContain('It gets no new partitions')
+  expect(wordsIn(drained)).toContain('It is cordoned after a drain, and receives no new partitions.')
+  expect((await submit(drained, '/brokers/3/open')).words).toContain('Broker 3 is uncordoned.')
+  expect(wordsIn(await read('/brokers/3'))).not.toContain('It is cordoned')
 })
 
 it('empties a broker that has got its first partition since the plan', async () => {
@@ -118,7 +116,7 @@ it('empties a broker that has got its first partition since the plan', async () 
   const stored = async () => (await admin.logDirs.describe([1, 2, 3])).flatMap(({ replicas }) => replicas)
   await expect.poll(async () => (await stored()).filter((one) => one.topic === 'late')).toHaveLength(3)
   expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
-  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 has no partitions any more:')
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 is drained:')
   await expect.poll(async () => (await admin.describeTopic('late')).partitions[0]?.replicas).not.toContain(3)
   expect((await submit(await read('/brokers/3'), '/brokers/3/open')).status).toBe(200)
 })
@@ -128,11 +126,11 @@ it('begins one of two plans that are sent at the same time', async () => {
   const answers = await Promise.all([submit(balance, '/brokers/balance'), submit(drain, '/brokers/2/drain')])
   expect(answers.map(({ status }) => status).toSorted((a, b) => a - b)).toEqual([200, 409])
   expect(answers.find(({ status }) => status === 409)?.words).toMatch(
-    /Partitions are being moved already\.|This plan is too old\./,
+    /A reassignment is already in progress\.|This plan has expired\./,
   )
   await expect
     .poll(async () => wordsIn(await read('/brokers')))
-    .toMatch(/The cluster is balanced:|Broker 2 has no partitions any more:/)
+    .toMatch(/The cluster is balanced:|Broker 2 is drained:/)
   await cluster.client.admin.configs.alter([{ type: 'broker', name: '2', changes: { 'cordoned.log.dirs': null } }])
 })
 
@@ -144,7 +142,7 @@ it('says why a broker cannot be drained instead of offering it', async () => {
 })
 
 it('names the controllers, and how many of them may stop', async () => {
-  expect(wordsIn(await read('/brokers'))).toMatch(/Controllers (all must run|\d of \d may stop) Node Role/)
+  expect(wordsIn(await read('/brokers'))).toMatch(/Controllers (no failure tolerated|\d of \d may fail) Node Role/)
 })
 
 it('has no page for a broker that is not there', async () => {

@@ -22,7 +22,7 @@ const pageOf = (count: number, script: string, end: string): string => `<!doctyp
       <p class="top"><span>Topic</span><span id="count">${count}</span></p>
       <form><input id="time" name="at" value=""><input id="filter" name="filter" value="old"></form>
       <a id="clear" href="/?clear">Clear</a>
-      <button id="address" data-copy-address="/query?sql=1">Copy address</button>
+      <button id="address" data-copy-address="/query?sql=1">Copy URL</button>
       <form method="post" data-changes-nothing><textarea id="sql">select 1</textarea></form>
       ${end}
     </main>
@@ -49,7 +49,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     if (tookMs > 0) await sleep(tookMs)
     answeredMs = performance.now()
     if (isStarting) return reply.code(502).send('<h1>Bad gateway</h1>')
-    return reply.send(pageOf(++count, await assets.scriptAddress(), url === '/?more' ? '' : end))
+    return reply.send(pageOf(++count, await assets.scriptUrl(), url === '/?more' ? '' : end))
   })
 
   beforeAll(async () => {

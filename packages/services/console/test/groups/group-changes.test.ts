@@ -42,7 +42,7 @@ it('a plan for a deleted topic skips no records of the one that has its name', a
   const form = formIn(await groupPage.show(requestOf('again', { rewind: 'end', unread: 'skip' })))
   await cluster.client.admin.deleteTopic('again')
   await create('again', 0)
-  await expect(moveGroup.make({ ...requestOf('again'), form })).rejects.toThrow('deleted and created again')
+  await expect(moveGroup.make({ ...requestOf('again'), form })).rejects.toThrow('was recreated')
 })
 
 it('a group is not moved to an offset that was deleted since the plan', async () => {
@@ -56,10 +56,10 @@ it('a group is not deleted if it has other offsets than the person has seen', as
   await create('used', 1)
   const form = formIn(await groupPage.show(requestOf('used', { change: 'delete' })))
   await commit('used', 2)
-  await expect(deleteGroup.make({ ...requestOf('used'), form })).rejects.toThrow('other offsets than before')
+  await expect(deleteGroup.make({ ...requestOf('used'), form })).rejects.toThrow('offsets of group used have changed')
 })
 
-it('a group that stands still behind the marker of a transaction can skip that one record', async () => {
+it('a group that is stuck behind the marker of a transaction can skip that one record', async () => {
   const { client } = cluster
   await client.admin.createTopic({ name: 'paid', partitions: 1 })
   const producer = client.producer({ transactionalId: 'payer' })
@@ -70,5 +70,5 @@ it('a group that stands still behind the marker of a transaction can skip that o
   const seen = snapshot({ groups: [group('paid')], findings: [finding({ kind: 'group-stands-still', subject })] })
   const page = await groupPage.show(requestOf('paid', { rewind: '3', unread: 'skip' }, seen))
   expect(page.main.text).toContain('href="/groups/paid?rewind=3&amp;of=paid%3A0&amp;unread=skip"')
-  expect(textOf(page)).toContain('1 record is never read.')
+  expect(textOf(page)).toContain('1 record is skipped.')
 })

@@ -54,7 +54,7 @@ async function submit(page: string, action: string): Promise<{ readonly status: 
 const offsetsOf = async (name: string): Promise<readonly number[]> =>
   (await shop.cluster.client.admin.groups.offsets(name)).map(({ offset }) => offset)
 
-it('says at which record a group stands still, and leads to it', async () => {
+it('says at which record a group is stuck, and leads to it', async () => {
   const page = await read('/groups/billing')
   expect(page).toContain('Group billing is 33 min behind')
   expect(page).toContain('href="/topics/orders?open=1%3A80"')
@@ -66,7 +66,7 @@ it('says at which record a group stands still, and leads to it', async () => {
 
 it('does not move a group while it has members, and names them', async () => {
   const page = await read('/groups/billing?rewind=70')
-  expect(wordsIn(page)).toContain('30 records are read again.')
+  expect(wordsIn(page)).toContain('30 records are replayed.')
   expect(wordsIn(page)).toMatch(/Not yet: billing has 2 members.*Stop billing-\d on 127\.0\.0\.1 and billing-\d on/)
   const plan = new URLSearchParams({ plan: 'orders:0:80:70' })
   const answer = await fetch(`${console.url}/groups/billing/offsets`, { method: 'POST', body: plan })
@@ -80,7 +80,7 @@ it('moves a group without members to a time, and refuses a plan that is outdated
   const page = await read(`/groups/billing?rewind=${time}Z`)
   expect(page).toContain(`millrace group reset-offsets billing --all-topics --to-datetime ${time}:00Z`)
   const done = await submit(page, '/groups/billing/offsets')
-  expect(done.text).toContain('3 partitions of billing were moved.')
+  expect(done.text).toContain('The offsets of billing were reset in 3 partitions.')
   const moved = await offsetsOf('billing')
   const records = await shop.cluster.records('orders')
   for (const [partition, offset] of moved.entries()) {
@@ -116,5 +116,5 @@ it('tells what it knows of a group whose members it cannot read', async () => {
 })
 
 it('says what is wrong with a place that it does not understand', async () => {
-  expect(wordsIn(await read('/groups/billing?rewind=yesterday'))).toContain('“yesterday” is no place.')
+  expect(wordsIn(await read('/groups/billing?rewind=yesterday'))).toContain('“yesterday” is not a valid position.')
 })

@@ -12,7 +12,7 @@ const names = async (of: Parameters<typeof show>[1], query = {}): Promise<readon
 test('the groups that are furthest behind come first, with the reason', async () => {
   const page = textOf(await show(groupsPage, shop(0)))
   expect(page).toContain('2 of 3 groups are behind.')
-  expect(page).toMatch(/billing 33 min 29 s 6,060 stops at one record stable 2 consumer fraud 48 s/)
+  expect(page).toMatch(/billing 33 min 29 s 6,060 is stuck at one record stable 2 consumer fraud 48 s/)
 })
 
 test('groups of every type are listed with their real state', async () => {
@@ -27,7 +27,7 @@ test('groups of every type are listed with their real state', async () => {
   })
   const page = textOf(await show(groupsPage, all))
   expect(page).toMatch(/a 400 ms 15 stable 2 share b 400 ms 15 not ready 2 streams/)
-  expect(page).toMatch(/c 400 ms 15 preparing rebalance 2 connect d 400 ms 15 stable 2 other programs/)
+  expect(page).toMatch(/c 400 ms 15 preparing rebalance 2 connect d 400 ms 15 stable 2 other protocols/)
   expect(page).toContain('e empty 0 classic')
   expect(await names(all, { type: 'connect' })).toEqual(['c'])
   expect(await names(all, { type: 'work' })).toEqual(['d'])
@@ -36,11 +36,11 @@ test('groups of every type are listed with their real state', async () => {
 
 test('the name can be a pattern, and an unknown choice in the address is the first one', async () => {
   expect(await names(shop(0), { q: 'b*g', sort: 'constructor' })).toEqual(['billing'])
-  expect(textOf(await show(groupsPage, shop(0), { q: 'nothing' }))).toContain('No group fits.')
+  expect(textOf(await show(groupsPage, shop(0), { q: 'nothing' }))).toContain('No group matches.')
 })
 
 test('a cluster without groups says how one appears', async () => {
-  expect(textOf(await show(groupsPage, snapshot()))).toMatch(/There are no groups yet\..*millrace consume/)
+  expect(textOf(await show(groupsPage, snapshot()))).toMatch(/There are no consumer groups yet\..*millrace consume/)
 })
 
 test('a name with markup stays text', async () => {

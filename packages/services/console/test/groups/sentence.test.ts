@@ -41,7 +41,7 @@ const NOTHING = { finding: null, state: null }
 
 test('the sentence says whether a group has work left, and whether somebody does it', () => {
   expect(sentenceOf(details({}), NOTHING)).toBe('billing has read all records.')
-  expect(sentenceOf(details({ partitions: [place(0, 1)] }), NOTHING)).toBe('billing keeps up. 1 record is unread.')
+  expect(sentenceOf(details({ partitions: [place(0, 1)] }), NOTHING)).toBe('billing is keeping up. 1 record is unread.')
   expect(sentenceOf(details({ members: [], partitions: [place(0, 2)] }), NOTHING)).toBe(
     'billing has no members, and 2 records wait for it.',
   )
@@ -83,7 +83,7 @@ test('a chart says in words what it shows, and a group without a past has none',
   expect(groupCharts(details({}), request).text).toContain('now 33 min 29 s, at most 33 min 29 s')
   const none = { startMs: 0, stepMs: 60_000, values: [] }
   const unknown = { ...NO_HISTORY, behindOf: () => none, unreadOf: () => none }
-  expect(groupCharts(details({}), { ...request, history: unknown }).text).toContain('not known yet')
+  expect(groupCharts(details({}), { ...request, history: unknown }).text).toContain('No history yet')
 })
 
 test('a group has not read all records of a partition whose end is unknown', () => {
@@ -92,7 +92,7 @@ test('a group has not read all records of a partition whose end is unknown', () 
     for (const partitions of [[lost], [place(0, 0), lost]])
       expect
         .soft(sentenceOf(details({ members, partitions }), NOTHING))
-        .toBe('How far billing is behind is unknown: 1 partition is deleted or without a leader.')
+        .toBe('The lag of billing is unknown: 1 partition is deleted or without a leader.')
 })
 
 test('a chart does not take the last known value for the present one', () => {

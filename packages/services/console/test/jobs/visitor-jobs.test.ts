@@ -11,7 +11,7 @@ class Work implements Job {
   }
 }
 
-const LIMITS = { mostOfAVisitor: 3, mostKept: 5, mostRunning: 2, stoppedAfterMs: 10, keptMs: 100 }
+const LIMITS = { maxPerVisitor: 3, maxKept: 5, maxRunning: 2, stoppedAfterMs: 10, keptMs: 100 }
 const [ann, bob] = ['ann', 'bob'].map((name) => new Visitor({ name, client: {} as Client, mayChange: true })) as [
   Visitor,
   Visitor,

@@ -21,13 +21,13 @@ test('the worst finding is the heading, with its remedy and the way there', () =
   const page = shown(shop(10))
   expect(page).toContain('<h1>The disk of broker 3 will be full on Thursday at about 03:00.</h1>')
   expect(page).toContain('Lower retention.ms or retention.bytes of large topics.')
-  expect(page).toContain('href="/brokers/3">Show the disk')
+  expect(page).toContain('href="/brokers/3">View disk')
 })
 
 test('without findings the overview says that all is well, and how much that is', () => {
   const text = read(snapshot({ topics: [topic('orders')], groups: [group('billing')] }))
-  expect(text).toMatch(/^All is well: 3 brokers, 1 topic, 1 group\./)
-  expect(text).not.toContain('Also')
+  expect(text).toMatch(/^Healthy: 3 brokers, 1 topic, 1 group\./)
+  expect(text).not.toContain('Other findings')
   expect(text).toContain('All groups are less than 10 s behind.')
 })
 
@@ -41,7 +41,7 @@ test('a finding names its topic as a link, also if another topic has a name that
   ]
   const page = shown(snapshot({ findings }))
   expect(page).toContain('orders-old is fine, but <a href="/topics/orders?open=9%3A7">orders</a> is &lt;not&gt;.')
-  expect(page).toContain('See the record')
+  expect(page).toContain('View record')
 })
 
 test('only the brokers that need somebody are on the overview of a large cluster', () => {
@@ -54,7 +54,7 @@ test('only the brokers that need somebody are on the overview of a large cluster
 test('a disk that fills up is drawn until it is full', () => {
   const brokers = [broker(3, { usedBytes: 900e9, growthBytesPerHour: 10e9, fullAtMs: NOW_MS + 10 * 3_600_000 })]
   const page = shown(snapshot({ brokers }), { history: { ...NO_HISTORY, diskOf: () => series(890e9, 900e9) } })
-  expect(page).toContain('aria-label="Disk in use: broker 3 full Thu 00:32"')
+  expect(page).toContain('aria-label="Disk usage: broker 3 full Thu 00:32"')
   // Ten hours after now, which is one hour after the left edge of 25 hours.
   expect(page).toMatch(/class="e dash"\s+d="M\S+ \S+L440 0"/)
 })
@@ -63,20 +63,20 @@ test('what a cluster does not tell is said instead of drawn', () => {
   const none = { startMs: NOW_MS, stepMs: 10_000, values: [] }
   const brokers = [broker(1, { usedBytes: null, totalBytes: null, growthBytesPerHour: null, writtenPerSecond: null })]
   const text = read(snapshot({ brokers }), { history: { ...NO_HISTORY, written: none, read: none } })
-  expect(text).toContain('This cluster has not told yet how much is written and read.')
-  expect(text).toContain('This cluster does not tell how full its disks are.')
+  expect(text).toContain('This cluster has not reported any throughput yet.')
+  expect(text).toContain('This cluster does not report disk usage.')
 })
 
 test('who may not see the brokers sees no charts of them', () => {
   const text = read(snapshot({ brokers: [], topics: [topic('orders')] }))
-  expect(text).toMatch(/^All that you may see is well\./)
+  expect(text).toMatch(/^Everything that you can view is healthy\./)
   expect(text).not.toContain('Throughput')
 })
 
 test('groups that are late come first, with the reason', () => {
   const text = read(shop(10))
-  expect(text).toContain('Groups that fall behind 2 of 3')
-  expect(text).toMatch(/billing 33 min 29 s 6,060 stops at one record fraud 48 s 1,966 reads in batches/)
+  expect(text).toContain('Consumer lag 2 of 3')
+  expect(text).toMatch(/billing 33 min 29 s 6,060 is stuck at one record fraud 48 s 1,966 reads in batches/)
 })
 
 test('the newest changes stand beside the busiest clients, and the last change of a topic is marked in the chart', () => {
@@ -97,9 +97,9 @@ test('what could not be read is not called quiet', () => {
   const gaps = [{ what: 'Groups', why: 'Broker 2 does not answer.' }]
   const traffic = { spanMs: 60_000, clients: [], silent: [{ node: 2, why: 'refused' }] }
   const text = textOf(viewOf({ ...NOTHING_NEW, traffic }, requestFor(snapshot({ gaps, groups: [group('billing')] }))))
-  expect.soft(text).toContain('How far groups are behind is not known now. Broker 2 does not answer.')
+  expect.soft(text).toContain('Consumer lag is currently unknown. Broker 2 does not answer.')
   expect.soft(text).not.toContain('less than 10 s behind')
-  expect.soft(text).toContain('Some nodes do not tell what their clients do.')
+  expect.soft(text).toContain('Some nodes do not report client metrics.')
 })
 
 test('the throughput is a line also for the time in which nobody looked, and an old value is not the present one', () => {
@@ -110,5 +110,5 @@ test('the throughput is a line also for the time in which nobody looked, and an 
   })
   const page = shown(snapshot(), { history: { ...NO_HISTORY, written: minutes(60), read: minutes(10) } })
   expect.soft(page).toMatch(/class="a" d="M[^M"]+L[^M"]+"/)
-  expect.soft(page).toContain('now: read unknown, written 2 MB/s')
+  expect.soft(page).toContain('now: out unknown, in 2 MB/s')
 })

@@ -47,7 +47,7 @@ test('the pipeline is not empty because groups cannot be listed, and not well if
   }
   expect.soft(await read(UNLISTED)).toMatch(/^The state of some connectors is unknown\./)
   const stopped = group('totals', { type: 'streams', state: 'Empty', members: 0 })
-  expect.soft(await read(snapshot({ groups: [stopped] }))).toContain('1 does not run fully.')
+  expect.soft(await read(snapshot({ groups: [stopped] }))).toContain('1 is not fully running.')
 })
 
 test('sizes and counts that are unknown are not 0', async () => {
@@ -57,7 +57,7 @@ test('sizes and counts that are unknown are not 0', async () => {
   const config = { 'errors.deadletterqueue.topic.name': 'rejected' }
   const [connector] = connectorsIn({ archive: { info: { config } } })
   const pane = connectorPane({ cluster: { group: 'workers' }, connector, task: null } as Chosen, request)
-  expect.soft(textOf({ main: pane })).toContain('An unknown number of records in dead letters')
+  expect.soft(textOf({ main: pane })).toContain('An unknown number of records in the dead letter queue')
   const moves = [{ topic: 'rejected', partition: 0, replicas: [1], to: [2], bytes: null, copiedBytes: 0 }]
   const made = { plan: { moves, copiedBytes: 0 }, purpose: { kind: 'balance' } } as unknown as MadePlan
   expect.soft(effectOf(made, 1e6)).toContain('The size of 1 partition is unknown and not counted.')

@@ -43,12 +43,12 @@ test('an answer is JSON or empty, and the login is that of the address', async (
 })
 
 test.each([
-  ['/closed', /wants a login/],
-  ['/refused', /refuses: Rebalance in progress/],
-  ['/page', /does not answer as a worker of Kafka Connect does/],
-  ['/elsewhere', /refuses: status 302/],
-  ['/silent', /does not answer within 0.05 s/],
-  ['/endless', /its answer is larger than 8 MB/],
+  ['/closed', /requires authentication/],
+  ['/refused', /rejected the request: Rebalance in progress/],
+  ['/page', /does not respond like a Kafka Connect worker/],
+  ['/elsewhere', /rejected the request: status 302/],
+  ['/silent', /does not respond within 0.05 s/],
+  ['/endless', /its response is larger than 8 MB/],
 ])('a worker that answers as in %s has a reason that people understand', async (path, reason) => {
   await expect(ask(path, 'ada:secret@')).rejects.toThrow(reason)
   await expect(ask(path, 'ada:secret@')).rejects.not.toThrow(/secret/)

@@ -43,7 +43,9 @@ async function read(address: string): Promise<string> {
 const PATIENCE = { interval: 200 }
 
 it('finds connectors and applications by themselves, with their topics and their errors', async () => {
-  await expect.poll(() => read('/pipeline'), PATIENCE).toMatch(/reports.*: 1 of 1 task failed\. All else flows\./)
+  await expect
+    .poll(() => read('/pipeline'), PATIENCE)
+    .toMatch(/reports.*: 1 of 1 task failed\. Nothing else has failed\./)
   const page = await read('/pipeline')
   expect(page).toMatch(/reports late-shipments file, .*out\.txt 1 of 1 failed/)
   expect(page).toMatch(/shop-file file, .*shipments\.txt shipments 1 task/)
@@ -59,8 +61,8 @@ it('starts a failed task again when its cause is gone', async () => {
   await mkdir(pipeline.missing)
   const body = new URLSearchParams({ change: 'try', task: '0', workers: 'connect-workers', seen: 'RUNNING' })
   const answer = await fetch(`${console.url}/pipeline/reports/change`, { method: 'POST', body })
-  expect(wordsIn(await answer.text())).toContain('Task 0 of reports starts again.')
-  await expect.poll(() => read('/pipeline/reports/0'), PATIENCE).toContain('It runs.')
+  expect(wordsIn(await answer.text())).toContain('Task 0 of reports is restarting.')
+  await expect.poll(() => read('/pipeline/reports/0'), PATIENCE).toContain('It is running.')
 })
 
 it('pauses a connector once, and lets it go on', async () => {
@@ -68,7 +70,7 @@ it('pauses a connector once, and lets it go on', async () => {
     const body = new URLSearchParams({ change: name, workers: 'connect-workers', seen })
     return fetch(`${console.url}/pipeline/shop-file/change`, { method: 'POST', body })
   }
-  expect(await read('/pipeline/shop-file?change=pause')).toContain('1 task rests and keeps its place.')
+  expect(await read('/pipeline/shop-file?change=pause')).toContain('1 task pauses and keeps its offsets.')
   expect((await change('pause', 'RUNNING')).status).toBe(200)
   await expect.poll(() => read('/pipeline/shop-file'), PATIENCE).toContain('Resume…')
   const again = await change('pause', 'RUNNING')

@@ -64,12 +64,12 @@ test('topics that a person may not see are left out', () => {
 
 test('the sentence says what has failed, and whether all else works', () => {
   const fails = { kind: 'sink', tone: 'err', tasks: '1 of 3 tasks failed' } as const
-  expect(sentenceOf([])).toBe('There are no connectors or stream applications.')
-  expect(sentenceOf([program('a', { kind: 'sink' })])).toBe('All is well: 1 connector.')
+  expect(sentenceOf([])).toBe('There are no connectors or streams applications.')
+  expect(sentenceOf([program('a', { kind: 'sink' })])).toBe('Healthy: 1 connector.')
   const rests = [program('a', { kind: 'sink', tone: 'warn' }), program('b', { kind: 'application' })]
-  expect(sentenceOf(rests)).toBe('Nothing has failed: 1 connector, 1 stream application. 1 does not run fully.')
+  expect(sentenceOf(rests)).toBe('Nothing has failed: 1 connector, 1 streams application. 1 is not fully running.')
   expect(sentenceOf([program('a', { ...fails, behindMs: 720_000 })])).toBe(
-    'a is 12 min behind: 1 of 3 tasks failed. All else flows.',
+    'a is 12 min behind: 1 of 3 tasks failed. Nothing else has failed.',
   )
   expect(sentenceOf([program('a', fails), program('b', { tone: 'err' })])).toBe('a: 1 of 3 tasks failed.')
   expect(sentenceOf([program('a', fails), program('b', fails)])).toBe('2 of 2 have failed: a and b.')
@@ -104,5 +104,5 @@ test('a pipeline without an order has a sentence instead of a picture', () => {
       writes: [`t${at}`, `t${(at * 13) % 150}`],
     }),
   )
-  expect(textOf({ main: pictureOf(programs, snapshot()) })).toContain('There are too many ways between these programs')
+  expect(textOf({ main: pictureOf(programs, snapshot()) })).toContain('The graph has too many edges to draw')
 })

@@ -80,7 +80,7 @@ describe('the page of queries', () => {
     const query = await run(BY_COUNTRY)
     await resultOf(query)
     const other = new Visitor({ name: 'ann', client: cluster.client, mayChange: true })
-    expect(textOf(await queryPage.show(requestOf(query, other)))).toContain('This result is no longer there.')
+    expect(textOf(await queryPage.show(requestOf(query, other)))).toContain('This result has expired.')
   })
 
   it('says in words what is wrong with a statement', async () => {
@@ -93,7 +93,7 @@ describe('the page of queries', () => {
 
   it('refuses a statement whose result could not be opened', async () => {
     await expect(run(`select '${'x'.repeat(5_000)}'`)).rejects.toThrow('more than 5000 characters')
-    await expect(run(`select '${'値'.repeat(2_000)}'`)).rejects.toThrow('too long for the address of its result')
+    await expect(run(`select '${'値'.repeat(2_000)}'`)).rejects.toThrow('too long for the URL of its result')
   })
 
   it('does not run what would read more than is allowed', async () => {

@@ -118,7 +118,7 @@ describe('the messages of a topic', () => {
 
   it('say what a null does, and show what cannot be decoded as an error in its row', async () => {
     const page = textOf(await open('strange'))
-    expect(page).toContain('null: deletes this key')
+    expect(page).toContain('null (tombstone)')
     expect(page).toContain('Not decoded: it was written with schema 812, and no schema registry is configured. 6 B')
   })
 
@@ -197,7 +197,7 @@ describe('the messages of a topic', () => {
   it('name what an address has that cannot be understood', async () => {
     const page = await open('orders', { at: 'noon', value: 'xml' })
     expect(page.status).toBe(400)
-    expect(textOf(page)).toContain('“noon” is not a time.')
+    expect(textOf(page)).toContain('“noon” is not a valid time.')
     expect(textOf(page)).toContain('“xml” is not a decoder.')
   })
 })

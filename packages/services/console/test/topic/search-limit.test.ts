@@ -1,7 +1,7 @@
 import type { Client } from '@millrace/client'
 import { RecordDecoder } from '@millrace/query'
 import { afterAll, expect, it } from 'vitest'
-import { readMessagesAddress } from '../../src/pages/topic/messages/messages-address.ts'
+import { readMessagesUrl } from '../../src/pages/topic/messages/messages-url.ts'
 import { type SearchJob, searchFor } from '../../src/pages/topic/messages/search-job.ts'
 import { Visitor } from '../../src/visitors/visitor.ts'
 import { requestFor } from '../pages.ts'
@@ -22,7 +22,7 @@ function search(name: string, query: Readonly<Record<string, string>> = {}): Sea
   const visitor = VISITORS.get(name) ?? new Visitor({ name, client, mayChange: true })
   VISITORS.set(name, visitor)
   const request = requestFor(snapshot(), { query: { filter: 'text', ...query }, visitor })
-  const wanted = { topic: topic('orders'), address: readMessagesAddress(request) }
+  const wanted = { topic: topic('orders'), address: readMessagesUrl(request) }
   const job = searchFor(request, new RecordDecoder({ registry: null }), wanted)
   jobs.push(job)
   return job
@@ -33,6 +33,6 @@ it('only so many searches run at once, also of those that go on', () => {
   expect(search('ann', { search: 'stopped' }).isRunning).toBe(false)
   for (let at = 0; at < MAX_RUNNING; at++) expect(search(`other-${at}`).isRunning).toBe(true)
   const job = search('ann')
-  expect([job.isRunning, job.problem?.message]).toEqual([false, 'Too many searches run in this console.'])
-  expect(() => search('bob')).toThrow('Too many searches run')
+  expect([job.isRunning, job.problem?.message]).toEqual([false, 'Too many searches are running in this console.'])
+  expect(() => search('bob')).toThrow('Too many searches are running')
 })

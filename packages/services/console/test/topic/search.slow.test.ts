@@ -53,14 +53,14 @@ describe('a search', () => {
 
   it('pauses after a hundred found records, and goes on where it was', async () => {
     const first = await outcomeOf({ filter: "value.kind = 'tenth'" })
-    expect(textOf(first)).toMatch(/Searched \d+ %, 100 found .* Go on/)
+    expect(textOf(first)).toMatch(/Searched \d+ %, 100 found .* Continue/)
     expect(first.main.text).toContain('found=200')
     expect(textOf(await outcomeOf({ filter: "value.kind = 'tenth'", found: '200' }))).toContain('200 found')
   })
 
   it('can be stopped, by an address that can be shared', async () => {
     const query = { filter: 'nothing has this text', search: 'stopped' }
-    expect(textOf(await outcomeOf(query))).toMatch(/Searched 0 %, nothing found Go on/)
+    expect(textOf(await outcomeOf(query))).toMatch(/Searched 0 %, nothing found Continue/)
     expect(textOf(await outcomeOf({ filter: query.filter }))).toContain('Searched all, nothing found')
   })
 

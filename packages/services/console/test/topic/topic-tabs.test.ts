@@ -11,15 +11,17 @@ const open = (page: Page, of = shop(0), name = 'orders'): Promise<PageView> =>
 
 test('the tabs of a topic say where something is wrong', async () => {
   const page = await open(partitionsPage)
-  expect(textOf(page)).toContain('orders Messages Partitions 1 behind Consumers 1 behind Settings Access')
-  expect(page.facts).toBe('12 partitions, 3 replicas · 335 GB on disks · 36 records/s · kept 30 days')
+  expect(textOf(page)).toContain('orders Messages Partitions 1 out of sync Consumers 1 behind Configuration ACLs')
+  expect(page.facts).toBe('12 partitions, 3 replicas · 335 GB on disk · 36 records/s · retention 30 days')
 })
 
 test('partitions with trouble come first, in columns of the brokers that have them', async () => {
   const partitions = [partition(0), partition(1, { isr: [2] }), partition(2, { leader: null, isr: [] })]
   const page = textOf(await open(partitionsPage, snapshot({ topics: [topic('orders', { partitions })] })))
   expect(page).toContain('1 partition has no leader and cannot be used')
-  expect(page).toMatch(/2 behind behind behind .* 1 behind leader behind .* 0 leader in sync in sync/)
+  expect(page).toMatch(
+    /2 out of sync out of sync out of sync .* 1 out of sync leader out of sync .* 0 leader in sync in sync/,
+  )
 })
 
 test('with many brokers each partition names its own', async () => {
@@ -27,13 +29,13 @@ test('with many brokers each partition names its own', async () => {
     partition(at, { leader: at, replicas: [at, at + 1], isr: [at] }),
   )
   const page = await open(partitionsPage, snapshot({ topics: [topic('orders', { partitions })] }))
-  expect(textOf(page)).toMatch(/Leader In sync Behind .* 7 7 7 8 0 1,000/)
+  expect(textOf(page)).toMatch(/Leader In sync Out of sync .* 7 7 7 8 0 1,000/)
   expect(textOf(page)).toContain('Rows 1 to 100 of 150 More')
 })
 
 test('the groups that are furthest behind come first', async () => {
   expect(textOf(await open(consumersPage))).toMatch(
-    /billing stops at one record 2 33 min 29 s 6,060 fraud .* revenue reads/,
+    /billing is stuck at one record 2 33 min 29 s 6,060 fraud .* revenue stable/,
   )
   expect(textOf(await open(consumersPage, shop(0), 'promo-codes'))).toContain('No group reads promo-codes.')
 })

@@ -15,7 +15,7 @@ const leaderless = (name: string) =>
 const standing = finding({
   kind: 'group-stands-still',
   severity: 'problem',
-  message: 'Group billing is 9 min behind: whoever reads partition 0 of topic secret stops.',
+  message: 'Group billing is 9 min behind: the consumer of partition 0 of topic secret stops.',
   subject: { type: 'group', name: 'billing', topic: 'secret', partition: 0, offset: 7 },
 })
 

@@ -9,14 +9,14 @@ afterEach(() => void vi.useRealTimers())
 
 const CLUSTER = snapshot({ topics: ['a', 'b'].map((name) => topic(name)) })
 
-/** A person whose rights the cluster tells when it is asked. */
+/** A person whose permissions the cluster tells when it is asked. */
 function visitorWith(listTopics: () => Promise<readonly { readonly name: string }[]>) {
   const admin = { listTopics, groups: { list: async () => [] }, acls: { list: async () => [] } }
   const visitor = new Visitor({ name: 'ann', client: { admin } as unknown as Client, mayChange: true })
   return async () => [...(await visitor.partOf(CLUSTER)).topics.keys()]
 }
 
-test('pages do not wait for a cluster that has told the rights before, and new ones count when it answers', async () => {
+test('pages do not wait for a cluster that has told the permissions before, and new ones count when it answers', async () => {
   let answer: Promise<readonly { readonly name: string }[]> = Promise.resolve([{ name: 'a' }, { name: 'b' }])
   const seen = visitorWith(() => answer)
   expect(await seen()).toEqual(['a', 'b'])
@@ -32,7 +32,7 @@ test('pages do not wait for a cluster that has told the rights before, and new o
   expect(await seen()).toEqual(['a'])
 })
 
-test('rights that could not be read are read again, and stay if they were known', async () => {
+test('permissions that could not be read are read again, and stay if they were known', async () => {
   let answer = (): Promise<readonly { readonly name: string }[]> => Promise.reject(new Error('no broker answers'))
   const seen = visitorWith(() => answer())
   await expect(seen()).rejects.toThrow('no broker answers')
@@ -43,7 +43,7 @@ test('rights that could not be read are read again, and stay if they were known'
   expect(await seen()).toEqual(['a'])
 })
 
-test('a person whose login the cluster refuses now keeps no rights', async () => {
+test('a person whose login the cluster refuses now keeps no permissions', async () => {
   let answer = async (): Promise<readonly { readonly name: string }[]> => [{ name: 'a' }]
   const seen = visitorWith(() => answer())
   expect(await seen()).toEqual(['a'])

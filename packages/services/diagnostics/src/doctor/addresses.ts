@@ -34,7 +34,8 @@ async function checkAddress(
   if (failure !== null) return [unreachable(broker, failure, connection.bootstrap[0] ?? '')]
   const there = await clusterAt(address, connection)
   if (there === clusterId) return []
-  const what = there === null ? 'no Kafka broker answers there' : `a broker of another cluster (${there}) answers there`
+  const what =
+    there === null ? 'no Kafka broker responds there' : `a broker of another cluster (${there}) responds there`
   return [
     wrong(
       `Broker ${broker.id} advertises ${address}, but ${what}.`,
@@ -57,7 +58,7 @@ function connectionFailure({ host, port }: BrokerDescription): Promise<string | 
   })
 }
 
-/** The id of the cluster of the broker at this address; null if none answers. */
+/** The cluster id of the broker at this address; null if none responds. */
 async function clusterAt(address: string, connection: ClientOptions): Promise<string | null> {
   const options = { ...connection, bootstrap: [address], clientId: 'millrace-doctor', retryTimeoutMs: TIMEOUT_MS }
   const client = createClient(options)
@@ -70,14 +71,14 @@ async function clusterAt(address: string, connection: ClientOptions): Promise<st
   }
 }
 
-/** Says why clients on this machine cannot connect to a broker, and what to advertise instead. */
+/** Explains why clients on this machine cannot connect to a broker, and what to advertise instead. */
 export function unreachable(broker: BrokerDescription, failure: string, bootstrap: string): CheckResult {
   const { id, host, port } = broker
   const usable = bootstrap.replace(/:\d+$/, '')
   const isHere = LOCAL.includes(usable.replaceAll(/[[\]]/g, ''))
   const isNameUnknown = failure === 'ENOTFOUND' || failure === 'EAI_AGAIN'
   const why = isNameUnknown
-    ? `this machine does not know the host name "${host}", which may exist only in the network of the containers`
+    ? `this machine cannot resolve the host name "${host}", which may exist only in the container network`
     : LOCAL.includes(host) && !isHere
       ? `"${host}" is the client's own machine`
       : `the connection fails (${failure})`
@@ -87,7 +88,7 @@ export function unreachable(broker: BrokerDescription, failure: string, bootstra
     : `Advertise an address that clients can reach, such as ${usable}:${port}`
   return wrong(
     `Broker ${id} advertises ${addressText(broker)}, but ${why}.`,
-    `${instead}, in advertised.listeners of broker ${id}. Clients inside and outside a container network need a listener each.`,
+    `${instead}, in advertised.listeners of broker ${id}. Clients inside and outside a container network need separate listeners.`,
   )
 }
 

@@ -9,9 +9,9 @@ import { type CheckResult, orOk } from './check-result.ts'
 const TIMEOUT_MS = 3_000
 const DAY_MS = 86_400_000
 const SOON_DAYS = 30
-const NEW_CERTIFICATE = 'Give the node a new one: millrace security init makes it, or your authority.'
+const NEW_CERTIFICATE = 'Issue a new certificate for the node, with millrace security init or your own CA.'
 
-/** What a server showed in the handshake. */
+/** The certificate that a server presented in the handshake. */
 export interface ShownCertificate {
   readonly address: string
   /** OpenSSL's or Node's reason not to trust it; null if a client accepts it. */
@@ -22,7 +22,7 @@ export interface ShownCertificate {
   readonly validTo: Date
 }
 
-/** Looks at the certificate of every address as a client with these options does. Addresses without an answer are left to other checks. */
+/** Verifies the certificate of every address as a client with these options would. Unreachable addresses are left to other checks. */
 export async function checkCertificates(
   addresses: readonly string[],
   tls: TlsOptions,
@@ -34,32 +34,32 @@ export async function checkCertificates(
   return orOk('certificates', found, `The certificates of ${known.length} addresses are valid.`)
 }
 
-/** The certificates of brokers that end within 30 days or have ended, for `ClusterWatch.report`. */
-export async function endingCertificates(
+/** The broker certificates that expire within 30 days or have expired, for `ClusterWatch.report`. */
+export async function expiringCertificates(
   brokers: readonly Pick<BrokerDescription, 'id' | 'host' | 'port'>[],
   tls: TlsOptions,
 ): Promise<readonly Finding[]> {
   const shown = await Promise.all(brokers.map((broker) => certificateOf(addressText(broker), tls)))
   return shown.flatMap((certificate, at) => {
     const id = brokers[at]?.id
-    return certificate === null || id === undefined ? [] : endingOf(id, certificate.validTo.getTime(), Date.now())
+    return certificate === null || id === undefined ? [] : expiryOf(id, certificate.validTo.getTime(), Date.now())
   })
 }
 
-/** What a broker's certificate means that ends within 30 days or has ended. Others mean nothing. */
-export function endingOf(broker: number, endsMs: number, nowMs: number): readonly Finding[] {
+/** The finding for a broker certificate that expires within 30 days or has expired. */
+export function expiryOf(broker: number, endsMs: number, nowMs: number): readonly Finding[] {
   if (endsMs - nowMs >= SOON_DAYS * DAY_MS) return []
   const expiry = {
     what: `The certificate of broker ${broker}`,
     subject: { type: 'broker', name: String(broker) },
     endsMs,
-    afterwards: `Clients refuse broker ${broker}`,
+    afterwards: `Clients reject broker ${broker}`,
     fix: NEW_CERTIFICATE,
   } as const
   return [expiring(expiry, nowMs)]
 }
 
-/** Explains why clients refuse a certificate, or will do so soon. */
+/** Explains why clients reject a certificate, or soon will. */
 export function judgeCertificate(
   { address, refusal, ...certificate }: ShownCertificate,
   now: Date,
@@ -68,11 +68,11 @@ export function judgeCertificate(
   const problem = (message: string, fix: string): readonly CheckResult[] => [
     { check: 'certificates', severity: 'problem', message: `The certificate of ${address} ${message}.`, fix },
   ]
-  if (validTo < now) return problem(`has expired on ${dayOf(validTo)}`, NEW_CERTIFICATE)
+  if (validTo < now) return problem(`expired on ${dayOf(validTo)}`, NEW_CERTIFICATE)
   if (validFrom > now)
     return problem(
-      `is valid only from ${dayOf(validFrom)} on`,
-      'Check the clocks of this machine and of the one that made it.',
+      `is not valid before ${dayOf(validFrom)}`,
+      'Check the clocks of this machine and of the one that issued it.',
     )
   if (refusal === 'ERR_TLS_CERT_ALTNAME_INVALID')
     return problem(
@@ -81,14 +81,14 @@ export function judgeCertificate(
     )
   if (refusal !== null)
     return problem(
-      `is of the authority "${issuer}", which this client does not trust (${refusal})`,
-      'Set ssl.truststore.location or ssl.truststore.certificates to the certificate of that authority.',
+      `was issued by the CA "${issuer}", which this client does not trust (${refusal})`,
+      'Set ssl.truststore.location or ssl.truststore.certificates to the certificate of that CA.',
     )
   const days = Math.floor((validTo.getTime() - now.getTime()) / DAY_MS)
   if (days >= SOON_DAYS) return []
   const message = `The certificate of ${address} expires in ${days} days, on ${dayOf(validTo)}.`
   return [
-    { check: 'certificates', severity: 'warning', message, fix: 'Replace it before: clients refuse it afterwards.' },
+    { check: 'certificates', severity: 'warning', message, fix: 'Renew it: clients reject an expired certificate.' },
   ]
 }
 
@@ -96,7 +96,7 @@ function dayOf(time: Date): string {
   return time.toISOString().slice(0, 10)
 }
 
-/** Null if there is no answer, or none with TLS. */
+/** Null if the address does not respond, or not with TLS. */
 function certificateOf(address: string, { checkName = true, ...tls }: TlsOptions): Promise<ShownCertificate | null> {
   const { hostname, port } = new URL(`tls://${address}`)
   const host = hostname.replace(/^\[|\]$/g, '')

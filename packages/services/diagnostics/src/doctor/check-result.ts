@@ -16,7 +16,7 @@ export interface CheckResult {
   readonly fix: string | null
 }
 
-/** The findings of a check: the given ones, or else one that says that all is well. */
+/** The results of a check: the given findings, or a single `ok` if there are none. */
 export function orOk(
   check: CheckResult['check'],
   found: readonly CheckResult[],

@@ -1,27 +1,27 @@
 import { type CheckResult, orOk } from './check-result.ts'
 
-/** What the HTTP endpoint of a node has told. */
+/** What the HTTP endpoint of a node reported. */
 export interface NodeReport {
   readonly node: number
   /** Null if the node has no endpoint. */
   readonly url: string | null
   /** Why the node could not be asked for its endpoint. */
   readonly failure?: Error
-  /** How far the clock of the node is ahead of this machine's; null if it did not answer. */
+  /** How far the node's clock is ahead of this machine's; null if it did not respond. */
   readonly aheadMs: number | null
 }
 
-/** The header `Date` has whole seconds. */
+/** The `Date` header has a resolution of one second. */
 const TOLERATED_MS = 2_000
 
-/** Compares the clocks of the nodes with each other. A cluster without HTTP endpoints, such as Apache Kafka, tells no times, which is no fault. */
+/** Compares the clocks of the nodes. A cluster without HTTP endpoints, such as Apache Kafka, reports no times, which is not a problem. */
 export function checkClocks(asked: readonly NodeReport[]): readonly CheckResult[] {
   if (asked.length === 1) return orOk('clocks', [], 'There is only one broker, and so only one clock.')
   if (asked.every(({ url, failure }) => url === null && failure === undefined))
     return orOk(
       'clocks',
       [],
-      'There are no clocks to compare: only brokers of Millrace with http.listener tell theirs.',
+      'There are no clocks to compare: only Millrace brokers with http.listener report their time.',
     )
   const known = asked.flatMap(({ node, aheadMs: ahead }) => (ahead === null ? [] : [{ node, ahead }]))
   const silent = asked.filter(({ aheadMs: ahead }) => ahead === null).map(notChecked)
@@ -35,7 +35,7 @@ function notChecked({ node, url, failure }: NodeReport): CheckResult {
     failure !== undefined
       ? [
           `it did not report its settings: ${failure.message.replace(/\.$/, '')}`,
-          'Check that it is running, and see its log.',
+          'Check that it is running, and check its log.',
         ]
       : url === null
         ? ['it has no HTTP endpoint', `Set http.listener on broker ${node}.`]
@@ -59,7 +59,7 @@ export function clockDifferences(
       check: 'clocks',
       severity: 'warning',
       message: `The clock of broker ${last.node} is ${seconds} s ahead of that of broker ${first.node}. Retention and timestamps depend on it.`,
-      fix: 'Synchronise the clocks of all machines with NTP.',
+      fix: 'Synchronize the clocks of all machines with NTP.',
     },
   ]
 }

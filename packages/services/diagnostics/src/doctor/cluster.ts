@@ -9,21 +9,21 @@ import { settingsIn } from '../watch/topic-details.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 
 const TOPICS_PER_REQUEST = 500
-/** These findings are about what a failure would do. The replicas are in sync all the same. */
+/** These findings describe the effect of a future failure; the replicas are in sync. */
 const RISKS: ReadonlySet<Finding['kind']> = new Set(['one-replica', 'no-spare-replica'])
 /** The settings that differ between healthy brokers. */
 const OWN_SETTINGS = [
-  // Who a node is. The voters count only until controllers are added or removed.
+  // Node identity. The static voters apply only until controllers are added or removed.
   /^(node\.id|broker\.(id|rack)|process\.roles|controller\.quorum\.(voters|bootstrap\.servers))$/,
   // Its addresses, also by their names before Kafka 3.
   /(^|\.)listeners?$|^peer\.listener\.name$|^(advertised\.)?(host\.name|port)$/,
-  // Its folders and files.
+  // Its directories and files.
   /\.(dirs?|location|path)$|^migration\.source\.config$/,
-  // What tools set on single brokers while partitions move.
+  // Throttles that tools set on individual brokers during a reassignment.
   /\.throttled\.rate$|^replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second$/,
 ]
 
-/** Reports brokers that do not run, and the worst finding about each topic. */
+/** Reports brokers that are down, and the worst finding about each topic. */
 export async function checkPartitions(
   admin: Admin,
   brokers: readonly BrokerDescription[],
@@ -36,7 +36,7 @@ export async function checkPartitions(
   )
   const ofTopics = topics.flatMap(({ name, partitions: all }, at) => {
     const partitions = all.map((one) => ({ ...one, leader: one.leader < 0 ? null : one.leader }))
-    return judgeTopic({ name, partitions, leastInSync: minInSync[at] ?? null }, roll) ?? []
+    return judgeTopic({ name, partitions, minInSync: minInSync[at] ?? null }, roll) ?? []
   })
   const found = [...ofBrokers, ...ranked(gathered(ofTopics))]
   const results = (areRisks: boolean): readonly CheckResult[] =>
@@ -55,7 +55,7 @@ async function minInSyncOf(admin: Admin, topics: readonly TopicMetadata[]): Prom
     const resources = chunk.map(({ name }) => ({ type: 'topic', name }) as const)
     const described = admin.configs.describe(resources, { documentation: false })
     const settings = await partly(described, () => undefined).catch(() => [])
-    found.push(...chunk.map((_, at) => settingsIn(settings[at] ?? []).leastInSync))
+    found.push(...chunk.map((_, at) => settingsIn(settings[at] ?? []).minInSync))
   }
   return found
 }
@@ -63,11 +63,11 @@ async function minInSyncOf(admin: Admin, topics: readonly TopicMetadata[]): Prom
 /** What the brokers report besides their log directories, by id. Those that could not be asked are missing. */
 export interface BrokerReports {
   readonly settings?: ReadonlyMap<number, readonly ConfigEntry[]>
-  /** The answers at `/metrics`. */
+  /** The responses from `/metrics`. */
   readonly metrics?: ReadonlyMap<number, string>
 }
 
-/** Reports log directories that failed, do not answer, take no records or are almost full. */
+/** Reports log directories that have failed, are stalled, reject writes or are almost full. */
 export function checkDisks(
   logDirs: readonly LogDir[],
   { settings, metrics }: BrokerReports = {},
@@ -114,7 +114,7 @@ export function checkSettings(configs: ReadonlyMap<number, readonly ConfigEntry[
 export function checkVersions(features: readonly Feature[]): readonly CheckResult[] {
   const found = features.flatMap(({ name, level, supported }): readonly CheckResult[] => {
     if (level === 0 || (supported !== null && level >= supported.min && level <= supported.max)) return []
-    const message = `The cluster uses ${name} ${level}, which the answering broker does not support.`
+    const message = `The cluster uses ${name} ${level}, which the responding broker does not support.`
     return [{ check: 'versions', severity: 'problem', message, fix: 'Run the same version on all brokers.' }]
   })
   const levels = features.filter(({ level }) => level > 0).map(({ name, level }) => `${name} ${level}`)

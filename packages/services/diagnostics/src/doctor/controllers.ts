@@ -3,12 +3,12 @@ import { type Admin, KafkaError, TimeoutError } from '@millrace/client'
 import { sparesText, type Votes, votesOf } from '@millrace/operations'
 import { type CheckResult, orOk } from './check-result.ts'
 
-/** Reports a cluster without an active controller, and voters that do not answer. */
+/** Reports a cluster without an active controller, and voters that do not respond. */
 export async function checkControllers(admin: Admin): Promise<readonly CheckResult[]> {
   try {
     const votes = await votesOf(admin)
     if (votes !== null) return judgeVotes(votes)
-    return orOk('controllers', [], 'There are no voters to check: the brokers know none, as with ZooKeeper.')
+    return orOk('controllers', [], 'There are no voters to check: the brokers report no quorum, as in ZooKeeper mode.')
   } catch (error) {
     if (!isWithoutController(error)) throw error
     return [
@@ -16,7 +16,7 @@ export async function checkControllers(admin: Admin): Promise<readonly CheckResu
         check: 'controllers',
         severity: 'problem',
         message: 'No controller is active, so nothing can be changed, and partitions get no new leaders.',
-        fix: 'Start more than half of the nodes in controller.quorum.voters, and see their logs.',
+        fix: 'Start more than half of the nodes in controller.quorum.voters, and check their logs.',
       },
     ]
   }
@@ -27,21 +27,21 @@ export function judgeVotes(votes: Votes): readonly CheckResult[] {
   const found = silent.map((id): CheckResult => ({
     check: 'controllers',
     severity: 'problem',
-    message: `Controller ${id} votes, but does not answer. Of the ${voters.length} voters ${sparesText(votes)}.`,
-    fix: `Start it, and see its log. If it is gone for good: millrace quorum remove-controller ${id}`,
+    message: `Controller ${id} is a voter, but does not respond. Of the ${voters.length} voters ${sparesText(votes)}.`,
+    fix: `Start it, and check its log. If it is permanently lost: millrace quorum remove-controller ${id}`,
   }))
   if (voters.length % 2 === 0)
     found.push({
       check: 'controllers',
       severity: 'warning',
-      message: `${voters.length} controllers vote, which survive no more failures than ${voters.length - 1}.`,
+      message: `${voters.length} voters tolerate no more failures than ${voters.length - 1}.`,
       fix: 'Add one or remove one: millrace quorum add-controller, remove-controller',
     })
-  const all = voters.length === 1 ? 'It is the only voter' : `All ${voters.length} voters answer`
+  const all = voters.length === 1 ? 'It is the only voter' : `All ${voters.length} voters respond`
   return orOk('controllers', found, `Controller ${activeId} is active. ${all}: ${sparesText(votes)}.`)
 }
 
-/** Without an active controller a broker waits for one before it answers. It has answered other requests before. */
+/** Without an active controller, a broker waits for one before it responds. It has already responded to other requests. */
 function isWithoutController(error: unknown): boolean {
   if (error instanceof TimeoutError || (error instanceof KafkaError && error.code === ErrorCode.NOT_CONTROLLER))
     return true

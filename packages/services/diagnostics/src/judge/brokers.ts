@@ -5,19 +5,19 @@ import { futureText } from '../text.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
-/** Below this part of free space a disk needs attention. */
+/** Below this fraction of free space, a disk needs attention. */
 const FREE_PART = 0.15
-const MAKE_ROOM = 'Make room, or lower retention.ms or retention.bytes of large topics.'
+const MAKE_ROOM = 'Free up disk space, or lower retention.ms or retention.bytes of large topics.'
 
-/** What a broker reports about when its disks take no records. */
+/** The conditions under which a broker rejects writes to its disks. */
 export interface DiskLimits {
   /** `log.dir.min.free.bytes`; 0 if unknown. */
   readonly minFreeBytes: number
-  /** The log directories that it treats as full. A quota, for example, can end writes while the disk has free space. */
+  /** The log directories that it treats as full. A filesystem quota, for example, can stop writes while the disk has free space. */
   readonly fullPaths: readonly string[]
 }
 
-/** The part of a broker's state that is judged. */
+/** The part of a broker's state that the checks use. */
 export type JudgedBroker = Pick<BrokerState, 'id' | 'isRunning' | 'directories' | 'fullAtMs'> & Partial<DiskLimits>
 
 /** The topic that grows most on the disks of a broker. */
@@ -32,9 +32,9 @@ export function judgeBroker(broker: JudgedBroker, growing: Growing | null, nowMs
     return [
       {
         ...about(broker, 'broker-down'),
-        message: `Broker ${broker.id} is registered, but it does not run or cannot reach the controller.`,
-        brief: 'does not run',
-        fix: 'Start it, and see its log.',
+        message: `Broker ${broker.id} is registered, but it is down or cannot reach the controller.`,
+        brief: 'is down',
+        fix: 'Start it, and check its log.',
       },
     ]
   const found = broker.directories.flatMap((directory) => failure(broker, directory) ?? space(broker, directory) ?? [])
@@ -47,8 +47,8 @@ function failure(broker: JudgedBroker, { path, error, isStalled }: DirectoryStat
   if (isStalled === true)
     return {
       ...about(broker, 'disk-failed'),
-      message: `The disk of ${where} does not answer.`,
-      brief: 'a disk does not answer',
+      message: `The disk of ${where} does not respond.`,
+      brief: 'a disk does not respond',
       fix: 'Check the disk and its mount.',
     }
   if (error === null) return null
@@ -68,7 +68,7 @@ function space(broker: JudgedBroker, { path, freeBytes, totalBytes }: DirectoryS
     const why = isShort
       ? ` It has ${sizeText(freeBytes)} left and needs ${sizeText(minFreeBytes)} (log.dir.min.free.bytes).`
       : ''
-    const message = `${start} is full and takes no records.${why}`
+    const message = `${start} is full and rejects writes.${why}`
     return { ...about(broker, 'disk-failed'), message, brief: 'disk full', fix: MAKE_ROOM }
   }
   if (freeBytes === null || totalBytes === null || freeBytes >= totalBytes * FREE_PART) return null
@@ -83,13 +83,16 @@ function filling(broker: JudgedBroker, growing: Growing | null, nowMs: number): 
   if (fullAtMs === null || fullAtMs - nowMs >= DAY_MS) return null
   const when = futureText(fullAtMs, nowMs)
   const cause =
-    growing === null ? '' : ` Topic ${growing.topic} grows most, by ${sizeText(growing.bytesPerHour)} an hour.`
+    growing === null ? '' : ` Topic ${growing.topic} grows fastest, by ${sizeText(growing.bytesPerHour)} an hour.`
   return {
     ...about(broker, 'disk-fills'),
     severity: 'warning',
     message: `The disk of broker ${id} will be full ${when}.${cause}`,
     brief: `full ${when}`,
-    fix: growing === null ? MAKE_ROOM : `Make room, or lower retention.ms or retention.bytes of ${growing.topic}.`,
+    fix:
+      growing === null
+        ? MAKE_ROOM
+        : `Free up disk space, or lower retention.ms or retention.bytes of ${growing.topic}.`,
     dueMs: fullAtMs,
   }
 }

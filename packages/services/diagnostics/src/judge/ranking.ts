@@ -5,28 +5,28 @@ import { someOf } from '../text.ts'
 
 const RANKS: ReadonlyMap<FindingKind, number> = new Map(FINDING_KINDS.map((kind, at) => [kind, at]))
 
-/** The worst first: by kind, then what is so now, then what comes first. */
+/** The worst first: by kind, then current problems, then by due time. */
 export function ranked(findings: readonly Finding[]): readonly Finding[] {
   const rank = ({ kind }: Finding): number => RANKS.get(kind) ?? FINDING_KINDS.length
   return findings.toSorted((a, b) => rank(a) - rank(b) || (a.dueMs ?? 0) - (b.dueMs ?? 0))
 }
 
-/** More of one kind are told in one sentence, because a list of a thousand is not read. */
+/** More findings of one kind are summarized in one sentence, because nobody reads a list of a thousand. */
 const MAX_OF_A_KIND = 3
 
 /** The end of `12 topics …`, for many findings of the same kind. */
 const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, message: string]>>> = {
   'no-leader': ['topic', 'have partitions without a leader, which cannot be written or read'],
-  'writes-refused': ['topic', 'refuse writes with acks=all, because too few replicas are in sync'],
+  'writes-refused': ['topic', 'reject writes with acks=all, because too few replicas are in sync'],
   'replicas-behind': ['topic', 'have replicas that are not in sync'],
-  'one-replica': ['topic', 'have only one replica: with its disk the records are lost'],
-  'no-spare-replica': ['topic', 'refuse writes with acks=all as soon as one of their brokers is down'],
-  'group-stands-still': ['group', 'stand still at a record'],
+  'one-replica': ['topic', 'have only one replica: a disk failure loses their records'],
+  'no-spare-replica': ['topic', 'reject writes with acks=all as soon as one of their brokers is down'],
+  'group-stands-still': ['group', 'are stuck at a record'],
   'group-behind': ['group', 'are behind'],
   'members-time-out': ['group', 'have members that time out'],
 }
 
-/** What is wrong with these topics and groups, as a snapshot of a whole cluster says it. */
+/** The findings about these topics and groups, in the form that a cluster snapshot has. */
 export function findingsAbout({ topics, groups }: Pick<ClusterSnapshot, 'topics' | 'groups'>): readonly Finding[] {
   const risks = [...groups.values(), ...topics.values()].flatMap(({ risk }) => risk ?? [])
   // A topic that fills a disk has the finding about the broker.

@@ -3,10 +3,10 @@ import type { Finding } from '../finding.ts'
 
 const DAY_MS = 86_400_000
 
-/** A connector or one of its tasks that has ended with an error. */
+/** A connector or task that has failed. */
 export interface FailedTask {
   readonly connector: string
-  /** As Kafka Connect counts: from 0. Null if the connector itself has failed. */
+  /** Zero-based, as in Kafka Connect. Null if the connector itself has failed. */
   readonly task: number | null
   /** The first line of its error. */
   readonly error: string
@@ -21,39 +21,39 @@ export function taskFailed({ connector, task, error, sinceMs }: FailedTask): Fin
     severity: 'problem',
     message: `${what} has failed: ${error.replace(/\.$/, '')}.`,
     brief: task === null ? 'has failed' : `task ${task} has failed`,
-    fix: 'Correct what the error says, and start the task again.',
+    fix: 'Fix the cause of the error, and restart the task.',
     subject: { type: 'connector', name: connector },
     sinceMs: sinceMs ?? null,
     dueMs: null,
   }
 }
 
-/** Something that ends on a date, such as a certificate, a password or a rule. */
+/** Something that expires, such as a certificate or a password. */
 export interface Expiry {
   /** As the beginning of a sentence: `The certificate of broker 2`. */
   readonly what: string
   readonly subject: Finding['subject']
   readonly endsMs: number
-  /** What is so afterwards: `Clients refuse broker 2`. */
+  /** The consequence of expiry: `Clients reject broker 2`. */
   readonly afterwards: string
   readonly fix: string
 }
 
 /** For `ClusterWatch.report`. */
 export function expiring({ what, subject, endsMs, afterwards, fix }: Expiry, nowMs: number): Finding {
-  const hasEnded = endsMs <= nowMs
+  const hasExpired = endsMs <= nowMs
   const days = Math.floor((endsMs - nowMs) / DAY_MS)
   const left = days === 0 ? 'within a day' : days === 1 ? 'in 1 day' : `in ${days} days`
   return {
     kind: 'expires',
-    severity: hasEnded ? 'problem' : 'warning',
-    message: hasEnded
-      ? `${what} ended on ${dateText(endsMs)}. ${afterwards}.`
-      : `${what} ends ${left}, on ${dateText(endsMs)}. ${afterwards} afterwards.`,
-    brief: hasEnded ? 'has ended' : `ends ${left}`,
+    severity: hasExpired ? 'problem' : 'warning',
+    message: hasExpired
+      ? `${what} expired on ${dateText(endsMs)}. ${afterwards}.`
+      : `${what} expires ${left}, on ${dateText(endsMs)}. ${afterwards} afterwards.`,
+    brief: hasExpired ? 'has expired' : `expires ${left}`,
     fix,
     subject,
-    sinceMs: hasEnded ? endsMs : null,
-    dueMs: hasEnded ? null : endsMs,
+    sinceMs: hasExpired ? endsMs : null,
+    dueMs: hasExpired ? null : endsMs,
   }
 }

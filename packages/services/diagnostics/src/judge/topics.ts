@@ -2,10 +2,10 @@ import { commandText, countOf, listText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
 import type { PartitionState } from '../snapshot.ts'
 
-/** What a judgement on topics needs to know about the cluster. */
+/** What the topic checks need to know about the cluster. */
 export interface BrokerRoll {
   readonly running: ReadonlySet<number>
-  /** With those that do not run. */
+  /** Including those that are down. */
   readonly count: number
 }
 
@@ -15,14 +15,14 @@ export interface JudgedTopic {
   readonly name: string
   readonly partitions: readonly JudgedPartition[]
   /** `min.insync.replicas`; null if unknown. */
-  readonly leastInSync: number | null
+  readonly minInSync: number | null
 }
 
-/** The worst that can be said about a topic; null if nothing is wrong. */
+/** The worst finding about a topic; null if it is healthy. */
 export function judgeTopic(topic: JudgedTopic, brokers: BrokerRoll): Finding | null {
   return (
     withoutLeader(topic, brokers) ??
-    refusingWrites(topic, brokers) ??
+    rejectingWrites(topic, brokers) ??
     behind(topic, brokers) ??
     onOneBroker(topic, brokers) ??
     withoutSpare(topic)
@@ -34,7 +34,7 @@ function withoutLeader({ name, partitions }: JudgedTopic, { running }: BrokerRol
   const [first] = leaderless
   if (first === undefined) return null
   const down = stopped(leaderless, running)
-  const cause = down.length === 0 ? '' : ` ${brokersText(down)} ${down.length === 1 ? 'does' : 'do'} not run.`
+  const cause = down.length === 0 ? '' : ` ${brokersText(down)} ${down.length === 1 ? 'is' : 'are'} down.`
   return {
     kind: 'no-leader',
     severity: 'problem',
@@ -48,19 +48,19 @@ function withoutLeader({ name, partitions }: JudgedTopic, { running }: BrokerRol
   }
 }
 
-function refusingWrites({ name, partitions, leastInSync }: JudgedTopic, { running }: BrokerRoll): Finding | null {
+function rejectingWrites({ name, partitions, minInSync }: JudgedTopic, { running }: BrokerRoll): Finding | null {
   // A partition with fewer replicas than the setting needs all of them.
-  const neededOf = ({ replicas }: JudgedPartition): number => Math.min(leastInSync ?? 0, replicas.length)
+  const neededOf = ({ replicas }: JudgedPartition): number => Math.min(minInSync ?? 0, replicas.length)
   const refusing = partitions.filter((partition) => partition.isr.length < neededOf(partition))
   const [first] = refusing
   if (first === undefined) return null
-  const start = `${partitionsOf(refusing, name)} ${refusing.length === 1 ? 'refuses' : 'refuse'} writes with acks=all`
+  const start = `${partitionsOf(refusing, name)} ${refusing.length === 1 ? 'rejects' : 'reject'} writes with acks=all`
   const down = stopped(refusing, running)
   return {
     kind: 'writes-refused',
     severity: 'problem',
     message: `${start}: ${countOf(first.isr.length, 'replica')} ${first.isr.length === 1 ? 'is' : 'are'} in sync, and ${neededOf(first)} must be (min.insync.replicas).`,
-    brief: 'refuses writes',
+    brief: 'rejects writes',
     fix:
       down.length === 0 ? 'Wait until the other replicas have caught up.' : `Start ${brokersText(down).toLowerCase()}.`,
     ...about(name, first),
@@ -77,7 +77,7 @@ function behind({ name, partitions }: JudgedTopic, { running }: BrokerRoll): Fin
     kind: 'replicas-behind',
     severity: 'warning',
     message: `${countOf(count, 'replica')} of topic ${name} ${count === 1 ? 'is' : 'are'} not in sync.`,
-    brief: `${countOf(count, 'replica')} behind`,
+    brief: `${countOf(count, 'replica')} out of sync`,
     fix:
       down.length === 0
         ? 'Wait until they have caught up before you stop another broker.'
@@ -96,24 +96,24 @@ function onOneBroker({ name, partitions }: JudgedTopic, { count }: BrokerRoll): 
   return {
     kind: 'one-replica',
     severity: 'warning',
-    message: `Topic ${name} has only one replica: while ${where} is down its records cannot be read, and with its disk they are lost.`,
+    message: `Topic ${name} has only one replica: while ${where} is down its records cannot be read, and a disk failure loses them.`,
     brief: `one replica: lost with ${where}`,
     fix: `Add replicas: millrace topic alter ${commandText(name)} --replication-factor ${Math.min(3, count)}`,
     ...about(name, first),
   }
 }
 
-function withoutSpare({ name, partitions, leastInSync }: JudgedTopic): Finding | null {
-  const tight = partitions.find(({ replicas }) => replicas.length > 1 && replicas.length <= (leastInSync ?? 0))
+function withoutSpare({ name, partitions, minInSync }: JudgedTopic): Finding | null {
+  const tight = partitions.find(({ replicas }) => replicas.length > 1 && replicas.length <= (minInSync ?? 0))
   if (tight === undefined) return null
   const count = tight.replicas.length
   const set = `millrace topic alter ${commandText(name)} --config min.insync.replicas=${count - 1}`
   return {
     kind: 'no-spare-replica',
     severity: 'warning',
-    message: `Topic ${name} refuses writes with acks=all as soon as one of its brokers is down: it has ${count} replicas, and min.insync.replicas is ${leastInSync}.`,
+    message: `Topic ${name} rejects writes with acks=all as soon as one of its brokers is down: it has ${count} replicas, and min.insync.replicas is ${minInSync}.`,
     brief: 'one broker down stops its writes',
-    fix: `Add a replica, or let one be missing: ${set}`,
+    fix: `Add a replica, or lower min.insync.replicas: ${set}`,
     ...about(name, tight),
   }
 }
@@ -129,7 +129,7 @@ function partitionsOf(partitions: readonly JudgedPartition[], topic: string): st
     : `${countOf(partitions.length, 'partition')} of topic ${topic}`
 }
 
-/** The brokers of replicas that are missing and do not run. */
+/** The brokers that are down and host out-of-sync replicas. */
 function stopped(partitions: readonly JudgedPartition[], running: ReadonlySet<number>): readonly number[] {
   const missing = partitions.flatMap(({ replicas }) => replicas.filter((id) => !running.has(id)))
   return [...new Set(missing)].toSorted((a, b) => a - b)

@@ -8,9 +8,9 @@ import type { Traffic } from './topic-track.ts'
 
 const HOUR_MS = 3_600_000
 const MINUTE_MS = 60_000
-/** A forecast needs so many samples of a minute. */
+/** The min number of one-minute samples for a forecast. */
 const MIN_SAMPLES = 10
-/** What fills a disk in years is not worth a date. */
+/** No forecast is made for a disk that would take years to fill. */
 const FORECAST_MS = 365 * 24 * HOUR_MS
 
 /** The disks and the traffic of a broker. */
@@ -49,7 +49,7 @@ export class BrokerTrack {
     this.readPerSecond = rate(counts.read, before.counts.read)
   }
 
-  /** The broker does not answer any more. */
+  /** The broker no longer responds. */
   trafficUnknown(): void {
     this.traffic = this.writtenPerSecond = this.readPerSecond = null
     this.fullPaths = []
@@ -105,7 +105,7 @@ export function fullPathsIn(metrics: string): readonly string[] {
   )
 }
 
-/** One directory of each disk: those on the same disk have the same size and the same space, or nearly, while others write. */
+/** One directory per disk. Directories on the same disk have the same size and, allowing for concurrent writes, the same free space. */
 function disksOf(directories: readonly DirectoryState[]): readonly DirectoryState[] {
   const isSame = (one: DirectoryState, other: DirectoryState): boolean =>
     one.totalBytes === other.totalBytes &&

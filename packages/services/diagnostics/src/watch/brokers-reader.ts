@@ -4,14 +4,14 @@ import { BrokerTrack, minFreeBytesIn } from './broker-track.ts'
 import { askBroker, Chore, type Reading } from './reading.ts'
 
 const MINUTE_MS = 60_000
-/** Every broker answers the first question from memory. After this time the cluster cannot be reached. */
+/** Brokers serve the first request from memory, so after this timeout the cluster is considered unreachable. */
 const FIRST_CALL_MS = 5_000
 
 /** Keeps what is known of the cluster itself, its brokers and their disks. */
 export class BrokersReader {
   clusterId = ''
   controller: number | null = null
-  /** By id, with those that do not run. */
+  /** By id, including those that are down. */
   brokers: readonly BrokerDescription[] = []
   tracks: ReadonlyMap<number, BrokerTrack> = new Map()
   private readonly disks = new Chore(MINUTE_MS)
@@ -21,7 +21,7 @@ export class BrokersReader {
     return this.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id)
   }
 
-  /** Rejects if the cluster does not answer. */
+  /** Rejects if the cluster does not respond. */
   async refresh(reading: Reading): Promise<void> {
     const { admin, limits, world } = reading
     const { clusterId, brokers, controllerId } = await admin.describeCluster({
@@ -44,18 +44,18 @@ export class BrokersReader {
           const directories = await admin.logDirs.describe([id], { ...limits, partitions: [] })
           const track = this.tracks.get(id) ?? new BrokerTrack()
           track.directoriesAt(directories, world.wallMs())
-          // Without the privilege to read settings, the free space is known all the same.
+          // Without permission to describe configs, the free space is still known.
           track.minFreeBytes = await admin.brokerConfigs(id, limits).then(minFreeBytesIn, () => track.minFreeBytes)
-          const isTold = directories.every(({ totalBytes, error }) => error !== null || totalBytes !== null)
-          const why = 'Its brokers do not tell it. Apache Kafka does since version 3.3.'
-          gaps.set('Space on the disks', isTold ? null : why)
+          const isReported = directories.every(({ totalBytes, error }) => error !== null || totalBytes !== null)
+          const why = 'The brokers do not report it. Apache Kafka does from version 3.3 on.'
+          gaps.set('Space on the disks', isReported ? null : why)
         }),
       ),
     )
   }
 }
 
-/** With KRaft a broker names any broker as the controller, because all pass changes on to the active one. */
+/** With KRaft, metadata names an arbitrary broker as the controller, because all brokers forward changes to the active one. */
 async function activeController({ admin, limits }: Reading, named: number): Promise<number | null> {
   try {
     const { leaderId } = await admin.quorum.describe(limits)

@@ -13,22 +13,22 @@ import { type NodeEndpoints, TrafficReader } from './traffic-reader.ts'
 import { PROCESS, Slices, type WatchWorld } from './watch-world.ts'
 
 const MINUTE_MS = 60_000
-/** After this time without a look a watch slows down. */
+/** After this long without a page view, the watch slows down. */
 const SEEN_MS = 2 * MINUTE_MS
-/** A call to a cluster that does not answer ends after this time. */
+/** The timeout of a call to the cluster. */
 const CALL_MS = 10_000
 /** Rates need two readings, so the first refreshes are closer together, until all rates are known. */
 const FIRST_EVERY_MS = 2_000
 const FIRST_REFRESHES = 5
 
 export interface ClusterWatchOptions {
-  /** Needs the rights to describe the cluster, its topics, groups and settings. What it may not see is a gap. The watch does not close it. */
+  /** Needs permission to describe the cluster, its topics, groups and configs. Anything denied becomes a gap. The watch does not close it. */
   readonly client: Client
   /** Null for clusters whose nodes have no HTTP endpoints, such as Apache Kafka. */
   readonly nodes: NodeEndpoints | null
   /** Default: those of the process. */
   readonly world?: WatchWorld
-  /** The time between two refreshes while somebody looks. A large cluster is read less often. Default 10 s. */
+  /** The refresh interval while pages are being viewed. A large cluster is read less often. Default 10 s. */
   readonly everyMs?: number
 }
 
@@ -75,14 +75,14 @@ export class ClusterWatch implements ClusterView {
     void this.run(this.running.signal)
   }
 
-  /** Ends all calls. The last snapshot stays. */
+  /** Aborts all calls. The last snapshot stays available. */
   stop(): void {
     this.running?.abort()
     this.running = null
     this.wake()
   }
 
-  /** Somebody looks at a page. A watch that nobody looks at is refreshed once a minute, or less often if the cluster is large. */
+  /** Signals that a page is being viewed. An idle watch is refreshed once a minute, or less often if the cluster is large. */
   lookedAt(): void {
     const wasUnseen = !this.isSeen
     this.seenMs = this.world.now()
@@ -90,7 +90,7 @@ export class ClusterWatch implements ClusterView {
   }
 
   /**
-   * Adds to the next snapshots what only others can find out, such as failed tasks of connectors (`taskFailed`) or certificates that end (`expiring`). It
+   * Adds external findings to the next snapshots, such as failed connector tasks (`taskFailed`) or expiring certificates (`expiring`). It
    * replaces what the same source has reported before.
    */
   report(source: string, findings: readonly Finding[]): void {
@@ -101,7 +101,7 @@ export class ClusterWatch implements ClusterView {
     return this.world.now() - this.seenMs < SEEN_MS
   }
 
-  /** Spares a large cluster: the pause has at least a second for each thousand partitions, and ten if nobody looks. */
+  /** Limits the load on a large cluster: the interval is at least one second per thousand partitions, and ten when idle. */
   private pauseMs(tookMs: number, everyMs: number): number {
     let sizeMs = 0
     for (const { metadata } of this.topics.tracks.values()) sizeMs += metadata.partitions.length

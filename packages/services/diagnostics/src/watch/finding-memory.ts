@@ -1,6 +1,6 @@
 import type { Finding } from '../finding.ts'
 
-/** Remembers since when each finding is there. What was so at the first look may have begun at any time before. */
+/** Tracks when each finding first appeared. For findings of the first refresh, that time is unknown. */
 export class FindingMemory {
   private since: ReadonlyMap<string, number | null> | null = null
 

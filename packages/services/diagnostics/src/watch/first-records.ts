@@ -14,8 +14,8 @@ interface Doubt {
 }
 
 /**
- * Behind the offset of a group that has read everything there can be markers of transactions and aborted records. Only reading tells them from records. Without the
- * right to read, the group's coordinator is asked, if it is a node of Millrace.
+ * Transaction markers and aborted records can follow the offset of a group that is caught up. Only a fetch distinguishes them from records. Without
+ * the Read permission, the group coordinator is queried, if it is a Millrace node.
  */
 export async function findFirstRecords(
   { admin, limits, slices, world }: Reading,
@@ -33,18 +33,23 @@ export async function findFirstRecords(
     limits,
   )
   const denied = new Set(asked.filter((_, at) => found[at]?.state === 'denied').map(({ track }) => track))
-  const answers = [...denied].slice(0, MAX_GROUPS).map(async (track) => [track, await toldOf(track, nodes)] as const)
-  const told = new Map(await Promise.all(answers))
+  const answers = [...denied]
+    .slice(0, MAX_GROUPS)
+    .map(async (track) => [track, await reportedOf(track, nodes)] as const)
+  const reported = new Map(await Promise.all(answers))
   for (const [at, { track, place }] of asked.entries()) {
     // It is among the first at the next refresh.
-    if (denied.has(track) && !told.has(track)) continue
+    if (denied.has(track) && !reported.has(track)) continue
     const { offset, state } = found[at] as FirstRecord
-    track.foundAt(place, { offset: Math.max(offset, firstIn(told.get(track) ?? [], place)), state }, world.wallMs())
+    track.foundAt(place, { offset: Math.max(offset, firstIn(reported.get(track) ?? [], place)), state }, world.wallMs())
   }
 }
 
-/** Empty if the coordinator does not tell it. */
-async function toldOf({ listing, roster }: GroupTrack, nodes: NodeEndpoints | null): Promise<GroupLag['partitions']> {
+/** Empty if the coordinator does not report it. */
+async function reportedOf(
+  { listing, roster }: GroupTrack,
+  nodes: NodeEndpoints | null,
+): Promise<GroupLag['partitions']> {
   if (nodes === null || roster === null) return []
   try {
     const body = await nodes.get(roster.coordinator, `/groups/${encodeURIComponent(listing.groupId)}`)
@@ -54,7 +59,7 @@ async function toldOf({ listing, roster }: GroupTrack, nodes: NodeEndpoints | nu
   }
 }
 
-function firstIn(told: GroupLag['partitions'], { topic, partition, committed }: Place): number {
-  const same = told.find((one) => one.topic === topic && one.partition === partition && one.offset === committed)
+function firstIn(reported: GroupLag['partitions'], { topic, partition, committed }: Place): number {
+  const same = reported.find((one) => one.topic === topic && one.partition === partition && one.offset === committed)
   return same === undefined || same.logEnd === null || same.lag === null ? committed : same.logEnd - same.lag
 }

@@ -6,24 +6,24 @@ import type { TopicTrack } from './topic-track.ts'
 
 const MINUTE_MS = 60_000
 const TREND_MS = 5 * MINUTE_MS
-/** What a transaction leaves at the end of a partition. */
+/** The max number of markers expected at the end of a partition. */
 const MAX_MARKERS = 5
 /** Compaction may remove a record that was found. */
 const LOOK_AGAIN_MS = { open: 0, denied: MINUTE_MS, found: 10 * MINUTE_MS }
 
 export interface Place extends Position {
-  /** Of the topic, which may be created again under its name. */
+  /** The topic can be recreated under the same name. */
   readonly topicId: string
   readonly end: number
-  /** `offset` is behind it if markers of transactions or aborted records follow, which nobody reads. */
+  /** `offset` is past it if transaction markers or aborted records follow, which consumers skip. */
   readonly committed: number
   /** Whether the group had committed the same at the refresh before. */
   readonly hasStayed: boolean
-  /** When it is worth looking whether there is a record at `offset`; 0 if that was never done. */
+  /** When to check next whether there is a record at `offset`; 0 if it was never checked. */
   readonly lookAtMs: number
 }
 
-/** What the coordinator tells of a group beside its offsets. */
+/** What the coordinator reports about a group besides its offsets. */
 export interface GroupRoster {
   readonly members: number
   readonly coordinator: number
@@ -37,7 +37,7 @@ export class GroupTrack {
   readonly unreadSamples = new Samples(MINUTE_MS)
   readonly behindSamples = new Samples(MINUTE_MS)
   private places: Map<string, Place> | null = null
-  /** What was known last. Since when a group stands still must not be forgotten when its offsets cannot be read once. */
+  /** The last known positions. One failed offset fetch must not reset the time since which a group is stuck. */
   private lastPlaces: ReadonlyMap<string, Place> = new Map()
   /** Topics with a partition whose end is unknown. `unread` and `behindMs` are those of the other partitions. */
   private withoutEnd = new Set<string>()
@@ -53,12 +53,12 @@ export class GroupTrack {
     this.listing = listing
   }
 
-  /** Null for a group whose members the client cannot ask for, unless its state says that it has none. */
+  /** Null for a group whose members the client cannot describe, unless its state is Empty. */
   get members(): number | null {
     return this.roster?.members ?? (this.listing.state === 'Empty' ? 0 : null)
   }
 
-  /** The partitions in which records wait. */
+  /** The partitions with lag. */
   get waiting(): readonly Position[] {
     return [...(this.places?.values() ?? [])].filter(({ unread }) => unread > 0)
   }
@@ -70,7 +70,7 @@ export class GroupTrack {
     )
   }
 
-  /** Takes over where the first record of such a partition is. */
+  /** Records the offset of the first unread record in such a partition. */
   foundAt(place: Place, { offset, state }: FirstRecord, atMs: number): void {
     const unread = Math.max(0, Math.min(place.unread, place.end - offset))
     const stillSinceMs = unread === 0 ? null : place.stillSinceMs
@@ -87,7 +87,7 @@ export class GroupTrack {
     else if (this.hadMembers) this.emptySinceMs = since(this.emptySinceMs, atMs)
   }
 
-  /** Takes over the committed offsets; null if they cannot be read. */
+  /** Records the committed offsets; null if they cannot be read. */
   offsetsAt(offsets: readonly CommittedOffset[] | null, topics: ReadonlyMap<string, TopicTrack>, atMs: number): void {
     const places = new Map<string, Place>()
     this.withoutEnd = new Set()
@@ -104,7 +104,7 @@ export class GroupTrack {
     this.unreadSamples.add(atMs, this.ofAll(this.unread))
   }
 
-  /** Tells how old the first unread record is. */
+  /** Computes the age of the first unread record. */
   ageAt(topics: ReadonlyMap<string, TopicTrack>, atMs: number): void {
     this.behindMs = this.places === null ? null : this.behindAt(topics, atMs)
     this.behindSamples.add(atMs, this.ofAll(this.behindMs))
@@ -145,7 +145,7 @@ export class GroupTrack {
     }
   }
 
-  /** What is known of some partitions only is unknown of the group. */
+  /** A value that is known for only some partitions is unknown for the group. */
   private ofAll(value: number | null): number | null {
     return this.withoutEnd.size === 0 ? value : null
   }
@@ -156,7 +156,7 @@ export class GroupTrack {
     if (end === null) return null
     const { topicId } = track.metadata
     const last = this.lastPlaces.get(keyOf(committed))
-    // A log that has become shorter may have other records now.
+    // A truncated log may have different records now.
     const before = last?.topicId === topicId && last.committed === committed.offset && last.end <= end ? last : null
     const offset = before?.offset ?? committed.offset
     // The offsets were read after the ends, and records before the start were deleted.
@@ -178,14 +178,14 @@ export class GroupTrack {
     const { before } = this
     const unread = this.ofAll(this.unread)
     if (unread === null) return
-    // After a clock was set back, too, the trend begins anew.
+    // The trend also restarts after the clock was set back.
     if (before !== null && Math.abs(atMs - before.atMs) < TREND_MS) return
     this.growth = before === null ? null : unread - before.unread
     this.before = { atMs, unread }
   }
 }
 
-/** Nothing has begun in the future, also if the clock was set back. */
+/** A start time is never in the future, even if the clock was set back. */
 function since(knownMs: number | null, atMs: number): number {
   return Math.min(knownMs ?? atMs, atMs)
 }

@@ -7,13 +7,13 @@ import type { TopicTrack } from './topic-track.ts'
 import type { NodeEndpoints } from './traffic-reader.ts'
 
 const MINUTE_MS = 60_000
-/** So many are read in a few milliseconds. */
+/** A chunk of this size is processed in a few milliseconds. */
 const GROUPS = 50
 /** Where the brokers' time index is asked for the ages of records that are older than the watch. */
 const AGES_MS = [10_080, 4_320, 1_440, 720, 360, 180, 60, 20, 5, 1].map((minutes) => minutes * MINUTE_MS)
 const MAX_AGES = 1_000
 
-/** The types of groups whose members this client can ask for. An empty one is of a broker that does not report it. */
+/** The group types whose members this client can describe. The type is empty if the broker does not report it. */
 const DESCRIBED: ReadonlySet<string> = new Set(['', 'classic', 'consumer'])
 
 type Topics = ReadonlyMap<string, TopicTrack>
@@ -66,7 +66,7 @@ export class GroupsReader {
     }
     gaps.set('Members of some groups', refusal)
     const others = this.tracks.size - described.length
-    const why = 'They are share or streams groups, whose members this client cannot ask for.'
+    const why = 'They are share or streams groups, whose members this client cannot describe.'
     gaps.set('Members of share and streams groups', others === 0 ? null : why)
   }
 
@@ -75,7 +75,7 @@ export class GroupsReader {
     let refusal: string | null = null
     const tracks = [...this.tracks.values()]
     const share = tracks.filter(({ listing }) => listing.type === 'share')
-    const why = 'Brokers keep them for each record, and this client cannot ask for them.'
+    const why = 'Brokers track it per record, and this client cannot query it.'
     gaps.set('Progress of share groups', share.length === 0 ? null : why)
     for (const chunk of chunksOf(
       tracks.filter((track) => !share.includes(track)),
@@ -101,7 +101,7 @@ export class GroupsReader {
     }
   }
 
-  /** The trails of the partitions begin with this watch. For groups that were behind before, the brokers tell where the log was at some earlier times. */
+  /** Offset trails start with this watch. For older lag, the brokers' time index gives the end offsets at some earlier times. */
   private async readAges(reading: Reading, topics: Topics): Promise<void> {
     const { slices, world } = reading
     const asked = new Map<string, TopicPartition & { readonly marks: Mark[] }>()
@@ -130,7 +130,7 @@ export class GroupsReader {
   }
 }
 
-/** Where the ends were at a time; null without a leader. */
+/** The end offsets at a given time; null without a leader. */
 async function endsAt(
   { admin, limits }: Reading,
   partitions: readonly TopicPartition[],
@@ -139,7 +139,7 @@ async function endsAt(
   const places = partitions.map(({ topic, partition }) => ({ topic, partition }))
   const found = await admin.partitionOffsets(places, { timestamp }, limits)
   if (!found.includes(null)) return found
-  // Null is the answer without a record since then, but also without a leader. It counts if it comes before and after a leader has answered.
+  // Null means no record since then, or no leader. It is trusted only if it is returned both before and after a leader has responded.
   const ends = await admin.partitionOffsets(places, 'latest', limits)
   const again = await admin.partitionOffsets(places, { timestamp }, limits)
   return found.map((offset, at) => offset ?? again[at] ?? ends[at] ?? null)

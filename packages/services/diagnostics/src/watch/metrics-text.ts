@@ -9,7 +9,7 @@ export interface Sample {
 }
 
 /**
- * The samples of one metric. It finds their lines, which stand together, instead of reading all: a node with many groups and partitions tells a hundred
+ * The samples of one metric. Only its lines, which are adjacent, are parsed: a node with many groups and partitions reports a hundred
  * thousand others.
  */
 export function* samplesOf(text: string, name: string): Generator<Sample, void, undefined> {

@@ -1,4 +1,4 @@
-/** Where the end of a partition was at a time: all records before this offset are older. */
+/** The end offset of a partition at a time: all records before this offset are older. */
 export interface Mark {
   readonly offset: number
   readonly timeMs: number
@@ -7,23 +7,23 @@ export interface Mark {
 const MAX_MARKS = 60
 
 /**
- * Remembers when the end of a partition was where, to tell how old the first record is that a group has not read. Kafka stores no such index; reading
+ * Samples the end offset of a partition over time, to estimate the age of a group's first unread record. Kafka stores no such index; reading
  * each record would be the only exact way. kafka-lag-exporter does the same.
  */
 export class OffsetTrail {
-  /** Both rise. Where nothing was written the same offset stands twice, with the first and the last time. */
+  /** Both are monotonic. For an idle period the same offset appears twice, with the first and the last time. */
   private offsets: number[] = []
   private times: number[] = []
   private readonly everyMs: number
   /** Whether `addOlder` was called. */
   hasOlder = false
 
-  /** Rising ends that come sooner than `everyMs` after each other are one mark. */
+  /** Increasing end offsets less than `everyMs` apart are merged into one mark. */
   constructor(everyMs = 60_000) {
     this.everyMs = everyMs
   }
 
-  /** The end was here at this time. */
+  /** Records the end offset at this time. */
   add({ offset, timeMs }: Mark): void {
     const last = this.offsets.length - 1
     // Records were lost in an election, or the clock was set back.
@@ -34,7 +34,7 @@ export class OffsetTrail {
     if (this.offsets.length > MAX_MARKS) this.thin()
   }
 
-  /** Takes over older ends, the oldest first, for example those that the brokers' time index tells. */
+  /** Prepends older end offsets, oldest first, for example from the brokers' time index. */
   addOlder(marks: readonly Mark[]): void {
     this.hasOlder = true
     const [offset, timeMs] = [this.offsets[0], this.times[0]]
@@ -55,7 +55,7 @@ export class OffsetTrail {
     return offset >= (this.offsets[0] ?? Number.POSITIVE_INFINITY)
   }
 
-  /** When the record at this offset was written, about; at the latest, if it is older than the trail. Null if it is not written yet. */
+  /** The approximate time at which this offset was written; an upper bound if it is older than the trail. Null if it is not written yet. */
   writtenAt(offset: number): number | null {
     const after = this.offsets.findIndex((end) => end > offset)
     if (after === -1) return null
@@ -65,7 +65,7 @@ export class OffsetTrail {
     return this.timeAt(after - 1) + part * (this.timeAt(after) - this.timeAt(after - 1))
   }
 
-  /** A mark in the middle of a rise, or of a time without records, tells nothing. */
+  /** A mark in the middle of a rise or of an idle period adds no information. */
   private replacesLast({ offset, timeMs }: Mark): boolean {
     const last = this.offsets.length - 1
     if (last < 1) return false
@@ -89,7 +89,7 @@ export class OffsetTrail {
   private forget(): void {
     this.offsets = []
     this.times = []
-    // The brokers can tell again how old the records before the new beginning are.
+    // The ages of records before the new start can be queried from the brokers again.
     this.hasOlder = false
   }
 

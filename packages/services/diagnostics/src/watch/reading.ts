@@ -11,11 +11,11 @@ export interface Reading {
   readonly gaps: Gaps
   /** For each call to the cluster. */
   readonly limits: CallOptions
-  /** Brokers that did not answer during this refresh. */
+  /** Brokers that did not respond during this refresh. */
   readonly silent: Set<number>
 }
 
-/** Asks one broker, whose silence is a gap. For the rest of the refresh it is not asked again: each question would wait as long as the first. */
+/** Queries one broker; a timeout becomes a gap. The broker is then skipped for the rest of the refresh, because every request would time out. */
 export async function askBroker(
   { gaps, silent }: Reading,
   { id, what }: { readonly id: number; readonly what: string },
@@ -42,7 +42,7 @@ export class Gaps {
   /** The brokers that gaps are about. */
   private readonly brokers = new Map<string, number>()
 
-  /** Runs a part of a refresh. If it fails the others go on, and the gap says why. Null is returned then. */
+  /** Runs a part of a refresh. If it fails, records the reason as a gap and returns null, so that the other parts continue. */
   async around<T>(what: string, read: () => Promise<T>): Promise<T | null> {
     try {
       const found = await read()
@@ -54,14 +54,14 @@ export class Gaps {
     }
   }
 
-  /** The same for what only one broker can tell. There is no such gap while it does not run. */
+  /** The same for data that only one broker has. A broker that is down has no such gap. */
   aroundBroker<T>(id: number, what: string, read: () => Promise<T>): Promise<T | null> {
     const whose = `${what} of broker ${id}`
     this.brokers.set(whose, id)
     return this.around(whose, read)
   }
 
-  /** `why` null: it is known now. */
+  /** A null `why` clears the gap. */
   set(what: string, why: string | null): void {
     if (why === null) this.reasons.delete(what)
     else this.reasons.set(what, why)
@@ -73,7 +73,7 @@ export class Gaps {
   }
 }
 
-/** The results of a call for several items, with null for those that were refused. `refused` gets the first error. */
+/** The results of a batch call, with null for rejected items. `refused` receives the first error. */
 export async function partly<T>(
   call: Promise<readonly T[]>,
   refused: (error: Error) => void,
@@ -99,7 +99,7 @@ export function* chunksOf<T>(items: readonly T[], size: number): Iterable<readon
 
 const MAX_MS = 600_000
 
-/** Work that is too much for each refresh. What takes long is done less often. */
+/** Work that is too expensive for every refresh. The longer it takes, the less often it runs. */
 export class Chore {
   private readonly everyMs: number
   private dueMs = Number.NEGATIVE_INFINITY
@@ -117,7 +117,7 @@ export class Chore {
     this.dueMs = begunMs + Math.max(this.everyMs, Math.min(20 * (endedMs - begunMs), MAX_MS))
   }
 
-  /** At the next refresh, for example because something new has come. */
+  /** Makes it due at the next refresh. */
   soon(): void {
     this.dueMs = Number.NEGATIVE_INFINITY
   }

@@ -15,7 +15,7 @@ export class Samples {
     this.values = new Float32Array(HOUR_MS / stepMs)
   }
 
-  /** The last value of an interval counts. Intervals without one are unknown. */
+  /** The last value of an interval wins. Intervals without one are unknown. */
   add(atMs: number, value: number | null): void {
     const interval = Math.floor(atMs / this.stepMs)
     const { length } = this.values

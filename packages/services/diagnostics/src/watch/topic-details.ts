@@ -3,7 +3,7 @@ import { named, partitionChunks } from './partition-chunks.ts'
 import { askBroker, chunksOf, partly, type Reading, sentence } from './reading.ts'
 import type { TopicSettings, TopicSizes, TopicTrack } from './topic-track.ts'
 
-/** So many are read in a few milliseconds. */
+/** A chunk of this size is processed in a few milliseconds. */
 const REPLICAS = 1_000
 const TOPICS = 50
 
@@ -43,7 +43,7 @@ function addSizes(sizes: Map<TopicTrack, GrowingSizes>, { replicas }: LogDir, tr
   }
 }
 
-/** Asks for the settings of all topics. Resolves with those that topics have without their own. */
+/** Describes the configs of all topics. Resolves with the defaults. */
 export async function readSettings(
   { admin, gaps, limits, slices }: Reading,
   tracks: Tracks,
@@ -68,13 +68,13 @@ export async function readSettings(
 
 export function settingsIn(entries: readonly ConfigEntry[]): TopicSettings {
   const own = new Map<string, string>()
-  let leastInSync: number | null = null
+  let minInSync: number | null = null
   let isCompacted = false
   for (const { name, value, source } of entries) {
     if (value === null) continue
     if (source === 'topic') own.set(name, value)
-    if (name === 'min.insync.replicas') leastInSync = Number(value)
+    if (name === 'min.insync.replicas') minInSync = Number(value)
     if (name === 'cleanup.policy') isCompacted = value.includes('compact')
   }
-  return { own, leastInSync, isCompacted }
+  return { own, minInSync, isCompacted }
 }

@@ -17,7 +17,7 @@ export interface TopicSizes {
 
 export interface TopicSettings {
   readonly own: ReadonlyMap<string, string>
-  readonly leastInSync: number | null
+  readonly minInSync: number | null
   readonly isCompacted: boolean
 }
 
@@ -27,7 +27,7 @@ export interface Traffic {
   readonly read: number
 }
 
-/** What is known of one topic, not of its name: a topic that is created again has another track. */
+/** The state of one topic id: a recreated topic gets a new track. */
 export class TopicTrack {
   metadata: TopicMetadata
   settings: TopicSettings | null = null
@@ -37,7 +37,7 @@ export class TopicTrack {
   private sizes: TopicSizes | null = null
   /** The mean size of a record in each partition, when the sizes were read; null without records. */
   private recordBytes: readonly (number | null)[] = []
-  /** The size at the beginning of the hour for which the growth is told. */
+  /** The size at the start of the hour over which growth is reported. */
   private sizeBefore: { readonly atMs: number; readonly total: number } | null = null
   private growth: number | null = null
   private traffic: { readonly atMs: number; readonly counts: Traffic } | null = null
@@ -54,7 +54,7 @@ export class TopicTrack {
     return (this.trails[partition] ??= new OffsetTrail())
   }
 
-  /** Takes over the ends of all partitions; null where there is no leader. */
+  /** Records the end offsets of all partitions; null where there is no leader. */
   endsAt(ends: readonly (number | null)[], atMs: number): void {
     let records = 0
     let bytes: number | null = 0
@@ -87,7 +87,7 @@ export class TopicTrack {
     })
   }
 
-  /** Takes over what the nodes have counted. A counter that is lower than before belongs to a node that was started again. */
+  /** Records the nodes' counters. A counter that has decreased belongs to a node that restarted. */
   trafficAt(counts: Traffic, atMs: number): void {
     const before = this.traffic
     this.traffic = { atMs, counts }
@@ -136,7 +136,7 @@ export class TopicTrack {
   }
 
   judged({ name, partitions }: Pick<TopicState, 'name' | 'partitions'>): JudgedTopic {
-    return { name, partitions, leastInSync: this.settings?.leastInSync ?? null }
+    return { name, partitions, minInSync: this.settings?.minInSync ?? null }
   }
 
   private partitions(): readonly PartitionState[] {
@@ -151,7 +151,7 @@ export class TopicTrack {
     }))
   }
 
-  /** Of a compacted log most offsets are gone, so that its size says nothing about new records. */
+  /** A compacted log has lost most of its offsets, so its size does not indicate the size of new records. */
   private bytesPerRecord(partition: number): number | null {
     return this.settings?.isCompacted === false ? (this.recordBytes[partition] ?? null) : null
   }

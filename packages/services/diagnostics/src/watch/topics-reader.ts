@@ -4,7 +4,7 @@ import { readSettings, readSizes } from './topic-details.ts'
 import { TopicTrack } from './topic-track.ts'
 
 const MINUTE_MS = 60_000
-/** So many are read and told in a few milliseconds. */
+/** A chunk of this size is processed in a few milliseconds. */
 const PARTITIONS = 500
 
 /** Keeps what is known of all topics. */
@@ -30,7 +30,7 @@ export class TopicsReader {
     })
   }
 
-  /** Rejects if the cluster does not answer. */
+  /** Rejects if the cluster does not respond. */
   private async readTopics({ admin, limits, slices }: Reading): Promise<void> {
     const found = new Map<string, TopicTrack>()
     for await (const page of admin.topicPages(limits)) {
@@ -62,7 +62,7 @@ export class TopicsReader {
     }
   }
 
-  /** The leaders are asked one after the other, so that one that does not answer delays and hides only its own partitions. */
+  /** Leaders are queried one at a time, so that an unresponsive one delays and hides only its own partitions. */
   private async offsetsAt(
     reading: Reading,
     place: 'earliest' | 'latest',

@@ -1,4 +1,4 @@
-import { endingOf } from '../doctor/certificates.ts'
+import { expiryOf } from '../doctor/certificates.ts'
 import type { Finding } from '../finding.ts'
 import { type BrokerTrack, fullPathsIn } from './broker-track.ts'
 import type { Timeouts } from '../judge/groups.ts'
@@ -8,12 +8,12 @@ import { Chore, type Reading } from './reading.ts'
 import type { TopicTrack, Traffic } from './topic-track.ts'
 
 const HOUR_MS = 3_600_000
-/** So exactly the last hour is known. */
+/** The resolution of the last hour's history. */
 const MARK_MS = HOUR_MS / 12
 
 /** The HTTP endpoints of Millrace's nodes. */
 export interface NodeEndpoints {
-  /** The body of the answer of a node, such as that of `/metrics`. Rejects if the node does not answer with status 200. */
+  /** The response body of a node, such as that of `/metrics`. Rejects unless the status is 200. */
   get(node: number, path: string): Promise<string>
   /** Whether any node has an endpoint. Those of Apache Kafka have none. Default: true. */
   haveAny?(): Promise<boolean>
@@ -27,12 +27,12 @@ export interface Tracks {
   readonly groups: ReadonlyMap<string, GroupTrack>
 }
 
-const NO_TRAFFIC = 'Kafka’s protocol does not tell it. Nodes of Millrace do at their HTTP endpoint (http.listener).'
+const NO_TRAFFIC = 'The Kafka protocol does not report it. Millrace nodes do, at their HTTP endpoint (http.listener).'
 const ESTIMATED = 'They are estimated from the number of records and the sizes of the logs, without compacted topics.'
 
 /** Reads what the nodes count: bytes that clients write and read, and members that time out. */
 export class TrafficReader {
-  /** Certificates of nodes that end soon. */
+  /** Node certificates that expire soon. */
   ending: readonly Finding[] = []
   /** Whether a broker that runs has not been read twice in a row. */
   lacksRates = false
@@ -69,7 +69,7 @@ export class TrafficReader {
     const topics = new Map<string, { written: number; read: number }>()
     const timeouts = new Map<string, { session: number; rebalance: number }>()
     const ending: Finding[] = []
-    let tellsTopics = true
+    let reportsTopics = true
     let isComplete = true
     for (const [id, broker] of tracks.brokers) {
       if (!tracks.running.includes(id)) {
@@ -86,23 +86,23 @@ export class TrafficReader {
       broker.trafficAt(brokerTraffic(text), world.wallMs())
       broker.fullPaths = fullPathsIn(text)
       const ends = Array.from(samplesOf(text, 'millrace_certificate_end_timestamp_seconds'), ({ value }) => value)
-      if (ends.length > 0) ending.push(...endingOf(id, 1_000 * Math.min(...ends), world.wallMs()))
-      tellsTopics &&= addTopics(topics, text)
+      if (ends.length > 0) ending.push(...expiryOf(id, 1_000 * Math.min(...ends), world.wallMs()))
+      reportsTopics &&= addTopics(topics, text)
       addTimeouts(timeouts, text)
       await slices.rest()
     }
     this.ending = ending
-    const why = 'Its nodes are of a version that counts it only for each broker.'
-    gaps.set('Bytes written to and read from each topic', tellsTopics ? null : why)
+    const why = 'The nodes run a version that reports traffic only per broker.'
+    gaps.set('Bytes written to and read from each topic', reportsTopics ? null : why)
     // The sums of fewer nodes would look like less traffic, and those of more nodes like a burst.
     if (!isComplete) return
     this.countsOf(tracks)
-    if (tellsTopics)
+    if (reportsTopics)
       for (const [name, track] of tracks.topics) track.trafficAt(topics.get(name) ?? NOTHING, world.wallMs())
     this.learnTimeouts(timeouts, tracks.groups, world.wallMs())
   }
 
-  /** Begins anew with the counts if they are those of other nodes than before. */
+  /** Resets the counters if the set of nodes has changed. */
   private countsOf({ running, topics }: Tracks): void {
     const nodes = running.join()
     if (nodes === this.counted) return
@@ -140,7 +140,7 @@ function brokerTraffic(text: string): Traffic {
   return { written: written?.value ?? 0, read: read?.value ?? 0 }
 }
 
-/** Returns whether the node counts the traffic of topics. One that had none since its start cannot be told from an older one, which has no clients either. */
+/** Returns whether the node reports traffic per topic. A node without any traffic is indistinguishable from an older version, and the result is the same. */
 function addTopics(topics: Map<string, { written: number; read: number }>, text: string): boolean {
   const add = (way: 'written' | 'read', name: string): void => {
     for (const { labels, value } of samplesOf(text, name)) {

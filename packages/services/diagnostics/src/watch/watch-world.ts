@@ -2,9 +2,9 @@ import { MAX_TIMER_MS } from '@millrace/base'
 
 /** The clocks and timers of a watch. */
 export interface WatchWorld {
-  /** Milliseconds of a clock that never goes back. */
+  /** Milliseconds of a monotonic clock. */
   now(): number
-  /** Milliseconds since 1970. */
+  /** Epoch milliseconds. */
   wallMs(): number
   /** Runs once after this time. Returns how to cancel it. Does not keep the process running. */
   after(ms: number, run: () => void): () => void
@@ -19,7 +19,7 @@ export const PROCESS: WatchWorld = {
   },
 }
 
-/** So long may a part of a refresh hold up all else that runs in the process. */
+/** How long one part of a refresh may block the event loop. */
 const SLICE_MS = 8
 
 /** Divides long work, so that the event loop can do other things in between. */
@@ -37,7 +37,7 @@ export class Slices {
     if (this.world.now() - this.begunMs >= SLICE_MS) await this.rest()
   }
 
-  /** Waits for the next turn in any case, for example after a large answer was read. */
+  /** Always yields to the event loop, for example after a large response was read. */
   async rest(): Promise<void> {
     await new Promise<void>((resolve) => void this.world.after(0, resolve))
     this.begunMs = this.world.now()

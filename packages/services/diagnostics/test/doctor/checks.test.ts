@@ -32,7 +32,7 @@ describe('the checks of a cluster', () => {
 
   it('explain the addresses of containers', () => {
     expect(unreachable(broker(1, 'n1'), 'ENOTFOUND', 'localhost:9092')).toMatchObject({
-      message: expect.stringContaining('does not know the host name "n1"') as string,
+      message: expect.stringContaining('cannot resolve the host name "n1"') as string,
       fix: expect.stringContaining('such as localhost:9092') as string,
     })
     expect(unreachable(broker(1, '::1'), 'ECONNREFUSED', '[::1]:9092')).toMatchObject({
@@ -48,13 +48,13 @@ describe('the checks of a cluster', () => {
     const judge = (voters: number[], silent: number[]) =>
       judgeVotes({ activeId: 1, voters, silent }).map(({ severity, message }) => `${severity}: ${message}`)
     expect(judge([1], [])).toEqual(['ok: Controller 1 is active. It is the only voter: none may fail.'])
-    expect(judge([1, 2, 3], [])).toEqual(['ok: Controller 1 is active. All 3 voters answer: 1 may fail.'])
+    expect(judge([1, 2, 3], [])).toEqual(['ok: Controller 1 is active. All 3 voters respond: 1 may fail.'])
     expect(judge([1, 2, 3, 4, 5], [4])).toEqual([
-      'problem: Controller 4 votes, but does not answer. Of the 5 voters 1 more may fail.',
+      'problem: Controller 4 is a voter, but does not respond. Of the 5 voters 1 more may fail.',
     ])
     expect(judge([1, 2, 3, 4], [4])).toEqual([
-      'problem: Controller 4 votes, but does not answer. Of the 4 voters none may fail.',
-      'warning: 4 controllers vote, which survive no more failures than 3.',
+      'problem: Controller 4 is a voter, but does not respond. Of the 4 voters none may fail.',
+      'warning: 4 voters tolerate no more failures than 3.',
     ])
   })
 
@@ -97,7 +97,7 @@ describe('the checks of a cluster', () => {
   it('report a disk that does not answer', () => {
     const directory = { broker: 1, path: '/d', error: { code: ErrorCode.REQUEST_TIMED_OUT } } as unknown as LogDir
     expect(checkDisks([directory])).toMatchObject([
-      { severity: 'problem', message: 'The disk of log directory /d of broker 1 does not answer.' },
+      { severity: 'problem', message: 'The disk of log directory /d of broker 1 does not respond.' },
     ])
   })
 

@@ -46,10 +46,10 @@ it('the doctor and the console judge brokers and topics alike', async () => {
     matching(
       /^problem: Broker 3/,
       /^problem: .* lost has no leader/,
-      /^problem: .* strict refuses writes/,
+      /^problem: .* strict rejects writes/,
       /^warning: .* behind is not in sync/,
       /^warning: Topic single has only one replica/,
-      /^warning: Topic tight refuses writes .* as soon as/,
+      /^warning: Topic tight rejects writes .* as soon as/,
     ),
   )
 })
@@ -57,7 +57,7 @@ it('the doctor and the console judge brokers and topics alike', async () => {
 it('both report a disk with less than log.dir.min.free.bytes as full', async () => {
   await using cluster = await createTestCluster({ properties: { 'log.dir.min.free.bytes': String(2 ** 52) } })
   expect(await agreedOn(cluster, 1)).toEqual(
-    matching(/^problem: .* is full and takes no records.*log\.dir\.min\.free\.bytes/),
+    matching(/^problem: .* is full and rejects writes.*log\.dir\.min\.free\.bytes/),
   )
 })
 
@@ -66,7 +66,9 @@ it('both report a disk with free space as full if the broker treats it so', asyn
   const [directory] = await cluster.client.admin.logDirs.describe()
   const name = 'millrace_broker_directory_state'
   const metrics = `\n# TYPE ${name} gauge\n${name}{directory=${JSON.stringify(directory?.path)},state="full"} 1\n`
-  expect(await agreedOn(cluster, 1, metrics)).toEqual(matching(/^problem: .* is full and takes no records\. Make room/))
+  expect(await agreedOn(cluster, 1, metrics)).toEqual(
+    matching(/^problem: .* is full and rejects writes\. Free up disk space/),
+  )
 })
 
 it('the metrics of a node name its full log directory by the path that clients know', async () => {

@@ -34,11 +34,11 @@ describe('a group', () => {
 
   it('that stops at a record names it, and how to see it', () => {
     const { finding, because } = judge({ behindMs: 33 * MINUTE, positions: [position(3, null), position(9, 33)] })
-    expect(because).toBe('stops at one record')
+    expect(because).toBe('is stuck at one record')
     expect(finding).toMatchObject({
       kind: 'group-stands-still',
       message:
-        'Group billing is 33 min behind: whoever reads partition 9 of topic orders stops at the record with offset 48211906.',
+        'Group billing is 33 min behind: the consumer of partition 9 of topic orders is stuck at offset 48211906.',
       fix: expect.stringContaining('millrace consume orders --partition 9 --from offset:48211906 --count 1') as string,
       subject: { type: 'group', name: 'billing', topic: 'orders', partition: 9, offset: 48_211_906 },
       sinceMs: NOW - 33 * MINUTE,
@@ -62,7 +62,7 @@ describe('a group', () => {
   it('that is far behind says whether it catches up', () => {
     const far = { behindMs: 48 * MINUTE }
     expect(judge({ ...far, unreadGrowth: 500 }).finding?.message).toBe(
-      'Group billing is 48 min behind: 6,060 records are unread, and more is written than it reads.',
+      'Group billing is 48 min behind: 6,060 records are unread, and it consumes more slowly than records are produced.',
     )
     expect(judge({ ...far, unreadGrowth: -500 }).finding).toMatchObject({
       message: 'Group billing is 48 min behind: 6,060 records are unread, and it is catching up.',

@@ -15,8 +15,8 @@ const partition = (number: number, change: Partial<PartitionState> = {}): Partit
 
 const brokers = (...running: number[]) => ({ running: new Set(running), count: 3 })
 
-function judge(partitions: readonly PartitionState[], leastInSync = 1, running = [1, 2, 3]) {
-  return judgeTopic({ name: 'orders', partitions, leastInSync }, brokers(...running))
+function judge(partitions: readonly PartitionState[], minInSync = 1, running = [1, 2, 3]) {
+  return judgeTopic({ name: 'orders', partitions, minInSync }, brokers(...running))
 }
 
 describe('a topic', () => {
@@ -29,7 +29,7 @@ describe('a topic', () => {
     expect(found).toMatchObject({
       kind: 'no-leader',
       severity: 'problem',
-      message: 'Partition 1 of topic orders has no leader and cannot be written or read. Brokers 2 and 3 do not run.',
+      message: 'Partition 1 of topic orders has no leader and cannot be written or read. Brokers 2 and 3 are down.',
       fix: 'Start brokers 2 and 3.',
       subject: { type: 'topic', name: 'orders', partition: 1 },
     })
@@ -38,7 +38,7 @@ describe('a topic', () => {
   it('with too few replicas in sync refuses writes, and says what it has and needs', () => {
     const found = judge([partition(2, { isr: [1] })], 2, [1, 2, 3])
     expect(found?.message).toBe(
-      'Partition 2 of topic orders refuses writes with acks=all: 1 replica is in sync, and 2 must be (min.insync.replicas).',
+      'Partition 2 of topic orders rejects writes with acks=all: 1 replica is in sync, and 2 must be (min.insync.replicas).',
     )
     expect(found?.fix).toBe('Wait until the other replicas have caught up.')
     expect(judge([partition(2, { isr: [1] })], 2, [1])?.fix).toBe('Start brokers 2 and 3.')
@@ -49,7 +49,7 @@ describe('a topic', () => {
     expect(judge([partition(0, { isr: [1, 2] }), partition(1, { isr: [1] })])).toMatchObject({
       kind: 'replicas-behind',
       severity: 'warning',
-      brief: '3 replicas behind',
+      brief: '3 replicas out of sync',
     })
   })
 
@@ -60,7 +60,7 @@ describe('a topic', () => {
       fix: 'Add replicas: millrace topic alter orders --replication-factor 3',
     })
     const alone = { running: new Set([2]), count: 1 }
-    expect(judgeTopic({ name: 'orders', partitions: single, leastInSync: 1 }, alone)).toBeNull()
+    expect(judgeTopic({ name: 'orders', partitions: single, minInSync: 1 }, alone)).toBeNull()
   })
 
   it('that needs all its replicas stops with the first broker', () => {
@@ -71,7 +71,7 @@ describe('a topic', () => {
   })
 
   it('whose settings are unknown is judged by its replicas alone', () => {
-    const found = judgeTopic({ name: 'orders', partitions: [partition(0)], leastInSync: null }, brokers(1, 2, 3))
+    const found = judgeTopic({ name: 'orders', partitions: [partition(0)], minInSync: null }, brokers(1, 2, 3))
     expect(found).toBeNull()
   })
 })

@@ -7,7 +7,7 @@ import type { Finding } from '../../src/finding.ts'
 import { watchCertificates } from '../../src/watch/certificate-watch.ts'
 
 it.each([
-  [10, ['The certificate of broker 2 ends in 9 days']],
+  [10, ['The certificate of broker 2 expires in 9 days']],
   [300, []],
 ])('tells of a certificate that is valid for %d days: %s', async (days, messages) => {
   const authority = createCa({ name: 'test' })

@@ -64,7 +64,7 @@ describe('a group', () => {
     })
   })
 
-  it('that stands still is known to do so when its offsets could not be read once', () => {
+  it('that is stuck is known to do so when its offsets could not be read once', () => {
     const { group, topics } = life(30, (partition, minute) => partition === 0 || minute <= 10)
     group.offsetsAt(null, topics, 31 * MINUTE)
     group.offsetsAt([committed(0, 3_000), committed(1, 1_000)], topics, 32 * MINUTE)
@@ -122,7 +122,7 @@ describe('a group', () => {
 describe('a topic', () => {
   it('tells bytes from the sizes of its records, until the nodes count them', () => {
     const track = topic()
-    track.settings = { own: new Map(), leastInSync: 1, isCompacted: false }
+    track.settings = { own: new Map(), minInSync: 1, isCompacted: false }
     track.starts.push(0, 0)
     track.endsAt([1_000, 0], 0)
     track.sizesAt({ total: 100_000, partitions: new Map([[0, 100_000]]) }, 0)

@@ -1,7 +1,7 @@
 import { createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterEach, describe, expect, it } from 'vitest'
-import { endingOf } from '../../src/doctor/certificates.ts'
+import { expiryOf } from '../../src/doctor/certificates.ts'
 import { type ClusterSnapshot, ClusterWatch, type NodeEndpoints, overviewOf } from '../../src/index.ts'
 import { FAST } from './fast-world.ts'
 
@@ -53,7 +53,7 @@ describe('a watch', () => {
     expect(snapshot.topicDefaults.get('cleanup.policy')).toBe('delete')
     expect(snapshot.groups.get('billing')).toMatchObject({ members: 0, topics: ['orders'] })
     expect(snapshot.gaps).toEqual([])
-    expect(overviewOf(snapshot).sentence).toBe('All is well: 3 brokers, 3 topics, 1 group.')
+    expect(overviewOf(snapshot).sentence).toBe('Healthy: 3 brokers, 3 topics, 1 group.')
   })
 
   it('tells once which certificates end soon, whoever else has seen them', async () => {
@@ -62,10 +62,10 @@ describe('a watch', () => {
     const name = 'millrace_certificate_end_timestamp_seconds'
     const metrics = `\n# TYPE ${name} gauge\n${name}{listener="SASL_SSL"} ${endsMs / 1_000}\n`
     const watch = watching(cluster, { get: () => Promise.resolve(metrics) })
-    watch.report('certificates', endingOf(1, endsMs + 1, Date.now()))
+    watch.report('certificates', expiryOf(1, endsMs + 1, Date.now()))
     await expect
       .poll(() => watch.snapshot?.findings.filter(({ kind }) => kind === 'expires').map(({ brief }) => brief))
-      .toEqual(['ends in 10 days'])
+      .toEqual(['expires in 10 days'])
   })
 
   it('knows at once for how long a group has been behind', async () => {
@@ -140,7 +140,7 @@ describe('a watch', () => {
     await expect
       .poll(() => watch.snapshot && overviewOf(watch.snapshot))
       .toMatchObject({
-        sentence: 'Partition 0 of topic single has no leader and cannot be written or read. Broker 3 does not run.',
+        sentence: 'Partition 0 of topic single has no leader and cannot be written or read. Broker 3 is down.',
         fix: 'Start broker 3.',
         finding: { sinceMs: expect.any(Number) as number },
       })

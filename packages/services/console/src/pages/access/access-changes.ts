@@ -1,35 +1,35 @@
 import { type Change, type ChangeRequest, addressOf, Refusal } from '../page.ts'
-import { decodeRule } from './rule-panels.ts'
-import { aclsOf, type RuleGroup, ruleText, userText } from './rules.ts'
+import { decodeAcl } from './acl-panels.ts'
+import { aclsOf, type AclGroup, aclText, userText } from './acls.ts'
 
-const addRule: Change = {
+const addAcl: Change = {
   path: '/access/add',
   make: async (request) => {
-    const rule = ruleOf(request)
+    const rule = aclOf(request)
     await request.visitor.client.admin.acls.create(aclsOf(rule))
-    return { message: `The rule was added: ${ruleText(rule)}.`, to: pageOf(rule) }
+    return { message: `The ACL was added: ${aclText(rule)}.`, to: pageOf(rule) }
   },
 }
 
-const removeRule: Change = {
+const removeAcl: Change = {
   path: '/access/remove',
   make: async (request) => {
-    const rule = ruleOf(request)
+    const rule = aclOf(request)
     const removed = (await request.visitor.client.admin.acls.delete(aclsOf(rule))).flat()
-    if (removed.length === 0) throw new Refusal(409, 'This rule did not exist any more.', 'Nothing was changed.')
-    return { message: `The rule was removed: ${ruleText(rule)}.`, to: pageOf(rule) }
+    if (removed.length === 0) throw new Refusal(409, 'This ACL no longer exists.', 'Nothing was changed.')
+    return { message: `The ACL was removed: ${aclText(rule)}.`, to: pageOf(rule) }
   },
 }
 
-/** What people can change about rights. */
-export const ACCESS_CHANGES: readonly Change[] = [addRule, removeRule]
+/** The changes that users can make to ACLs. */
+export const ACCESS_CHANGES: readonly Change[] = [addAcl, removeAcl]
 
-function ruleOf({ form }: ChangeRequest): RuleGroup {
-  const rule = decodeRule(form['rule'])
-  if (rule === null) throw new Refusal(400, 'The form has no rule.', 'Open the page of the rules again.')
+function aclOf({ form }: ChangeRequest): AclGroup {
+  const rule = decodeAcl(form['rule'])
+  if (rule === null) throw new Refusal(400, 'The form has no ACL.', 'Reload the ACLs page.')
   return rule
 }
 
-function pageOf({ principal }: RuleGroup): string {
+function pageOf({ principal }: AclGroup): string {
   return addressOf(['access'], { user: principal === 'User:*' ? null : userText(principal) })
 }

@@ -6,15 +6,15 @@ import { footOf, rowsIn } from '../lists.ts'
 import { linked } from '../overview/finding-line.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
 import { type AccessState, readAccess } from './access-reading.ts'
-import { addPanel, removePanel } from './rule-panels.ts'
-import { concerns, grouped, isFor, operationsText, resourceText, type RuleGroup, userText } from './rules.ts'
+import { addPanel, removePanel } from './acl-panels.ts'
+import { concerns, grouped, isFor, operationsText, resourceText, type AclGroup, userText } from './acls.ts'
 import { usersPart } from './users-part.ts'
 
-const NO_RULES = 'This cluster has no rules'
-const WITHOUT_RULE =
-  'What no rule allows is refused, except to super users. With allow.everyone.if.no.acl.found everybody may use what no rule names.'
+const NO_AUTHORIZER = 'This cluster has no authorizer'
+const DEFAULT_DENY =
+  'Anything that no ACL allows is denied, except to super users. With allow.everyone.if.no.acl.found, resources without ACLs are open to everyone.'
 
-/** Who may do what, who can log in, and what ends soon. */
+/** ACLs, SCRAM users and expiring certificates. */
 export const accessPage: Page = {
   path: '/access',
   place: 'access',
@@ -27,22 +27,22 @@ export function viewOf(state: AccessState, request: PageRequest): PageView {
   const rules = isKnown(state.rules) ? state.rules : []
   const { user = '', on = '' } = query
   const isAdding = query['change'] === 'add'
-  // While a rule is typed, its user is no filter.
+  // While an ACL is being entered, its user does not filter the list.
   const found = rules.filter(
     (rule) => (user === '' || isAdding || isFor(rule, user)) && (on === '' || concerns(rule, on)),
   )
   const groups = grouped(found)
   const ends = snapshot.findings.filter(({ kind }) => kind === 'expires')
   return {
-    title: 'Access',
+    title: 'ACLs',
     main: html`<h1>${headingOf(state, groups, isAdding ? {} : query)}</h1>
       ${
         isKnown(state.rules)
           ? html`${isAdding ? html`<div class="gap">${addPanel(rules, request)}</div>` : filterForm(query)}
             ${query['change'] === 'remove' && html`<div class="gap">${removePanel(rules, request)}</div>`}
-            ${rulesTable(groups, request)}`
+            ${aclsTable(groups, request)}`
           : html`<p class="foot">
-              ${state.rules.why.startsWith(NO_RULES) ? html`Its nodes check rules when they have the setting <code>authorizer.class.name</code>.` : state.rules.why}
+              ${state.rules.why.startsWith(NO_AUTHORIZER) ? html`To enforce ACLs, set <code>authorizer.class.name</code> on its nodes.` : state.rules.why}
             </p>`
       }
       <div class="cols">
@@ -55,40 +55,40 @@ export function viewOf(state: AccessState, request: PageRequest): PageView {
 
 function headingOf(
   { rules, users }: AccessState,
-  found: readonly RuleGroup[],
+  found: readonly AclGroup[],
   { user = '', on = '' }: PageRequest['query'],
 ): string {
-  if (!isKnown(rules)) return rules.why.startsWith(NO_RULES) ? rules.why : 'Access'
+  if (!isKnown(rules)) return rules.why.startsWith(NO_AUTHORIZER) ? rules.why : 'ACLs'
   if (user !== '') {
-    const what = on === '' ? '' : ` with ${on}`
-    if (found.length === 0) return `No rule allows ${user} anything${what}.`
-    return `${countOf(found.length, 'rule')} ${found.length === 1 ? 'says' : 'say'} what ${user} may do${what}.`
+    const what = on === '' ? '' : ` on ${on}`
+    if (found.length === 0) return `No ACL applies to ${user}${what}.`
+    return `${countOf(found.length, 'ACL')} ${found.length === 1 ? 'applies' : 'apply'} to ${user}${what}.`
   }
-  const logins = isKnown(users) && users.length > 0 ? `${countOf(users.length, 'user')} with a password, ` : ''
-  return `${logins}${countOf(rules.length, 'rule')}.`
+  const logins = isKnown(users) && users.length > 0 ? `${countOf(users.length, 'SCRAM user')}, ` : ''
+  return `${logins}${countOf(rules.length, 'ACL')}.`
 }
 
 function filterForm({ user = '', on = '' }: PageRequest['query']): Markup {
   return html`<form class="bar gap" action="/access" data-live-form>
-    <label for="user">What may</label>
+    <label for="user">Principal</label>
     <input id="user" name="user" type="search" value="${user}" placeholder="User" />
-    <label for="on">do with</label>
+    <label for="on">Resource</label>
     <input id="on" name="on" type="search" value="${on}" placeholder="Topic, group or other name" />
     <noscript><button>Show</button></noscript>
-    <a class="b end" href="/access?change=add">New rule…</a>
+    <a class="b end" href="/access?change=add">Create ACL…</a>
   </form>`
 }
 
-function rulesTable(groups: readonly RuleGroup[], { query, visitor }: PageRequest): Markup {
-  if (groups.length === 0) return html`<p class="none">No rule fits. ${WITHOUT_RULE}</p>`
+function aclsTable(groups: readonly AclGroup[], { query, visitor }: PageRequest): Markup {
+  if (groups.length === 0) return html`<p class="none">No ACL matches. ${DEFAULT_DENY}</p>`
   const shown = groups.slice(0, rowsIn(query))
   return html`<table class="list gap">
       <thead>
         <tr>
-          <th>User</th>
-          <th>May</th>
-          <th>On</th>
-          <th class="wide">From</th>
+          <th>Principal</th>
+          <th>Operations</th>
+          <th>Resource</th>
+          <th class="wide">Host</th>
           <td></td>
         </tr>
       </thead>
@@ -97,10 +97,10 @@ function rulesTable(groups: readonly RuleGroup[], { query, visitor }: PageReques
       </tbody>
     </table>
     ${footOf('access', query, { found: groups.length, shown: shown.length })}
-    <p class="foot">${WITHOUT_RULE}</p>`
+    <p class="foot">${DEFAULT_DENY}</p>`
 }
 
-function rowOf(rule: RuleGroup, user: string | undefined, mayChange: boolean): Markup {
+function rowOf(rule: AclGroup, user: string | undefined, mayChange: boolean): Markup {
   const { principal, permission, operations, host } = rule
   const isUnknown = (value: string): boolean => value === 'unknown'
   const isRemovable = mayChange && ![rule.resourceType, rule.patternType, permission, ...operations].some(isUnknown)
@@ -108,31 +108,31 @@ function rowOf(rule: RuleGroup, user: string | undefined, mayChange: boolean): M
   const may = wordsOf(operations)
   return html`<tr>
     <th scope="row"><a href="${addressOf(['access'], { user: userText(principal) })}">${userText(principal)}</a></th>
-    <td>${permission === 'deny' ? html`<span class="err is">not</span> ${may}` : may}</td>
+    <td>${permission === 'deny' ? html`<span class="err is">deny</span> ${may}` : may}</td>
     <td>${resourceText(rule)}</td>
-    <td class="wide">${host === '*' ? 'anywhere' : host}</td>
+    <td class="wide">${host === '*' ? 'any' : host}</td>
     <td class="r">${isRemovable && html`<a class="do" href="${remove}">Remove…</a>`}</td>
   </tr>`
 }
 
-/** The last word of a phrase such as `see settings of` belongs to the sentence, not to a table. */
+/** Drops the preposition of a phrase such as `describe configs of`, which only a sentence needs. */
 export function wordsOf(operations: readonly Acl['operation'][]): string {
-  return operationsText(operations).replaceAll(/ (?:of|with|for|in)(?=,| and |$)/g, '')
+  return operationsText(operations).replaceAll(/ (?:of|with|for|on)(?=,| and |$)/g, '')
 }
 
-/** What ends soon, such as certificates. */
+/** What expires soon, such as certificates. */
 export function endsPart(findings: readonly Finding[], nowMs: number): Markup {
   if (findings.length === 0)
-    return html`<h2>What expires</h2>
-      <p class="foot">No certificate ends within 30 days, as far as the console knows.</p>`
+    return html`<h2>Expiring certificates</h2>
+      <p class="foot">No known certificate expires within 30 days.</p>`
   return html`<table>
     <caption>
-      What expires
+      Expiring certificates
     </caption>
     <thead>
       <tr>
-        <th>On</th>
-        <th>What</th>
+        <th>Expires</th>
+        <th>Certificate</th>
       </tr>
     </thead>
     <tbody>

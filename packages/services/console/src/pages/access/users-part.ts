@@ -4,11 +4,11 @@ import { quotaText } from '../clients/quotas.ts'
 import { isKnown } from '../known.ts'
 import { addressOf, type PageRequest } from '../page.ts'
 import type { AccessState } from './access-reading.ts'
-import { typedUser } from './rules.ts'
+import { typedUser } from './acls.ts'
 
 const MAX_ROWS = 50
 
-/** Those who log in with a password that the cluster keeps, and how much they may send and read. */
+/** The SCRAM users and their quotas. */
 export function usersPart({ users, quotas }: AccessState, { query: { user = '', change } }: PageRequest): Markup {
   if (!isKnown(users))
     return html`<h2>Users</h2>
@@ -18,13 +18,11 @@ export function usersPart({ users, quotas }: AccessState, { query: { user = '', 
   const add = html`<p class="foot">To add one: <code>millrace user add NAME</code></p>`
   if (found.length === 0)
     return html`<h2>Users</h2>
-      <p class="foot">
-        ${users.length === 0 ? 'The cluster keeps no passwords (SCRAM).' : 'No user with a password has this name.'}
-      </p>
+      <p class="foot">${users.length === 0 ? 'The cluster has no SCRAM users.' : 'No SCRAM user matches this name.'}</p>
       ${add}`
   return html`<table>
       <caption>
-        Users with a password
+        SCRAM users
         <small
           >${found.length > MAX_ROWS ? `${MAX_ROWS} of ${countText(found.length)}` : countText(found.length)}</small
         >
@@ -32,7 +30,7 @@ export function usersPart({ users, quotas }: AccessState, { query: { user = '', 
       <thead>
         <tr>
           <th>User</th>
-          <th class="wide">Logs in with</th>
+          <th class="wide">Mechanisms</th>
           <th>Quota</th>
         </tr>
       </thead>
@@ -54,7 +52,7 @@ export function usersPart({ users, quotas }: AccessState, { query: { user = '', 
     ${add}`
 }
 
-/** The user's own quota, or the one for all without one. */
+/** The user's own quota, or the default quota. */
 function quotaOf(quotas: readonly ClientQuotas[], user: string): string {
   const of = (name: string | null): ClientQuotas | undefined =>
     quotas.find(({ entity }) => entity.user === name && entity.clientId === undefined && entity.ip === undefined)

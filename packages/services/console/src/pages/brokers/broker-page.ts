@@ -15,7 +15,7 @@ const MAX_PARTITIONS = 20
 const ANSWER_MS = 1_000
 const WORKING_MS = 2_000
 
-/** A broker: what it stores and leads, its disks, and how it is emptied. */
+/** A broker: its replicas and disks, and the form to drain it. */
 export const brokerPage: Page = {
   path: '/brokers/:broker',
   place: 'brokers',
@@ -40,7 +40,7 @@ export const brokerPage: Page = {
       path: html`<a href="/brokers">Brokers</a> / ${broker.id}`,
       main: html`<section class="say">
           <h1>${headingOf(broker, request)}</h1>
-          ${settings.isCordoned && html`<p>It gets no new partitions, because it was drained.</p>`}
+          ${settings.isCordoned && html`<p>It is cordoned after a drain, and receives no new partitions.</p>`}
           ${barOf(broker, settings, request)}
         </section>
         ${planning !== null && planPane(purpose, planning, request)}
@@ -69,7 +69,7 @@ interface BrokerSettings {
 
 const NO_SETTINGS: BrokerSettings = { version: null, isCordoned: false }
 
-/** What only the broker itself tells. */
+/** What only the broker itself reports. */
 async function settingsOf({ admin }: Client, id: number): Promise<BrokerSettings> {
   const settings = await admin.brokerConfigs(id, { timeoutMs: ANSWER_MS }).catch(() => [])
   const valueOf = (name: string): string | null => settings.find((one) => one.name === name)?.value ?? null
@@ -80,21 +80,19 @@ async function settingsOf({ admin }: Client, id: number): Promise<BrokerSettings
 function headingOf({ id, isRunning }: BrokerState, { snapshot }: PageRequest): Markup {
   const finding = snapshot.findings.find(({ subject }) => subject?.type === 'broker' && subject.name === String(id))
   if (finding !== undefined) return linked(finding.message, null)
-  return html`Broker ${id} ${isRunning ? 'runs' : 'does not run'}.`
+  return html`Broker ${id} ${isRunning ? 'is running' : 'is down'}.`
 }
 
 function barOf({ id }: BrokerState, { isCordoned }: BrokerSettings, { visitor, cluster }: PageRequest): Markup {
   const job = jobOf(cluster)
   if (job !== null && job.endedMs === null)
-    return html`<p class="bar"><a class="b" href="/brokers">Partitions are being moved</a></p>`
+    return html`<p class="bar"><a class="b" href="/brokers">Reassignment in progress</a></p>`
   return html`<div class="bar">
     <a class="b" href="${addressOf(['brokers', String(id)], { change: 'drain' })}">Drain…</a>
     ${
       isCordoned &&
       html`<form method="post" action="${addressOf(['brokers', String(id), 'open'])}">
-        <button ${!visitor.mayChange && html`disabled`} title="millrace cluster drain ${id} --cancel">
-          Let it get new partitions
-        </button>
+        <button ${!visitor.mayChange && html`disabled`} title="millrace cluster drain ${id} --cancel">Uncordon</button>
       </form>`
     }
   </div>`
@@ -107,16 +105,16 @@ function factsOf(broker: BrokerState, { version }: BrokerSettings, { snapshot, n
     ['Rack', rack],
     ['Version', version],
     ['Role', id === snapshot.controller ? 'broker and active controller' : null],
-    ['Partitions led', countText(leaders)],
+    ['Leaders', countText(leaders)],
     ['Replicas', countText(replicas)],
-    ['Replicas behind', countText(replicasBehind)],
-    ['Written', writtenPerSecond === null ? null : speedText(writtenPerSecond)],
-    ['Read', readPerSecond === null ? null : speedText(readPerSecond)],
-    ['Disk grows by', growthText(broker)],
+    ['Out-of-sync replicas', countText(replicasBehind)],
+    ['Bytes in', writtenPerSecond === null ? null : speedText(writtenPerSecond)],
+    ['Bytes out', readPerSecond === null ? null : speedText(readPerSecond)],
+    ['Disk growth', growthText(broker)],
     ['Disk full', fullText(broker, nowMs)],
   ]
   const known = facts.filter(([, value]) => value !== null && value !== '')
-  return html`<h2>Facts</h2>
+  return html`<h2>Details</h2>
     <dl class="facts">
       ${known.map(
         ([name, value]) =>
@@ -128,16 +126,16 @@ function factsOf(broker: BrokerState, { version }: BrokerSettings, { snapshot, n
 
 function directoriesTable(directories: readonly DirectoryState[]): Markup {
   if (directories.length === 0)
-    return html`<h2>Directories</h2>
-      <p class="foot">The broker does not tell them.</p>`
+    return html`<h2>Log directories</h2>
+      <p class="foot">The broker does not report them.</p>`
   return html`<table>
     <caption>
-      Directories
+      Log directories
     </caption>
     <thead>
       <tr>
         <th>Path</th>
-        <th>In use</th>
+        <th>Used</th>
         <th class="r">Free</th>
       </tr>
     </thead>

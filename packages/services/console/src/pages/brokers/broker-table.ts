@@ -17,13 +17,13 @@ export function brokerTable(
       <tr>
         <th>Broker</th>
         <th class="wide">Rack</th>
-        <th class="r wide">Partitions led</th>
+        <th class="r wide">Leaders</th>
         <th class="r wide">Replicas</th>
-        <th class="r">Replicas behind</th>
-        <th class="r wide">Written</th>
-        <th class="r wide">Read</th>
-        <th>Disk in use</th>
-        <th class="r wide">Grows by</th>
+        <th class="r">Out-of-sync replicas</th>
+        <th class="r wide">Bytes in</th>
+        <th class="r wide">Bytes out</th>
+        <th>Disk usage</th>
+        <th class="r wide">Growth</th>
         <th class="r">Full</th>
       </tr>
     </thead>
@@ -65,7 +65,7 @@ export function growthText({ growthBytesPerHour: growth }: BrokerState): string 
   return `${growth < 0 ? '−' : ''}${sizeText(Math.abs(growth))}/h`
 }
 
-/** When the disk will be full; a year is as good as never. A forecast needs the size of the disk, and ten minutes of its growth. */
+/** When the disk will be full; a year or more means never. A forecast needs the disk size and ten minutes of samples. */
 export function fullText({ fullAtMs, totalBytes, growthBytesPerHour }: BrokerState, nowMs: number): Markup | string {
   if (fullAtMs === null || fullAtMs - nowMs > 365 * DAY_MS) {
     const why = totalBytes === null ? 'unknown' : growthBytesPerHour === null ? 'measuring' : 'not soon'

@@ -9,7 +9,7 @@ import { effectOf, limitIn, planPane } from './moves/plan-pane.ts'
 import { planFor, type Planning } from './moves/plans.ts'
 import { progressPart } from './moves/progress.ts'
 
-/** A plan for so few partitions costs nothing. For more it is made when somebody asks for it. */
+/** Up to this many partitions, a plan is cheap. For more, it is computed on request. */
 const PLANNED_PARTITIONS = 2_000
 const WORKING_MS = 2_000
 
@@ -48,13 +48,13 @@ export const brokersPage: Page = {
   },
 }
 
-/** Refuses who may not see the cluster, and says who can help. */
+/** Rejects users who may not describe the cluster, and explains how to get access. */
 export async function needsCluster({ visitor }: Pick<PageRequest, 'visitor'>): Promise<void> {
   if (await visitor.seesCluster()) return
   throw new Refusal(
     403,
-    `${visitor.name ?? 'You'} may not see the cluster: the right to describe it is missing.`,
-    `Somebody who may change the rules can allow it: millrace acl add --cluster --user ${visitor.name ?? 'NAME'} --allow describe`,
+    `${visitor.name ?? 'You'} may not view the cluster: this requires the describe permission on it.`,
+    `An administrator can grant access: millrace acl add --cluster --user ${visitor.name ?? 'NAME'} --allow describe`,
   )
 }
 
@@ -64,11 +64,14 @@ function headingOf(brokers: readonly BrokerState[]): string {
   if (stopped.length > 0) {
     const names = stopped.slice(0, 5).map(({ id }) => id)
     return stopped.length === 1
-      ? `Broker ${names[0]} does not run.`
-      : `${countText(stopped.length)} of ${countText(brokers.length)} brokers do not run: ${names.join(', ')}${stopped.length > names.length ? ', …' : ''}.`
+      ? `Broker ${names[0]} is down.`
+      : `${countText(stopped.length)} of ${countText(brokers.length)} brokers are down: ${names.join(', ')}${stopped.length > names.length ? ', …' : ''}.`
   }
-  const run = brokers.length === 1 ? 'The only broker runs' : `All ${countText(brokers.length)} brokers run`
-  return behind === 0 ? `${run}.` : `${run}, but ${countOf(behind, 'replica')} ${behind === 1 ? 'is' : 'are'} behind.`
+  const run =
+    brokers.length === 1 ? 'The only broker is running' : `All ${countText(brokers.length)} brokers are running`
+  return behind === 0
+    ? `${run}.`
+    : `${run}, but ${countOf(behind, 'replica')} ${behind === 1 ? 'is' : 'are'} out of sync.`
 }
 
 function isSmall({ topics }: ClusterSnapshot): boolean {
@@ -81,10 +84,10 @@ function isSmall({ topics }: ClusterSnapshot): boolean {
 function balanceLine(planning: Planning | null, { query }: PageRequest): Markup {
   const button = html`<a class="b" href="/brokers?change=balance">Balance…</a>`
   if (planning?.state !== 'made')
-    return html`<p class="bar foot">${button} Shows what would move so that each broker has its share.</p>`
+    return html`<p class="bar foot">${button} Previews a reassignment that spreads the load evenly.</p>`
   const { made } = planning
   return made.plan.moves.length === 0
-    ? html`<p class="foot">The brokers have their shares of replicas, leaders and data.</p>`
+    ? html`<p class="foot">Replicas, leaders and data are balanced.</p>`
     : html`<p class="bar foot">${button} ${effectOf(made, limitIn(query))}</p>`
 }
 
@@ -93,7 +96,7 @@ function gapsPart({ gaps }: ClusterSnapshot): Markup {
   return html`<section class="gap" id="gaps">
     <table>
       <caption>
-        What this cluster does not tell
+        Not reported by this cluster
       </caption>
       <tbody>
         ${gaps.map(

@@ -3,7 +3,7 @@ import type { Client, QuorumDescription } from '@millrace/client'
 import { isSilent, type QuorumMember, quorumMembers, sparesOf, type Votes, votesIn } from '@millrace/operations'
 
 const ANSWER_MS = 3_000
-const ROLES = { leader: 'leads', voter: 'votes', observer: 'does not vote' } as const
+const ROLES = { leader: 'leader', voter: 'voter', observer: 'observer' } as const
 
 /** The controllers, or why they are not known. */
 export type Controllers = QuorumDescription | { readonly problem: string }
@@ -11,10 +11,10 @@ export type Controllers = QuorumDescription | { readonly problem: string }
 export async function readControllers({ admin }: Client): Promise<Controllers> {
   return admin.quorum
     .describe({ timeoutMs: ANSWER_MS })
-    .catch(({ message }: Error) => ({ problem: `The controllers are not known: ${message}` }))
+    .catch(({ message }: Error) => ({ problem: `The controllers cannot be read: ${message}` }))
 }
 
-/** The nodes that decide about the cluster, with how far each is behind the leader. */
+/** The controller quorum, with each node's lag behind the leader. */
 export function controllersTable(controllers: Controllers): Markup {
   if ('problem' in controllers)
     return html`<h2>Controllers</h2>
@@ -30,7 +30,7 @@ export function controllersTable(controllers: Controllers): Markup {
         <th>Node</th>
         <th>Role</th>
         <th class="wide">Address</th>
-        <th class="r">Records behind</th>
+        <th class="r">Lag</th>
         <th class="r">Last seen</th>
       </tr>
     </thead>
@@ -57,7 +57,7 @@ function rowOf(member: QuorumMember): Markup {
 function sparesText(votes: Votes): string {
   const { voters, silent } = votes
   const spares = sparesOf(votes)
-  if (spares < 0) return 'too few answer'
-  if (silent.length > 0) return spares === 0 ? 'no other may stop' : `${spares} more may stop`
-  return spares === 0 ? 'all must run' : `${spares} of ${voters.length} may stop`
+  if (spares < 0) return 'no quorum'
+  if (silent.length > 0) return spares === 0 ? 'no further failure tolerated' : `${spares} more may fail`
+  return spares === 0 ? 'no failure tolerated' : `${spares} of ${voters.length} may fail`
 }

@@ -2,10 +2,10 @@ import { CHANGES_TOPIC as TOPIC, ErrorCode } from '@millrace/base'
 import { type Client, KafkaError } from '@millrace/client'
 import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
 
-/** Who has changed what. */
+/** An entry of the audit log. */
 export interface ChangeRow {
   readonly atMs: number
-  /** Null if the person did not log in. */
+  /** Null if the user did not log in. */
   readonly user: string | null
   readonly host: string
   readonly clientId: string | null
@@ -23,8 +23,8 @@ export interface ReadChanges {
 }
 
 export interface ReadOptions {
-  /** So many of the newest records are read. */
-  readonly most: number
+  /** How many of the newest records are read. */
+  readonly max: number
   /** Only older ones; null for all. */
   readonly beforeMs: number | null
   /** `earlierEnds` of a page before, instead of `beforeMs`: many changes can have one time, and clocks can be wrong. */
@@ -32,7 +32,7 @@ export interface ReadOptions {
   readonly signal: AbortSignal
 }
 
-/** Reads the newest changes, or says why there are none. */
+/** Reads the newest changes, or returns why there are none. */
 export async function readChanges(
   client: Client,
   options: ReadOptions,
@@ -49,17 +49,17 @@ export async function readChanges(
 const REASONS = new Map<ErrorCode, string>([
   [
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-    `The cluster has no topic ${TOPIC}. Nodes of Millrace create it with the first change; Apache Kafka does not keep who changed what.`,
+    `The cluster has no topic ${TOPIC}. Millrace nodes create it with the first change; Apache Kafka keeps no audit log.`,
   ],
   [
     ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-    `You may not see who changed what. Somebody who may change the rules can allow it: millrace acl add --topic ${TOPIC} --user NAME --allow read`,
+    `You are not authorized to view the audit log. An administrator can grant access: millrace acl add --topic ${TOPIC} --user NAME --allow read`,
   ],
 ])
 
 async function read(
   client: Client,
-  { most, beforeMs, ends, signal }: ReadOptions,
+  { max, beforeMs, ends, signal }: ReadOptions,
 ): Promise<ReadChanges | { readonly why: string }> {
   const { partitions } = await client.admin.describeTopic(TOPIC)
   const places = partitions.map(({ partition }) => ({ topic: TOPIC, partition }))
@@ -70,7 +70,7 @@ async function read(
   ])
   if ([...first, ...last].includes(null))
     return { why: `A partition of ${TOPIC} has no leader. Check which brokers are down.` }
-  const share = Math.ceil(most / places.length)
+  const share = Math.ceil(max / places.length)
   const parts = places.flatMap((place, at) => {
     const [start, end] = [first[at] ?? 0, Math.min(last[at] ?? 0, ends?.[at] ?? before[at]?.offset ?? Infinity)]
     if (start >= end) return []

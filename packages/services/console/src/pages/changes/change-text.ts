@@ -6,14 +6,14 @@ import type { ChangeRow } from './change-reading.ts'
 /** More are in the data of the page. */
 const MAX_DETAILS = 4
 
-/** What somebody did, as the rest of a sentence that begins with the name: `deleted topic order-events`. */
+/** What a user did, as the rest of a sentence that begins with the name: `deleted topic order-events`. */
 export function changeText(change: Change): string {
   const { type, action } = change
   const text = TEXTS[`${type} ${action}`]?.(change)
   return text ?? `${action} ${type} ${change.name}${detailsOf(change)}`
 }
 
-/** Who it was. Without a login only the program and its address say it. */
+/** Who made the change. Without authentication, only the client id and host identify it. */
 export function whoText({ user, clientId, host }: ChangeRow): string {
   if (user !== null && user !== 'ANONYMOUS') return user
   return clientId === null ? host : `${clientId} at ${host}`
@@ -34,26 +34,26 @@ const TEXTS: Readonly<Record<string, Text>> = {
   'topic create': (one) => `created topic ${one.name}${detailsOf(one)}`,
   'topic delete': ({ name }) => `deleted topic ${name}`,
   'topic alter': (one) => `changed topic ${one.name}${detailsOf(one)}`,
-  'topic reassign': (one) => `moved ${partitionsOf(one)} of topic ${one.name} to other brokers`,
+  'topic reassign': (one) => `reassigned ${partitionsOf(one)} of topic ${one.name} to other brokers`,
   'topic move': (one) => `moved ${partitionsOf(one)} of topic ${one.name} to other directories`,
   'topic elect': (one) => `elected leaders for ${partitionsOf(one)} of topic ${one.name}`,
   'topic delete-records': (one) => `deleted records in ${partitionsOf(one)} of topic ${one.name}`,
   'group alter': (one) => `changed group ${one.name}${detailsOf(one)}`,
   'group delete': ({ name }) => `deleted group ${name}`,
-  'group reset-offsets': (one) => `moved group ${one.name} in ${partitionsOf(one)}${placesOf(one)}`,
+  'group reset-offsets': (one) => `reset the offsets of group ${one.name} in ${partitionsOf(one)}${placesOf(one)}`,
   'group delete-offsets': (one) => `deleted the offsets of group ${one.name} in ${partitionsOf(one)}`,
-  'acl create': (one) => ruleText(one, 'to'),
-  'acl delete': (one) => `removed the rule: ${ruleText(one, 'from')}`,
+  'acl create': (one) => aclText(one, 'to'),
+  'acl delete': (one) => `removed the ACL: ${aclText(one, 'from')}`,
   'user create': ({ name }) => `added user ${name}`,
   'user alter': ({ name }) => `changed the password of user ${name}`,
   'user delete': ({ name }) => `removed user ${name}`,
-  'quota create': (one) => `limited ${entityOf(one)}${detailsOf(one)}`,
+  'quota create': (one) => `set a quota for ${entityOf(one)}${detailsOf(one)}`,
   'quota alter': (one) => `changed the quota of ${entityOf(one)}${detailsOf(one)}`,
   'quota delete': (one) => `removed the quota of ${entityOf(one)}`,
   'broker alter': (one) => `changed broker ${one.name}${detailsOf(one)}`,
   'broker delete': ({ name }) => `removed broker ${name} from the cluster`,
-  'controller create': ({ name }) => `let node ${name} vote as a controller`,
-  'controller delete': ({ name }) => `removed the vote of node ${name}`,
+  'controller create': ({ name }) => `added node ${name} to the controller quorum`,
+  'controller delete': ({ name }) => `removed node ${name} from the controller quorum`,
   'schema create': (one) => `registered version ${settingOf(one, 'version').to} of schema ${one.name}`,
   'schema delete': (one) => {
     const { from } = settingOf(one, 'version')
@@ -88,8 +88,8 @@ function placesOf({ partitions = [] }: Change): string {
   return `: ${first.topic ?? ''} ${first.partition} from offset ${String(first.from ?? 'none')} to ${String(first.to ?? 'none')}`
 }
 
-/** Rules have the type and name of the resource as their name: `topic:orders`. */
-function ruleText(one: Change, side: 'from' | 'to'): string {
+/** ACLs have the type and name of the resource as their name: `topic:orders`. */
+function aclText(one: Change, side: 'from' | 'to'): string {
   const of = (name: string): string => settingOf(one, name)[side] ?? ''
   const who = of('principal').replace(/^User:/, '')
   const [type = '', ...name] = one.name.split(':')

@@ -5,21 +5,21 @@ import { addressOf, type Page, type PageRequest, type PageView } from '../page.t
 import { type ChangeRow, readChanges, type ReadChanges } from './change-reading.ts'
 import { changeText, subjectOf, whoText } from './change-text.ts'
 
-/** So many of the newest changes are looked through at once. */
-const MOST = 1_000
+/** How many of the newest changes are searched at once. */
+const MAX_CHANGES = 1_000
 
 const KINDS = {
   '': 'everything',
   topic: 'topics',
   group: 'groups',
-  acl: 'rules',
+  acl: 'ACLs',
   user: 'users',
   quota: 'quotas',
   broker: 'brokers',
   schema: 'schemas',
 } as const
 
-/** Who has changed what in the cluster. */
+/** The audit log of the cluster. */
 export const changesPage: Page = {
   path: '/changes',
   place: 'changes',
@@ -28,7 +28,7 @@ export const changesPage: Page = {
     const beforeMs = Number.isNaN(before) ? null : before
     const { ends: given = '' } = request.query
     const ends = /^\d+(?:,\d+)*$/.test(given) ? given.split(',').map(Number) : undefined
-    const read = await readChanges(request.visitor.client, { most: MOST, beforeMs, ends, signal: request.signal })
+    const read = await readChanges(request.visitor.client, { max: MAX_CHANGES, beforeMs, ends, signal: request.signal })
     return viewOf(read, request)
   },
 }
@@ -37,8 +37,8 @@ export const changesPage: Page = {
 export function viewOf(read: ReadChanges | { readonly why: string }, request: PageRequest): PageView {
   if ('why' in read)
     return {
-      title: 'Changes',
-      main: html`<h1>No changes are known.</h1>
+      title: 'Audit log',
+      main: html`<h1>The audit log is not available.</h1>
         <p class="gap">${read.why}</p>`,
       data: read,
     }
@@ -46,10 +46,10 @@ export function viewOf(read: ReadChanges | { readonly why: string }, request: Pa
   const found = read.changes.filter(fitting(query))
   const shown = found.slice(0, rowsIn(query))
   return {
-    title: 'Changes',
+    title: 'Audit log',
     main: html`<h1>${headingOf(read, found, request)}</h1>
       ${filterForm(query)}
-      ${found.length === 0 ? html`<p class="none">No change fits.</p>` : changesTable(shown, request)}
+      ${found.length === 0 ? html`<p class="none">No change matches.</p>` : changesTable(shown, request)}
       ${shown.length < found.length && footOf('changes', query, { found: found.length, shown: shown.length })}
       ${earlierPart(read, found, query)}`,
     data: { ...read, changes: found },
@@ -58,8 +58,8 @@ export function viewOf(read: ReadChanges | { readonly why: string }, request: Pa
 
 function headingOf({ changes }: ReadChanges, found: readonly ChangeRow[], { nowMs }: PageRequest): string {
   const [newest] = found
-  if (changes.length === 0 || newest === undefined) return 'No change is known.'
-  return `The newest change was made ${newest.atMs > nowMs - 86_400_000 ? 'at' : 'on'} ${momentText(newest.atMs, nowMs)} by ${whoText(newest)}.`
+  if (changes.length === 0 || newest === undefined) return 'No changes are recorded.'
+  return `The latest change was made ${newest.atMs > nowMs - 86_400_000 ? 'at' : 'on'} ${momentText(newest.atMs, nowMs)} by ${whoText(newest)}.`
 }
 
 function fitting(query: PageRequest['query']): (record: ChangeRow) => boolean {
@@ -81,7 +81,7 @@ function filterForm(query: PageRequest['query']): Markup {
     <label class="sr" for="q">Filter by name</label>
     <input class="grow" id="q" name="q" type="search" value="${q}" placeholder="Name of a topic, group, …" />
     <label for="user">by</label>
-    <input id="user" name="user" type="search" value="${user}" placeholder="Anybody" />
+    <input id="user" name="user" type="search" value="${user}" placeholder="Any user" />
     <label for="kind">of</label>
     <select id="kind" name="kind">
       ${Object.entries(KINDS).map(
@@ -105,8 +105,8 @@ export function changesTable(
     <thead>
       <tr>
         <th>Time</th>
-        <th>Who</th>
-        <th>What</th>
+        <th>User</th>
+        <th>Change</th>
       </tr>
     </thead>
     <tbody>
@@ -132,7 +132,7 @@ function earlierPart(
   const before = last === undefined ? '' : new Date(last.atMs + 1).toISOString().replace('T', ' ').replace('Z', '')
   return html`<p class="foot">
     ${countText(found.length)} of ${countOf(changes.length, 'change')}
-    ${hasEarlier && html`<a href="${addressOf(['changes'], { ...query, before, ends: earlierEnds?.join(), rows: null })}">Earlier ones</a>`}
+    ${hasEarlier && html`<a href="${addressOf(['changes'], { ...query, before, ends: earlierEnds?.join(), rows: null })}">Older changes</a>`}
     ${unreadable > 0 && ` ${countOf(unreadable, 'record')} could not be read.`}
   </p>`
 }

@@ -9,17 +9,16 @@ import { entityText, quotaText } from './quotas.ts'
 import { type ClientTraffic, type Traffic, trafficOf } from './traffic.ts'
 
 const FIRST_RATES_MS = 2_500
-const NO_TRAFFIC =
-  'Kafka’s protocol does not tell it. Nodes of Millrace count it, and tell it at their HTTP endpoint (http.listener).'
+const NO_TRAFFIC = 'The Kafka protocol does not report it. Millrace nodes do, at their HTTP endpoint (http.listener).'
 
 const SORTED = {
   '': { name: 'bytes', of: ({ written, read }: ClientTraffic) => written + read },
   requests: { name: 'requests', of: ({ requests }: ClientTraffic) => requests },
   latency: { name: 'latency', of: (client: ClientTraffic) => latencyMs(client) },
-  slowed: { name: 'slowed', of: ({ throttledSeconds }: ClientTraffic) => throttledSeconds },
+  slowed: { name: 'throttle time', of: ({ throttledSeconds }: ClientTraffic) => throttledSeconds },
 } as const
 
-/** Which programs and users keep the cluster busy, and how much they may. */
+/** The traffic of clients and users, and their quotas. */
 export const clientsPage: Page = {
   path: '/clients',
   place: 'clients',
@@ -36,9 +35,9 @@ export const clientsPage: Page = {
 }
 
 export interface ClientsState {
-  /** Null if the nodes do not tell it. */
+  /** Null if the nodes do not report it. */
   readonly traffic: Traffic | null
-  /** They need one more right than the rest of the page. */
+  /** They need one more permission than the rest of the page. */
   readonly quotas: Known<ClientQuotas>
 }
 
@@ -64,21 +63,21 @@ export function viewOf({ traffic, quotas }: ClientsState, request: PageRequest):
 }
 
 function headingOf(traffic: Traffic | null): string {
-  if (traffic === null) return 'This cluster does not tell what its clients do.'
+  if (traffic === null) return 'This cluster does not report client metrics.'
   if (traffic.silent.length > 0 && traffic.clients.every((one) => SORTED[''].of(one) === 0))
-    return 'Some nodes do not tell what their clients do.'
-  if (traffic.spanMs === 0 && traffic.clients.length === 0) return 'The clients are being counted.'
+    return 'Some nodes do not report client metrics.'
+  if (traffic.spanMs === 0 && traffic.clients.length === 0) return 'Collecting client metrics.'
   const [first] = traffic.clients.toSorted((a, b) => b.throttledSeconds - a.throttledSeconds)
   if (traffic.spanMs > 0 && first !== undefined && first.throttledSeconds >= 1)
-    return `${clientName(first)} was slowed by its quota for ${durationText(1_000 * first.throttledSeconds)}.`
+    return `${clientName(first)} was throttled for ${durationText(1_000 * first.throttledSeconds)}.`
   const [busiest] = traffic.clients.toSorted((a, b) => SORTED[''].of(b) - SORTED[''].of(a))
-  if (busiest === undefined || SORTED[''].of(busiest) === 0) return 'No client writes or reads.'
-  return `${clientName(busiest)} writes and reads most.`
+  if (busiest === undefined || SORTED[''].of(busiest) === 0) return 'No client is producing or consuming.'
+  return `${clientName(busiest)} has the highest throughput.`
 }
 
-/** Nodes count quiet clients together, without names. */
+/** Nodes aggregate low-traffic clients, without names. */
 export function clientName({ clientId, user }: ClientTraffic): string {
-  return clientId !== '' ? clientId : user !== '' ? `A client of ${user}` : 'Quiet clients together'
+  return clientId !== '' ? clientId : user !== '' ? `A client of ${user}` : 'Other clients'
 }
 
 function filterForm(q: string, sort: keyof typeof SORTED): Markup {
@@ -106,11 +105,11 @@ function clientsTable({ spanMs, silent }: Traffic, found: readonly ClientTraffic
         <tr>
           <th>Client</th>
           <th class="wide">User</th>
-          <th class="r">Writes</th>
-          <th class="r">Reads</th>
+          <th class="r">Produced</th>
+          <th class="r">Consumed</th>
           <th class="r wide">Requests</th>
           <th class="r wide">Latency</th>
-          <th class="r">Slowed by quota</th>
+          <th class="r">Throttled</th>
         </tr>
       </thead>
       <tbody>
@@ -157,7 +156,7 @@ function quotasTable(quotas: Known<ClientQuotas>, { query }: PageRequest): Marku
   if (shown.length === 0)
     return html`<section class="gap">
       <h2>Quotas</h2>
-      <p class="foot">No client is limited.</p>
+      <p class="foot">No quotas are set.</p>
       ${add}
     </section>`
   return html`<section class="gap">
@@ -174,7 +173,7 @@ function quotasTable(quotas: Known<ClientQuotas>, { query }: PageRequest): Marku
           return html`<tr>
             <th scope="row">${entityText(entity)}</th>
             <td>${quotaText(limits)}</td>
-            <td class="r">${entity.ip === undefined && html`<a class="do" href="${address}">Change…</a>`}</td>
+            <td class="r">${entity.ip === undefined && html`<a class="do" href="${address}">Edit…</a>`}</td>
           </tr>`
         })}
       </tbody>

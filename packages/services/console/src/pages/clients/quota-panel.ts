@@ -5,21 +5,21 @@ import { addressOf, type Change, type PageRequest, Refusal } from '../page.ts'
 import { entityOptions, entityText, LIMITS, limitText, quotaText } from './quotas.ts'
 
 const MB = 1e6
-/** Stands for everybody without a quota of their own. */
+/** Selects the default quota. */
 const OTHERS = '*'
 
-/** The limits of the form, with the unit in which people type them. */
+/** The limits of the form, with the unit in which users type them. */
 const FIELDS = [
-  { name: 'producer_byte_rate', field: 'writes', text: 'Writes at most', unit: 'MB/s', size: MB },
-  { name: 'consumer_byte_rate', field: 'reads', text: 'Reads at most', unit: 'MB/s', size: MB },
-  { name: 'request_percentage', field: 'threads', text: 'Uses at most', unit: '% of a thread', size: 1 },
+  { name: 'producer_byte_rate', field: 'writes', text: 'Produce rate', unit: 'MB/s', size: MB },
+  { name: 'consumer_byte_rate', field: 'reads', text: 'Consume rate', unit: 'MB/s', size: MB },
+  { name: 'request_percentage', field: 'threads', text: 'Request time', unit: '% of a thread', size: 1 },
 ] as const
 
 type Quotas = ClientQuotas['quotas']
 /** Null removes a limit. */
 type Difference = Readonly<Record<string, number | null>>
 
-/** How the form and its address name an entity. */
+/** How the form and its URL name an entity. */
 export function typedEntity({ user, clientId }: QuotaEntity): { readonly user?: string; readonly client?: string } {
   return {
     ...(user === undefined || user === '' ? {} : { user: user ?? OTHERS }),
@@ -27,7 +27,7 @@ export function typedEntity({ user, clientId }: QuotaEntity): { readonly user?: 
   }
 }
 
-/** Asks whom to limit and how much, and shows the difference. */
+/** The quota form, with a preview of the change. */
 export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: PageRequest): Markup {
   const entity = entityIn(query)
   const now = all.find((one) => isSame(one.entity, entity))?.quotas ?? {}
@@ -40,13 +40,13 @@ export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: Pag
     isWhole &&
     changePanel(
       {
-        title: `Limit ${entityText(entity)}`,
+        title: `Set a quota for ${entityText(entity)}`,
         rows: Object.entries(difference).map(([name, value]) => ({
           name: LIMITS[name as keyof typeof LIMITS],
           from: now[name] === undefined ? 'no limit' : limitText(name, now[name]),
           to: value === null ? 'no limit' : limitText(name, value),
         })),
-        effect: 'Each broker counts for itself. A client that does more has to wait for its answers; nothing is lost.',
+        effect: 'Quotas apply per broker. A client that exceeds its quota is throttled; no data is lost.',
         command: commandOf(entity, difference),
         action: {
           address: '/clients/quota',
@@ -67,10 +67,10 @@ function formOf({ user = '', client = '' }: PageRequest['query'], quotas: Quotas
     <input type="hidden" name="set" value="1" />
     <p class="bar">
       <label for="quota-user">User</label><input id="quota-user" name="user" value="${user}" autocomplete="off" />
-      <label for="quota-client">Client</label
+      <label for="quota-client">Client ID</label
       ><input id="quota-client" name="client" value="${client}" autocomplete="off" />
     </p>
-    <p class="soft">One of them, or both. * stands for all without a quota of their own.</p>
+    <p class="soft">Enter a user, a client ID or both. * sets the default quota.</p>
     ${FIELDS.map(({ name, field, text, unit, size }) => {
       const value = quotas[name]
       return html`<p class="bar">
@@ -86,7 +86,7 @@ function formOf({ user = '', client = '' }: PageRequest['query'], quotas: Quotas
         ${unit}
       </p>`
     })}
-    <p class="bar"><button>Show the difference</button><a class="b" href="/clients" data-close>Close</a></p>
+    <p class="bar"><button>Preview</button><a class="b" href="/clients" data-close>Close</a></p>
   </form>`
 }
 
@@ -137,8 +137,8 @@ export const setQuota: Change = {
     if (!isEqual(present?.quotas ?? {}, seen))
       throw new Refusal(
         409,
-        `Somebody else has changed this quota: ${entityText(entity)} ${quotaText(present?.quotas ?? {})}.`,
-        'Nothing was changed. Look at the difference again.',
+        `This quota was changed concurrently: ${entityText(entity)} ${quotaText(present?.quotas ?? {})}.`,
+        'Nothing was changed. Preview the change again.',
       )
     await quotas.alter([{ entity, quotas: difference }])
     const then = Object.entries({ ...seen, ...difference }).filter((one): one is [string, number] => one[1] !== null)
@@ -163,7 +163,7 @@ function formValues(form: PageRequest['query']): QuotaForm {
   } catch {
     // The message below says it.
   }
-  throw new Refusal(400, 'The form has no quota.', 'Open the page of the clients again.')
+  throw new Refusal(400, 'The form has no quota.', 'Reload the Clients page.')
 }
 
 function isEqual(one: Quotas, other: Quotas): boolean {

@@ -1,13 +1,13 @@
 import { commandText, speedText } from '@millrace/base'
 import type { ClientQuotas, QuotaEntity } from '@millrace/client'
 
-/** The quotas that people set, with what they limit. */
+/** The quotas that users set, with what they limit. */
 export const LIMITS = {
-  producer_byte_rate: 'writes at most',
-  consumer_byte_rate: 'reads at most',
-  request_percentage: 'uses at most',
-  controller_mutation_rate: 'changes at most',
-  connection_creation_rate: 'connects at most',
+  producer_byte_rate: 'produce rate',
+  consumer_byte_rate: 'consume rate',
+  request_percentage: 'request time',
+  controller_mutation_rate: 'controller mutation rate',
+  connection_creation_rate: 'connection rate',
 } as const
 export type Limit = keyof typeof LIMITS
 
@@ -30,7 +30,7 @@ export function quotaText(quotas: ClientQuotas['quotas']): string {
 export function entityText({ user, clientId, ip }: QuotaEntity): string {
   const part = (what: string, name: string | null | undefined): string[] =>
     name === undefined ? [] : [name === null ? `every other ${what}` : `${what} ${name}`]
-  return [...part('user', user), ...part('client', clientId), ...part('address', ip)].join(' with ')
+  return [...part('user', user), ...part('client', clientId), ...part('IP address', ip)].join(' with ')
 }
 
 /** The options of `millrace quota` for an entity. */

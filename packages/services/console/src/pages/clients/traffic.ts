@@ -3,22 +3,22 @@ import { type ClusterView, type NodeEndpoints, samplesOf } from '@millrace/diagn
 import type { ConsoleCluster } from '../../cluster.ts'
 
 const PREFIX = 'millrace_traffic_client'
-/** The time for which rates are told. */
+/** The window over which rates are computed. */
 const SPAN_MS = 600_000
 /** Between two readings that are kept for comparison. Each has all clients of all nodes. */
 const KEPT_MS = SPAN_MS / 10
-/** Between two readings. Several people who look at once cause no more. */
+/** The min interval between readings, however many users view the page. */
 const PAUSE_MS = 5_000
 /** Between the first two, without which there are no rates. */
 const FIRST_PAUSE_MS = 2_000
-/** A console that has started tries so often to get them. */
+/** How often a newly started console tries to get them. */
 const FIRST_TRIES = 60
 const TRY_MS = 500
-/** A page does not wait longer for nodes that have much to tell. The next look shows it. */
+/** A page waits no longer for nodes with many metrics. The next refresh shows them. */
 const PATIENCE_MS = 400
-/** Reading takes at most one part in so many of the time. */
+/** Reading takes at most the reciprocal of this as its share of the time. */
 const REST = 10
-/** So many nodes are asked at a time. */
+/** How many nodes are queried concurrently. */
 const AT_ONCE = 8
 
 /** What a client has done since some time. Bytes are those of records. */
@@ -26,14 +26,14 @@ export interface ClientCounts {
   written: number
   read: number
   requests: number
-  /** The time in which nodes answered requests that write or read. */
+  /** The time that nodes spent on produce and fetch requests. */
   busySeconds: number
   /** The requests of that time. */
   timed: number
   throttledSeconds: number
 }
 
-/** A program of a user. Both names are empty for those that nodes count together. */
+/** A client id of a user. Both names are empty for the clients that nodes aggregate. */
 export interface ClientTraffic extends ClientCounts {
   readonly user: string
   readonly clientId: string
@@ -43,7 +43,7 @@ export interface Traffic {
   /** The time that the counts cover; 0 until there are two readings. */
   readonly spanMs: number
   readonly clients: readonly ClientTraffic[]
-  /** Nodes that did not answer, with the reason. */
+  /** Nodes that did not respond, with the reason. */
   readonly silent: readonly { readonly node: number; readonly why: string }[]
 }
 
@@ -57,7 +57,7 @@ interface Reading {
 
 const meters = new WeakMap<ConsoleCluster, TrafficMeter>()
 
-/** What clients did in the last minutes, as far as somebody has looked; null if the cluster's nodes do not count it. */
+/** Client traffic in the last minutes, as far as it was sampled; null if the nodes do not report it. */
 export async function trafficOf(cluster: ConsoleCluster, nodes: readonly number[]): Promise<Traffic | null> {
   if (cluster.nodes === null || (await cluster.nodes.haveAny?.()) === false) return null
   const meter = meters.get(cluster) ?? new TrafficMeter(cluster.nodes)
@@ -70,7 +70,7 @@ export function knownTrafficOf(cluster: ConsoleCluster): Traffic | null {
   return meters.get(cluster)?.traffic() ?? null
 }
 
-/** Reads the counts of a console that has started, until the first person who looks would see rates. Never rejects. */
+/** Takes the first readings after startup, so that the first page view has rates. Never rejects. */
 export async function startCounting(
   cluster: ConsoleCluster,
   watch: Pick<ClusterView, 'snapshot'>,
@@ -135,7 +135,7 @@ export class TrafficMeter {
     if (first === undefined || last === undefined) return { spanMs: 0, clients: [], silent: [] }
     const sums = new Map<string, ClientTraffic>()
     for (const [node, counts] of last.nodes) {
-      // A node that did not answer at first has counted all the same.
+      // A node that did not respond at first has still been counting.
       const before = first === last ? undefined : this.readings.find(({ nodes }) => nodes.has(node))?.nodes.get(node)
       for (const [key, now] of counts) {
         const sum = sums.get(key) ?? emptyTraffic(now)
@@ -149,7 +149,7 @@ export class TrafficMeter {
 
 const FIELDS = ['written', 'read', 'requests', 'busySeconds', 'timed', 'throttledSeconds'] as const
 
-/** A node that has started again, or that counted the client together with others, counts from 0. */
+/** The counters start from 0 on a node that restarted, or that had aggregated the client with others. */
 function addDifference(sum: ClientTraffic, now: ClientTraffic, before: ClientTraffic | undefined): void {
   const isAnew = before === undefined || before.requests > now.requests
   for (const field of FIELDS) sum[field] += now[field] - (isAnew ? 0 : before[field])

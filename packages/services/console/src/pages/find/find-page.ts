@@ -15,7 +15,7 @@ async function view(request: PageRequest): Promise<PageView> {
   const exact = exactMatch(found, text)
   const settings = text === '' ? [] : await settingsWith(text, request)
   return {
-    title: text === '' ? 'Find' : `${text} · Find`,
+    title: text === '' ? 'Search' : `${text} · Search`,
     main: html`<h1>${headingOf(text, found, settings)}</h1>
       ${!(found.isSimilar && settings.length > 0) && matchTable(found)} ${settings.length > 0 && settingTable(settings)}`,
     data: { text, matches: found.matches.slice(0, ROWS), isSimilar: found.isSimilar, settings },
@@ -62,9 +62,9 @@ function settingTable(settings: readonly FoundSetting[]): Markup {
     <thead>
       <tr>
         <th>Setting</th>
-        <th>Of brokers</th>
-        <th class="wide">Meaning</th>
-        <th>Of topics</th>
+        <th>Broker value</th>
+        <th class="wide">Description</th>
+        <th>Topic overrides</th>
       </tr>
     </thead>
     <tbody>

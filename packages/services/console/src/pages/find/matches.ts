@@ -2,7 +2,7 @@ import { nearestName } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { addressOf } from '../page.ts'
 
-/** Something that a person may look for. */
+/** Something that a user may look for. */
 export interface Match {
   readonly kind: 'Topic' | 'Group' | 'Broker'
   readonly name: string

@@ -2,10 +2,10 @@ import type { ConfigEntry } from '@millrace/client'
 import { isFailure } from '../failures.ts'
 import type { PageRequest } from '../page.ts'
 
-const MOST = 20
+const MAX_SETTINGS = 20
 const MAX_TOPICS = 5
 
-/** A setting whose name has the text that somebody looks for. */
+/** A setting whose name has the text that a user looks for. */
 export interface FoundSetting {
   readonly name: string
   /** Of the brokers; null if it is a setting of topics. */
@@ -16,10 +16,10 @@ export interface FoundSetting {
   readonly topicCount: number
 }
 
-/** Settings of brokers and topics by a part of their names. People who may not see those of brokers find those that topics have. */
+/** Settings of brokers and topics by a part of their names. Users who may not see those of brokers find those that topics have. */
 export async function settingsWith(text: string, { snapshot, visitor }: PageRequest): Promise<readonly FoundSetting[]> {
   const wanted = text.trim().toLowerCase()
-  // What no setting has in its name needs no answer of a broker.
+  // If no setting name matches, no broker is queried.
   if (!/^[a-z][a-z.]{2,}$/.test(wanted)) return []
   const broker = snapshot.brokers.find(({ isRunning }) => isRunning)
   const ofBroker = broker === undefined ? [] : await settingsOf(visitor.client.admin.brokerConfigs(broker.id))
@@ -34,7 +34,7 @@ export async function settingsWith(text: string, { snapshot, visitor }: PageRequ
   return [...new Set([...found.keys(), ...ofTopics.keys()])]
     .filter((name) => `.${name}`.includes(`.${wanted}`))
     .toSorted((a, b) => a.length - b.length || (a < b ? -1 : 1))
-    .slice(0, MOST)
+    .slice(0, MAX_SETTINGS)
     .map((name) => {
       const topics = ofTopics.get(name) ?? []
       const { value = null, documentation = null } = found.get(name) ?? {}
@@ -42,7 +42,7 @@ export async function settingsWith(text: string, { snapshot, visitor }: PageRequ
     })
 }
 
-/** None if the person may not see them, or if the broker does not answer. */
+/** Empty if the user may not see them, or if the broker does not respond. */
 function settingsOf(asked: Promise<readonly ConfigEntry[]>): Promise<readonly ConfigEntry[]> {
   return asked.catch((error: unknown) => {
     if (isFailure(error)) return []

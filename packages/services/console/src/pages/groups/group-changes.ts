@@ -4,18 +4,18 @@ import type { PartitionLag, TopicPartition } from '@millrace/client'
 import { addressOf, type Change, type ChangeRequest, Refusal } from '../page.ts'
 import { placeText } from './group-reading.ts'
 import { hostOf, nameOf } from './members.ts'
-import { decodePlan } from './rewind-plan.ts'
+import { decodePlan } from './reset-plan.ts'
 
-const LOOK_AGAIN = 'Nothing was changed. Go back to the group: it shows where it is now.'
+const LOOK_AGAIN = 'Nothing was changed. Go back to the group to see its current offsets.'
 
-/** Lets a group without members go on at the offsets that the person has seen. */
+/** Resets the offsets of an empty group to those that the user previewed. */
 export const moveGroup: Change = {
   path: '/groups/:group/offsets',
   make: async (request) => {
     const { params, form, visitor } = request
     const name = params['group'] ?? ''
     const plan = decodePlan(form['plan'] ?? '')
-    if (plan === null) throw new Refusal(400, 'The form has no offsets.', 'Open the page of the group again.')
+    if (plan === null) throw new Refusal(400, 'The form has no offsets.', 'Reload the group page.')
     await refuseMembers(request, name)
     const committed = await visitor.client.admin.groups.offsets(name)
     const now = new Map(committed.map((one) => [placeText(one), one.offset]))
@@ -29,7 +29,7 @@ export const moveGroup: Change = {
     const offsets = plan.map(({ topic, partition, to: offset }) => ({ topic, partition, offset }))
     await refuseOutdated(request, offsets)
     await visitor.client.admin.groups.alterOffsets(name, offsets)
-    const message = `${countOf(plan.length, 'partition')} of ${name} ${plan.length === 1 ? 'was' : 'were'} moved. Its consumers go on there when they start.`
+    const message = `The offsets of ${name} were reset in ${countOf(plan.length, 'partition')}. Its consumers resume from there.`
     return { message, to: addressOf(['groups', name]) }
   },
 }
@@ -44,19 +44,19 @@ export const deleteGroup: Change = {
     const committed = await visitor.client.admin.groups.offsets(name)
     const { seen } = form
     if (String(committed.length) !== form['offsets'] || (seen !== undefined && seen !== offsetsDigest(committed)))
-      throw new Refusal(409, `Group ${name} has other offsets than before.`, LOOK_AGAIN)
+      throw new Refusal(409, `The offsets of group ${name} have changed.`, LOOK_AGAIN)
     await visitor.client.admin.groups.delete(name)
     return { message: `Group ${name} was deleted.`, to: '/groups' }
   },
 }
 
-/** Stands for the committed offsets in a form, however many they are. */
+/** A fixed-size digest of the committed offsets, for a form. */
 export function offsetsDigest(partitions: readonly Pick<PartitionLag, 'topic' | 'partition' | 'offset'>[]): string {
   const places = partitions.flatMap((one) => (one.offset === null ? [] : `${placeText(one)}:${one.offset}`))
   return createHash('sha256').update(places.toSorted().join()).digest('hex')
 }
 
-/** The offsets must still mean the same records. From one that was deleted, many consumers would go on at the end. */
+/** The offsets must still refer to the same records. From a deleted offset, many consumers would reset to the end. */
 async function refuseOutdated(
   { visitor, form }: ChangeRequest,
   offsets: readonly (TopicPartition & { readonly offset: number })[],
@@ -69,7 +69,7 @@ async function refuseOutdated(
   const seen = form['topics']?.split(',')
   const other = topics.find(({ topicId }) => seen?.includes(topicId) === false)
   if (other !== undefined)
-    throw new Refusal(409, `Topic ${other.name} was deleted and created again since you opened the page.`, LOOK_AGAIN)
+    throw new Refusal(409, `Topic ${other.name} was recreated since you opened the page.`, LOOK_AGAIN)
   for (const [at, { topic, partition, offset }] of offsets.entries()) {
     const start = starts[at] ?? 0
     if (offset < start)
@@ -79,7 +79,7 @@ async function refuseOutdated(
 
 async function refuseMembers({ visitor }: ChangeRequest, name: string): Promise<void> {
   const [group] = await visitor.client.admin.groups.describe([name])
-  if (group === undefined || group.state === 'Dead') throw new Refusal(404, `There is no group ${name} any more.`)
+  if (group === undefined || group.state === 'Dead') throw new Refusal(404, `Group ${name} no longer exists.`)
   const [first] = group.members
   if (first !== undefined)
     throw new Refusal(

@@ -10,7 +10,7 @@ const SECOND_MS = 1_000
 const MINUTE_MS = 60 * SECOND_MS
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
-/** The steps in which people count time. */
+/** The steps in which users count time. */
 const STEPS_MS = [
   ...[1, 2, 5, 10, 20, 30].map((count) => count * SECOND_MS),
   ...[1, 2, 5, 10, 20, 30].map((count) => count * MINUTE_MS),
@@ -26,8 +26,8 @@ export function groupCharts(
   const [behind, unread] = [history.behindOf(name), history.unreadOf(name)]
   const [behindMs, count] = [lastOf(behind), lastOf(unread)]
   if (behindMs === null && count === null)
-    return html`<h2>Behind</h2>
-      <p class="foot">Its last hour is not known yet. The console began to watch this group a short time ago.</p>`
+    return html`<h2>Consumer lag</h2>
+      <p class="foot">No history yet: the console has only just started to monitor this group.</p>`
   const { takenMs: toMs } = snapshot
   const { fromMs, text: past } = pastOf([behind, unread], toMs)
   const marks: readonly Mark[] = (rebalances ?? [])
@@ -38,14 +38,14 @@ export function groupCharts(
   const now = (text: string): string => (isOld ? 'unknown' : text)
   const tone = (behindMs ?? 0) >= PROBLEM_MS ? 'e' : 'a'
   return html`<h2>
-      Behind <small>age of the oldest unread record${marks.length > 0 && '; dotted: a member timed out'}</small>
+      Consumer lag <small>age of the oldest unread record${marks.length > 0 && '; dotted: a member timed out'}</small>
     </h2>
     ${
       behindMs !== null &&
       lineChart({
         ...range,
-        says: `Age of the oldest unread record in the ${past}: now ${now(durationText(behindMs))}, at most ${durationText(mostOf(behind))}`,
-        scale: timeScale(mostOf(behind)),
+        says: `Age of the oldest unread record in the ${past}: now ${now(durationText(behindMs))}, at most ${durationText(maxOf(behind))}`,
+        scale: timeScale(maxOf(behind)),
         lines: [{ series: behind, text: now(durationText(behindMs)), tone }],
       })
     }
@@ -53,8 +53,8 @@ export function groupCharts(
       count !== null &&
       lineChart({
         ...range,
-        says: `Unread records in the ${past}: now ${now(countText(count))}, at most ${countText(mostOf(unread))}`,
-        scale: countScale(mostOf(unread)),
+        says: `Unread records in the ${past}: now ${now(countText(count))}, at most ${countText(maxOf(unread))}`,
+        scale: countScale(maxOf(unread)),
         lines: [{ series: unread, text: now(countOf(count, 'record')), tone }],
       })
     }`
@@ -66,19 +66,19 @@ function lastOf({ values }: Series): number | null {
   return known.length < 2 ? null : (known.at(-1) ?? null)
 }
 
-function mostOf({ values }: Series): number {
+function maxOf({ values }: Series): number {
   return Math.max(0, ...Array.from(values).filter((value) => !Number.isNaN(value)))
 }
 
 /** Two levels in a unit of time, such as 20 and 40 minutes. */
-export function timeScale(mostMs: number): Scale {
-  const step = STEPS_MS.find((one) => 2 * one >= mostMs) ?? Math.ceil(mostMs / 2 / DAY_MS) * DAY_MS
+export function timeScale(maxMs: number): Scale {
+  const step = STEPS_MS.find((one) => 2 * one >= maxMs) ?? Math.ceil(maxMs / 2 / DAY_MS) * DAY_MS
   return { top: 2 * step, levels: [step, 2 * step].map((value) => ({ value, text: durationText(value) })) }
 }
 
 /** Two levels of round numbers, such as 4,000 and 8,000. */
-export function countScale(most: number): Scale {
-  const wanted = Math.max(1, most / 2)
+export function countScale(max: number): Scale {
+  const wanted = Math.max(1, max / 2)
   const size = 10 ** Math.floor(Math.log10(wanted))
   const step = ([1, 2, 4, 5, 10].find((factor) => factor * size >= wanted) ?? 10) * size
   return { top: 2 * step, levels: [step, 2 * step].map((value) => ({ value, text: countText(value) })) }

@@ -7,13 +7,13 @@ import { firstUnreadOf, type GroupDetails, type GroupPartition, placeText, readG
 import { groupCharts } from './group-charts.ts'
 import { kindOf, stateText } from './groups-page.ts'
 import { membersTable } from './members.ts'
-import { partitionsTable, recordAddress } from './partitions.ts'
+import { partitionsTable, recordUrl } from './partitions.ts'
 import { rebalancesTable } from './rebalances.ts'
-import { readRewind, type Rewind } from './rewind.ts'
-import { rewindPane } from './rewind-pane.ts'
+import { readReset, type OffsetReset } from './reset.ts'
+import { resetPane } from './reset-pane.ts'
 import { explanationOf, type GroupJudgement, sentenceOf } from './sentence.ts'
 
-/** A group: how far it is behind and why, who its members are, and where it shall go on. */
+/** A consumer group: its lag and the cause, its members, and the form to reset its offsets. */
 export const groupPage: Page = {
   path: '/groups/:group',
   place: 'groups',
@@ -21,7 +21,7 @@ export const groupPage: Page = {
     const { params, cluster, visitor, snapshot } = request
     const name = params['group'] ?? ''
     const group = await readGroup(visitor.client, cluster.nodes, name)
-    if (group !== null) return viewOf(group, await readRewind(request, group), request)
+    if (group !== null) return viewOf(group, await readReset(request, group), request)
     const known = snapshot.groups.get(name)
     // The group may have been deleted since the snapshot. Only of these types the client cannot know more.
     if (known?.type === 'share' || known?.type === 'streams') return shortView(known, request)
@@ -30,14 +30,14 @@ export const groupPage: Page = {
 }
 
 /** The page for what was read. */
-export function viewOf(group: GroupDetails, rewind: Rewind, request: PageRequest): PageView {
+export function viewOf(group: GroupDetails, rewind: OffsetReset, request: PageRequest): PageView {
   const { nowMs, query } = request
   const { name } = group
   const judgement = judgementOf(request, name)
   const stuck = stuckOf(group, judgement)
   return {
     title: name,
-    path: html`<a href="/groups">Groups</a> / ${name}`,
+    path: html`<a href="/groups">Consumer groups</a> / ${name}`,
     main: html`<section class="say">
         <h1>${sentenceOf(group, judgement)}</h1>
         <p>${explanationOf(group, judgement, nowMs)}</p>
@@ -50,7 +50,7 @@ export function viewOf(group: GroupDetails, rewind: Rewind, request: PageRequest
           <section class="gap">${rebalancesTable(group, request)}</section>
           <section class="gap">${membersTable(group)}</section>
         </div>
-        ${rewindPane(group, rewind, request)}
+        ${resetPane(group, rewind, request)}
       </div>
       <section class="gap">${partitionsTable(group, stuck?.place ?? null)}</section>`,
     data: {
@@ -71,7 +71,7 @@ interface Stuck {
   readonly offset: number
 }
 
-/** The record at which the group stands still, if it still does. */
+/** The record at which the group is stuck, if it still is. */
 function stuckOf({ partitions }: GroupDetails, { finding }: GroupJudgement): Stuck | null {
   const { topic, partition, offset } = finding?.subject ?? {}
   const place = partitions.find(
@@ -84,7 +84,7 @@ function stuckOf({ partitions }: GroupDetails, { finding }: GroupJudgement): Stu
 function barOf({ name, members }: GroupDetails, stuck: Stuck | null): Markup {
   const record =
     stuck !== null &&
-    html`<a class="b go" href="${recordAddress(stuck.place, stuck.offset)}">Open the record</a>
+    html`<a class="b go" href="${recordUrl(stuck.place, stuck.offset)}">View record</a>
       <a
         class="b"
         href="${addressOf(['groups', name], { rewind: stuck.offset + 1, of: placeText(stuck.place), unread: 'skip' })}"
@@ -101,8 +101,8 @@ function deletePanel(group: GroupDetails, { visitor }: PageRequest): Markup {
   return changePanel(
     {
       title: `Delete ${name}`,
-      effect: html`Its offsets of ${countOf(offsets, 'partition')} are deleted. Consumers that start with this name
-        again begin where their setting <code>auto.offset.reset</code> says.`,
+      effect: html`Its offsets of ${countOf(offsets, 'partition')} are deleted. Consumers that use this group ID again
+        start according to <code>auto.offset.reset</code>.`,
       command: `millrace group delete ${commandText(name)}`,
       refusal: members.length === 0 ? null : `${name} has ${countOf(members.length, 'member')}. Stop them first.`,
       action: {
@@ -121,7 +121,7 @@ function shortView(state: GroupState, request: PageRequest): PageView {
   const { name, members } = state
   return {
     title: name,
-    path: html`<a href="/groups">Groups</a> / ${name}`,
+    path: html`<a href="/groups">Consumer groups</a> / ${name}`,
     main: html`<section class="say">
         <h1>${name} is ${stateText(state.state)}${members !== null && `, with ${countOf(members, 'member')}`}.</h1>
         <p>The console cannot read the members and offsets of a ${kindOf(state)} group. Kafka’s own tools show them.</p>

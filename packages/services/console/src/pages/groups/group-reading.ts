@@ -10,7 +10,7 @@ export interface GroupDetails {
   readonly members: readonly GroupMember[]
   /** Sorted by topic and partition. */
   readonly partitions: readonly GroupPartition[]
-  /** The newest first; null if the cluster does not tell them. */
+  /** The newest first; null if the cluster does not report them. */
   readonly rebalances: readonly Rebalance[] | null
 }
 
@@ -25,7 +25,7 @@ export interface Rebalance {
   readonly causes: readonly RebalanceCause[]
 }
 
-/** Reads a group with the rights of `client`. Null if it does not exist. */
+/** Reads a group with the permissions of `client`. Null if it does not exist. */
 export async function readGroup(
   client: Client,
   nodes: NodeEndpoints | null,
@@ -43,28 +43,28 @@ export async function readGroup(
     ask('/rebalances') as Promise<GroupRebalances | null>,
   ])
   if (lag === null) return null
-  const told = new Map(lags?.partitions.map((one) => [placeText(one), one]))
+  const reported = new Map(lags?.partitions.map((one) => [placeText(one), one]))
   return {
     name,
     state,
     coordinator,
     members,
-    partitions: lag.partitions.map((one) => withTold(one, told.get(placeText(one)))),
+    partitions: lag.partitions.map((one) => withReported(one, reported.get(placeText(one)))),
     rebalances: history === null ? null : history.rebalances.map(rebalanceOf).toReversed(),
   }
 }
 
-/** `orders:9`: a partition in an address or a form. Names of topics have no colon. */
+/** `orders:9`: a partition in a URL or a form. Names of topics have no colon. */
 export function placeText({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
   return `${topic}:${partition}`
 }
 
-/** The offset of the first unread record. It is behind the committed one if markers of transactions or aborted records follow. */
+/** The offset of the first unread record. It is past the committed offset if transaction markers or aborted records follow. */
 export function firstUnreadOf({ offset, end, lag }: PartitionLag): number | null {
   return end === null || lag === null ? offset : end - lag
 }
 
-/** Nodes tell more than Kafka's protocol can. Without an answer the page has the rest. */
+/** Millrace nodes report more than the Kafka protocol can. Without a response, the page shows the rest. */
 async function askNode(nodes: NodeEndpoints | null, node: number, path: string): Promise<unknown> {
   if (nodes === null) return null
   return nodes.get(node, path).then(
@@ -73,11 +73,11 @@ async function askNode(nodes: NodeEndpoints | null, node: number, path: string):
   )
 }
 
-/** The coordinator knows the age of the first unread record, and also tells where it is to people who may not read the topic. */
-function withTold(one: PartitionLag, told: GroupLag['partitions'][number] | undefined): GroupPartition {
-  const isSame = told?.offset === one.offset && told.logEnd === one.end
-  const lag = isSame && one.lag !== null ? Math.min(one.lag, told.lag ?? one.lag) : one.lag
-  const seconds = lag === 0 ? 0 : told?.lagSeconds
+/** The coordinator reports the age and offset of the first unread record, even to users who may not read the topic. */
+function withReported(one: PartitionLag, reported: GroupLag['partitions'][number] | undefined): GroupPartition {
+  const isSame = reported?.offset === one.offset && reported.logEnd === one.end
+  const lag = isSame && one.lag !== null ? Math.min(one.lag, reported.lag ?? one.lag) : one.lag
+  const seconds = lag === 0 ? 0 : reported?.lagSeconds
   return { ...one, lag, behindMs: typeof seconds === 'number' ? seconds * 1_000 : null }
 }
 

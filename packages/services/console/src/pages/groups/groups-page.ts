@@ -10,8 +10,8 @@ const BEHIND_MS = 10_000
 
 const SHOWN = {
   '': { name: 'All', has: () => true },
-  behind: { name: 'Behind', has: ({ behindMs }: GroupState) => (behindMs ?? 0) >= BEHIND_MS },
-  empty: { name: 'Without members', has: ({ state }: GroupState) => state === 'Empty' || state === 'Dead' },
+  behind: { name: 'Lagging', has: ({ behindMs }: GroupState) => (behindMs ?? 0) >= BEHIND_MS },
+  empty: { name: 'Empty', has: ({ state }: GroupState) => state === 'Empty' || state === 'Dead' },
 } as const
 
 const KINDS = {
@@ -21,7 +21,7 @@ const KINDS = {
   share: 'share',
   streams: 'streams',
   connect: 'connect',
-  work: 'other programs',
+  work: 'other protocols',
 } as const
 
 const byNumber =
@@ -30,8 +30,8 @@ const byNumber =
     (number(b) ?? 0) - (number(a) ?? 0) || (a.name < b.name ? -1 : 1)
 
 const SORTED = {
-  '': { name: 'time behind', compare: byNumber(({ behindMs }) => behindMs) },
-  unread: { name: 'unread records', compare: byNumber(({ unread }) => unread) },
+  '': { name: 'time lag', compare: byNumber(({ behindMs }) => behindMs) },
+  unread: { name: 'offset lag', compare: byNumber(({ unread }) => unread) },
   name: { name: 'name', compare: (a: GroupState, b: GroupState) => (a.name < b.name ? -1 : 1) },
 } as const
 
@@ -54,7 +54,7 @@ function view(request: PageRequest): PageView {
     .toSorted(SORTED[given.sort].compare)
   const rows = found.slice(0, rowsIn(query))
   return {
-    title: 'Groups',
+    title: 'Consumer groups',
     main: html`<h1>${headingOf(all, knowsAllGroups(snapshot))}</h1>
       ${filterForm(all, given)} ${tableOf(rows, request)}
       ${footOf('groups', query, { found: found.length, shown: rows.length })}`,
@@ -62,7 +62,7 @@ function view(request: PageRequest): PageView {
   }
 }
 
-/** What people call the type: that of the protocol, or that of the program which uses it. */
+/** The type to display: that of the group protocol, or that of the application which uses it. */
 export function kindOf({ type, protocolType }: Pick<GroupState, 'type' | 'protocolType'>): keyof typeof KINDS {
   if (protocolType === 'connect' || protocolType === 'streams') return protocolType
   return protocolType === 'consumer' || protocolType === '' || type !== 'classic' ? type : 'work'
@@ -71,7 +71,7 @@ export function kindOf({ type, protocolType }: Pick<GroupState, 'type' | 'protoc
 function headingOf(all: readonly GroupState[], isKnown: boolean): string {
   const behind = all.filter(SHOWN.behind.has).length
   if (behind === 0 && !isKnown) return UNKNOWN_GROUPS
-  if (all.length === 0) return 'There are no groups yet.'
+  if (all.length === 0) return 'There are no consumer groups yet.'
   if (behind > 0)
     return `${countText(behind)} of ${countOf(all.length, 'group')} ${behind === 1 ? 'is' : 'are'} behind.`
   return all.length === 1 ? 'The only group is not behind.' : `None of ${countText(all.length)} groups is behind.`
@@ -124,15 +124,15 @@ function tableOf(groups: readonly GroupState[], { history, snapshot }: PageReque
       A group appears here when its first consumer joins, for example: millrace consume orders --group billing
     </p>`
   if (groups.length === 0)
-    return html`<p class="none">No group fits. The filter looks for a part of the name; * stands for any text.</p>`
+    return html`<p class="none">No group matches. The filter matches any part of the name; * is a wildcard.</p>`
   return html`<table class="list long gap">
     <thead>
       <tr>
         <th>Group</th>
-        <th class="r">Behind</th>
-        <th class="r wide">Unread records</th>
+        <th class="r">Time lag</th>
+        <th class="r wide">Offset lag</th>
         <th class="wide">1 hour</th>
-        <th>Because</th>
+        <th>Cause</th>
         <th>State</th>
         <th class="r wide">Members</th>
         <th class="wide">Type</th>

@@ -6,7 +6,7 @@ const MAX_ROWS = 100
 const MAX_NAMES = 5
 const MAX_PLACES = 20
 
-/** The shortest name that tells members apart: programs often give all their members the same client id. */
+/** The shortest name that distinguishes members: applications often give all members the same client id. */
 export function nameOf({ instanceId, clientId, memberId }: GroupMember, members: readonly GroupMember[]): string {
   if (instanceId !== null) return instanceId
   const isOnly = clientId !== '' && members.filter((other) => other.clientId === clientId).length === 1
@@ -18,11 +18,11 @@ export function hostOf({ host }: GroupMember): string {
   return host.replace(/^\//, '')
 }
 
-/** Why the group cannot be moved now, and whom to stop. Null if nobody is in the way. */
+/** Why the offsets cannot be reset now, and which members to stop. Null if the group is empty. */
 export function membersInTheWay({ name, members }: GroupDetails): Markup | null {
   if (members.length === 0) return null
-  return html`Not yet: ${name} has ${countOf(members.length, 'member')}, and only a group without members can be moved.
-  Stop ${namesOf(members)}.`
+  return html`Not yet: ${name} has ${countOf(members.length, 'member')}, and offsets can be reset only for an empty
+  group. Stop ${namesOf(members)}.`
 }
 
 /** `billing-1 on 10.4.1.21 and billing-2 on 10.4.1.22`. */
@@ -40,7 +40,7 @@ function namesOf(members: readonly GroupMember[]): Markup {
 export function membersTable({ members, partitions }: GroupDetails): Markup {
   if (members.length === 0)
     return html`<h2>Members</h2>
-      <p class="foot">Nobody reads with this group now.</p>`
+      <p class="foot">The group has no active members.</p>`
   const hasSeveralTopics = new Set(partitions.map(({ topic }) => topic)).size > 1
   return html`<table>
       <caption>

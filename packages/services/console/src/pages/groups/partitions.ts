@@ -5,8 +5,8 @@ import { hostOf, nameOf } from './members.ts'
 
 const MAX_ROWS = 100
 
-/** The address of the record that a group reads next in a partition. */
-export function recordAddress({ topic, partition }: GroupPartition, offset: number): string {
+/** The URL of the record that a group reads next in a partition. */
+export function recordUrl({ topic, partition }: GroupPartition, offset: number): string {
   return addressOf(['topics', topic], { open: `${partition}:${offset}` })
 }
 
@@ -29,9 +29,9 @@ export function partitionsTable({ members, partitions }: GroupDetails, stuck: Gr
       <tr>
         ${topics.size > 1 && html`<th>Topic</th>`}
         <th><abbr title="Partition">P</abbr></th>
-        ${hasAges && html`<th class="r">Behind</th>`}
-        <th class="r">Unread records</th>
-        <th class="r wide">Next offset</th>
+        ${hasAges && html`<th class="r">Time lag</th>`}
+        <th class="r">Offset lag</th>
+        <th class="r wide">Committed offset</th>
         <th>Member</th>
         <th class="wide">Host</th>
       </tr>
@@ -48,9 +48,9 @@ export function partitionsTable({ members, partitions }: GroupDetails, stuck: Gr
             ${lag !== null ? countText(lag) : end === null ? html`<span class="err">deleted, or without a leader</span>` : html`<span class="soft">no offset</span>`}
           </td>
           <td class="r wide">
-            ${offset !== null && (lag === 0 ? countText(offset) : html`<a href="${recordAddress(one, offset)}">${countText(offset)}</a>`)}
+            ${offset !== null && (lag === 0 ? countText(offset) : html`<a href="${recordUrl(one, offset)}">${countText(offset)}</a>`)}
           </td>
-          <td>${member === null ? html`<span class="soft">nobody</span>` : nameOf(member, members)}</td>
+          <td>${member === null ? html`<span class="soft">unassigned</span>` : nameOf(member, members)}</td>
           <td class="wide">${member !== null && hostOf(member)}</td>
         </tr>`
       })}

@@ -13,29 +13,29 @@ const REASONS: Readonly<Record<string, string>> = {
   removed: 'was removed',
   'session-timeout': 'timed out',
   'rebalance-timeout': 'did not rejoin in time',
-  'subscription-changed': 'reads other topics',
-  'leader-rejoined': 'the leader joined again',
-  'partitions-changed': 'a topic has other partitions',
-  'static-replaced': 'was started again',
-  'assignor-changed': 'another assignor',
+  'subscription-changed': 'changed its subscription',
+  'leader-rejoined': 'the leader rejoined',
+  'partitions-changed': 'partitions changed',
+  'static-replaced': 'static member restarted',
+  'assignor-changed': 'assignor changed',
 }
 
-/** Whether a member was not heard of for too long. */
+/** Whether a member timed out. */
 export function isTimeout({ reason }: RebalanceCause): boolean {
   return reason === 'session-timeout' || reason === 'rebalance-timeout'
 }
 
-/** When and why the group divided its partitions again. */
+/** When and why the group rebalanced. */
 export function rebalancesTable(group: GroupDetails, { query, nowMs }: Pick<PageRequest, 'query' | 'nowMs'>): Markup {
   const { rebalances } = group
   if (rebalances === null)
     return html`<h2>Rebalances</h2>
-      <p class="foot">Unknown: only the nodes of Millrace keep them, at their HTTP endpoint.</p>`
+      <p class="foot">Unknown: only Millrace nodes report them, at their HTTP endpoint.</p>`
   const [newest] = rebalances
   const oldest = rebalances.at(-1)
   if (newest === undefined || oldest === undefined)
     return html`<h2>Rebalances</h2>
-      <p class="foot">None since broker ${group.coordinator?.id ?? ''} coordinates the group.</p>`
+      <p class="foot">None since broker ${group.coordinator?.id ?? ''} became the coordinator.</p>`
   const shown = query['rebalances'] === 'all' ? rebalances : rebalances.slice(0, FEW)
   const rest = rebalances.length - shown.length
   const pausedMs = rebalances.reduce((sum, { durationMs }) => sum + durationMs, 0)
@@ -49,11 +49,11 @@ export function rebalancesTable(group: GroupDetails, { query, nowMs }: Pick<Page
       </caption>
       <thead>
         <tr>
-          <th>Began</th>
+          <th>Started</th>
           <th>Cause</th>
           <th>Member</th>
           <th class="wide">Host</th>
-          <th class="r">Took</th>
+          <th class="r">Duration</th>
         </tr>
       </thead>
       <tbody>

@@ -19,7 +19,7 @@ export function sentenceOf({ name, members, partitions }: GroupDetails, { findin
   const behindMs = state?.behindMs ?? 0
   const lost = partitions.filter(({ offset, end }) => offset !== null && end === null).length
   if (lost > 0 && behindMs < BEHIND_MS)
-    return `How far ${name} is behind is unknown: ${countOf(lost, 'partition')} ${lost === 1 ? 'is' : 'are'} deleted or without a leader.`
+    return `The lag of ${name} is unknown: ${countOf(lost, 'partition')} ${lost === 1 ? 'is' : 'are'} deleted or without a leader.`
   const known = partitions.flatMap(({ lag }) => lag ?? [])
   const unread = known.reduce((sum, lag) => sum + lag, 0)
   if (known.length === 0)
@@ -33,7 +33,7 @@ export function sentenceOf({ name, members, partitions }: GroupDetails, { findin
   if (unread === 0) return `${name} has read all records.`
   return behindMs >= BEHIND_MS
     ? `${name} is ${durationText(behindMs)} behind: it has not read ${countOf(unread, 'record')}.`
-    : `${name} keeps up. ${countOf(unread, 'record')} ${unread === 1 ? 'is' : 'are'} unread.`
+    : `${name} is keeping up. ${countOf(unread, 'record')} ${unread === 1 ? 'is' : 'are'} unread.`
 }
 
 /** What explains the sentence: the rest of what was found, members that time out, and how the other partitions are. */
@@ -73,10 +73,10 @@ function othersText(partitions: readonly GroupPartition[]): string {
     : `The other ${countText(ages.length - 1)} partitions are at most ${durationText(next)} behind.`
 }
 
-/** `is catching up` and `more is written than it reads` as sentences. */
+/** A cause such as `is catching up` as a sentence. */
 function causeText(because: string): string {
   if (because === '') return ''
-  return /^(is|has|reads|stops|stands) /.test(because)
+  return /^(is|has|consumes) /.test(because)
     ? `It ${because}.`
     : `${because.charAt(0).toUpperCase()}${because.slice(1)}.`
 }

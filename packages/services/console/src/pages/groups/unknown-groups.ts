@@ -7,7 +7,7 @@ export function groupsGap({ gaps }: Pick<ClusterSnapshot, 'gaps'>): Gap | null {
   return gaps.find(({ what }) => what === 'Groups' || what === 'Offsets of groups') ?? null
 }
 
-/** Whether it is known of each group what it reads and how far it is. Otherwise no page says "none" or "all". */
+/** Whether the topics and offsets of every group are known. Otherwise no page claims "none" or "all". */
 export function knowsAllGroups(snapshot: ClusterSnapshot): boolean {
   return groupsGap(snapshot) === null && [...snapshot.groups.values()].every(({ unread }) => unread !== null)
 }

@@ -1,17 +1,17 @@
-/** Lets a bounded number of tasks run at a time. The others wait in the order in which they came. */
+/** A semaphore: limits how many tasks run concurrently. The others wait in FIFO order. */
 export class Turns {
-  private readonly most: () => number
+  private readonly max: () => number
   private readonly waiting = new Set<() => void>()
   private running = 0
 
-  constructor(most: () => number) {
-    this.most = most
+  constructor(max: () => number) {
+    this.max = max
   }
 
   /** Runs the task in its turn. Rejects with the reason of the signal if that is aborted before. */
   async run<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
     signal.throwIfAborted()
-    if (this.running < this.most()) this.running++
+    if (this.running < this.max()) this.running++
     else await this.handedOver(signal)
     try {
       return await task()

@@ -1,23 +1,23 @@
 import type { Visitor } from '../../visitors/visitor.ts'
 
-/** Work that goes on between the requests of a page. */
+/** Background work that continues between the requests of a page. */
 export interface Job {
-  /** Whether it still does something. */
+  /** Whether it is still running. */
   readonly isRunning: boolean
   /** Called when nobody has looked at it for a while. */
   stop(): void
 }
 
 export interface JobLimits {
-  /** A person's oldest job is forgotten when there are more. */
-  readonly mostOfAVisitor: number
-  /** So is the oldest one of all people. */
-  readonly mostKept: number
-  /** So many of all people run at the same time. */
-  readonly mostRunning: number
-  /** Without a look for so long a job stops. */
+  /** A user's oldest job is evicted when there are more. */
+  readonly maxPerVisitor: number
+  /** So is the oldest job of all users. */
+  readonly maxKept: number
+  /** The max number of concurrent jobs of all users. */
+  readonly maxRunning: number
+  /** A job stops after this long without a page view. */
   readonly stoppedAfterMs: number
-  /** And so much later it is forgotten. */
+  /** It is evicted this much later. */
   readonly keptMs: number
 }
 
@@ -29,9 +29,9 @@ interface Entry<J extends Job> {
   forgetting: NodeJS.Timeout
 }
 
-/** The jobs of each person. Nobody sees those of others, except where nobody logs in. */
+/** The jobs of each user. Users see only their own, unless login is disabled. */
 export class VisitorJobs<J extends Job> {
-  /** The one that was looked at last is the last one. */
+  /** In LRU order, the most recently viewed last. */
   private readonly entries = new Set<Entry<J>>()
   private readonly limits: JobLimits
 
@@ -39,24 +39,23 @@ export class VisitorJobs<J extends Job> {
     this.limits = limits
   }
 
-  /** Whether another job of this person can run now. One place stays for others, however often somebody logs in. */
+  /** Whether this user can start another job. One slot is reserved for others, however many sessions the user has. */
   hasRoomFor({ name }: Pick<Visitor, 'name'>): boolean {
-    const { mostRunning } = this.limits
+    const { maxRunning } = this.limits
     const running = [...this.entries].filter(({ job }) => job.isRunning)
     const own = running.filter(({ visitor }) => visitor.name === name)
-    return running.length < mostRunning && (name === null || own.length < mostRunning - 1)
+    return running.length < maxRunning && (name === null || own.length < maxRunning - 1)
   }
 
   add(visitor: Visitor, name: string, job: J): void {
-    const { mostOfAVisitor, mostKept } = this.limits
+    const { maxPerVisitor, maxKept } = this.limits
     const entry: Entry<J> = { visitor, name, job, ...this.timersOf(job, () => this.remove(entry)) }
     this.entries.add(entry)
     const own = [...this.entries].filter((one) => one.visitor === visitor)
-    for (const oldest of [...own.slice(0, -mostOfAVisitor), ...[...this.entries].slice(0, -mostKept)])
-      this.remove(oldest)
+    for (const oldest of [...own.slice(0, -maxPerVisitor), ...[...this.entries].slice(0, -maxKept)]) this.remove(oldest)
   }
 
-  /** The job, which is kept from now on as if it was new. */
+  /** Returns the job and resets its timeouts. */
   look(visitor: Visitor, name: string): J | null {
     const entry = [...this.entries].find((one) => one.visitor === visitor && one.name === name)
     if (entry === undefined) return null
@@ -71,7 +70,7 @@ export class VisitorJobs<J extends Job> {
     return entry.job
   }
 
-  /** The jobs of a person with their names, the last one that was looked at first. */
+  /** The jobs of a user with their names, the last one that was looked at first. */
   allOf(visitor: Visitor): readonly (readonly [name: string, job: J])[] {
     const own = [...this.entries].filter((one) => one.visitor === visitor)
     return own.map(({ name, job }) => [name, job] as const).toReversed()

@@ -95,8 +95,8 @@ function table(copies: readonly CopyState[]): Markup {
         <th>Topic</th>
         <th class="wide">Copy of</th>
         <th>State</th>
-        <th class="r">Missing records</th>
-        <th class="r wide">Behind</th>
+        <th class="r">Offset lag</th>
+        <th class="r wide">Time lag</th>
       </tr>
     </thead>
     <tbody>

@@ -8,7 +8,7 @@ import type { PageRequest } from '../page.ts'
 
 const HOUR_MS = 3_600_000
 const FORECAST_MS = 24 * HOUR_MS
-/** While nobody looks, the cluster is read once a minute. A longer time without a value is a gap. */
+/** An idle console reads the cluster once a minute. A longer time without a value is a gap. */
 const READ_MS = 120_000
 /** More lines cannot be told apart. */
 const MAX_LINES = 4
@@ -16,10 +16,10 @@ const MAX_LINES = 4
 /** What producers wrote and consumers read in the last hour. */
 export function throughput({ history: { written, read }, snapshot }: PageRequest, marks: readonly Mark[]): Markup {
   const nowMs = snapshot.takenMs
-  const scale = byteScale(Math.max(mostOf(written), mostOf(read)))
+  const scale = byteScale(Math.max(maxOf(written), maxOf(read)))
   const lines = [
-    { name: 'read', series: read, tone: '' },
-    { name: 'written', series: written, tone: 'a' },
+    { name: 'out', series: read, tone: '' },
+    { name: 'in', series: written, tone: 'a' },
   ] as const
   const shown = lines.flatMap(({ name, series, tone }) => {
     const last = lastOf(series)
@@ -29,7 +29,7 @@ export function throughput({ history: { written, read }, snapshot }: PageRequest
   })
   if (shown.length === 0)
     return html`<h2>Throughput</h2>
-      <p class="none">${unknown('This cluster has not told yet how much is written and read.')}</p>`
+      <p class="none">${unknown('This cluster has not reported any throughput yet.')}</p>`
   const past = pastOf([read, written], nowMs)
   const span = { fromMs: past.fromMs, toMs: nowMs }
   const says = `Throughput of the ${past.text}, now: ${shown.map(({ text }) => text).join(', ')}`
@@ -43,8 +43,8 @@ export function diskChart(brokers: readonly BrokerState[], { history, snapshot }
   const toMs = nowMs + FORECAST_MS
   const known = brokers.filter(({ usedBytes, totalBytes }) => usedBytes !== null && totalBytes !== null)
   if (known.length === 0)
-    return html`<h2>Disk in use</h2>
-      <p class="none">${unknown('This cluster does not tell how full its disks are.')}</p>`
+    return html`<h2>Disk usage</h2>
+      <p class="none">${unknown('This cluster does not report disk usage.')}</p>`
   const shown = known.toSorted((a, b) => urgencyOf(a) - urgencyOf(b) || shareOf(b) - shareOf(a)).slice(0, MAX_LINES)
   const lines = shown.map((broker) => diskLine(broker, history.diskOf(broker.id), { nowMs, toMs }))
   const which = shown.length < known.length ? `the fullest ${shown.length} of ${known.length} brokers, ` : ''
@@ -56,9 +56,9 @@ export function diskChart(brokers: readonly BrokerState[], { history, snapshot }
   const span = hasForecast
     ? { fromMs: nowMs - HOUR_MS, toMs, marks: [{ atMs: nowMs, text: null }] }
     : { fromMs: past.fromMs, toMs: nowMs }
-  return html`<h2>Disk in use <small>${which}${hasForecast ? 'with forecast for a day' : past.text}</small></h2>
+  return html`<h2>Disk usage <small>${which}${hasForecast ? 'with a 24-hour forecast' : past.text}</small></h2>
     ${lineChart({
-      says: `Disk in use: ${lines.map(({ text }) => `broker ${text}`).join(', ')}`,
+      says: `Disk usage: ${lines.map(({ text }) => `broker ${text}`).join(', ')}`,
       ...span,
       nowMs,
       scale: SHARE_SCALE,
@@ -106,8 +106,8 @@ function urgencyOf({ fullAtMs }: BrokerState): number {
   return fullAtMs ?? Number.MAX_SAFE_INTEGER
 }
 
-function mostOf({ values }: Series): number {
-  return Array.from(values).reduce((most, value) => (value > most ? value : most), 0)
+function maxOf({ values }: Series): number {
+  return Array.from(values).reduce((max, value) => (value > max ? value : max), 0)
 }
 
 function lastOf({ startMs, stepMs, values }: Series): { readonly atMs: number; readonly value: number } | null {

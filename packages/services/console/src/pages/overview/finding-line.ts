@@ -21,12 +21,11 @@ export function fixText(fix: string): Markup {
 
 /** Where the console shows more about a finding or can do something about it. */
 export function remedyOf({ kind, subject }: Finding): { readonly text: string; readonly address: string } | null {
-  if (subject === null) return kind === 'expires' ? { text: 'See what expires', address: '/access' } : null
-  if (subject.offset !== undefined && subject.type === 'topic')
-    return { text: 'See the record', address: pageOf(subject) }
-  if (kind === 'disk-fills' && subject.type === 'broker') return { text: 'Show the disk', address: pageOf(subject) }
-  if (kind === 'task-failed') return { text: 'See the error', address: pageOf(subject) }
-  return { text: `See the ${subject.type}`, address: pageOf(subject) }
+  if (subject === null) return kind === 'expires' ? { text: 'View certificates', address: '/access' } : null
+  if (subject.offset !== undefined && subject.type === 'topic') return { text: 'View record', address: pageOf(subject) }
+  if (kind === 'disk-fills' && subject.type === 'broker') return { text: 'View disk', address: pageOf(subject) }
+  if (kind === 'task-failed') return { text: 'View error', address: pageOf(subject) }
+  return { text: `View ${subject.type}`, address: pageOf(subject) }
 }
 
 /** `now`, or how long there is still time. */
@@ -43,7 +42,7 @@ function pageOf({ type, name, partition, offset }: Subject): string {
   return type === 'broker' ? addressOf(['brokers', name]) : addressOf(['access'], { user: name })
 }
 
-/** Where a name stands by itself: `orders`, but not that of `orders-old`. */
+/** The index of a name as a whole word: `orders`, but not in `orders-old`. */
 function wholeWord(text: string, name: string): number {
   const isPart = (character: string | undefined): boolean => character !== undefined && /[\w-]/.test(character)
   const lower = text.toLowerCase()

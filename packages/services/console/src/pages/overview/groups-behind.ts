@@ -8,7 +8,7 @@ const ROWS = 5
 const BEHIND_MS = 10_000
 const LATE_MS = 300_000
 
-/** The groups that have not read what was written some time ago, the last one first. */
+/** The lagging groups, the highest time lag first. */
 export function groupsBehind({ snapshot }: Pick<PageRequest, 'snapshot'>): readonly GroupState[] {
   return [...snapshot.groups.values()]
     .filter(({ behindMs }) => (behindMs ?? 0) >= BEHIND_MS)
@@ -19,26 +19,26 @@ export function groupsPart(request: PageRequest): Markup {
   const { snapshot, history } = request
   const gap = groupsGap(snapshot)
   if (gap !== null)
-    return html`<h2>Groups that fall behind</h2>
-      <p class="foot warn">How far groups are behind is not known now. ${gap.why}</p>`
+    return html`<h2>Consumer lag</h2>
+      <p class="foot warn">Consumer lag is currently unknown. ${gap.why}</p>`
   const behind = groupsBehind(request)
   const total = snapshot.groups.size
   const unknown = [...snapshot.groups.values()].filter(({ behindMs }) => behindMs === null).length
   if (behind.length === 0)
-    return html`<h2>Groups that fall behind</h2>
-      <p class="foot">${total === 0 ? 'No program reads in a group yet.' : restText(total, unknown, 'All groups')}</p>`
+    return html`<h2>Consumer lag</h2>
+      <p class="foot">${total === 0 ? 'There are no consumer groups yet.' : restText(total, unknown, 'All groups')}</p>`
   return html`<table>
       <caption>
-        Groups that fall behind
+        Consumer lag
         <small>${countText(behind.length)} of ${countText(total)}</small>
       </caption>
       <thead>
         <tr>
           <th>Group</th>
-          <th class="r">Behind</th>
-          <th class="r wide">Unread records</th>
+          <th class="r">Time lag</th>
+          <th class="r wide">Offset lag</th>
           <th>1 hour</th>
-          <th>Because</th>
+          <th>Cause</th>
         </tr>
       </thead>
       <tbody>
@@ -59,10 +59,9 @@ export function groupsPart(request: PageRequest): Markup {
     </p>`
 }
 
-/** Says only what is known. */
+/** States only what is known. */
 function restText(count: number, unknown: number, who = 'All others'): string {
   if (count === 0) return ''
-  if (unknown > 0)
-    return `Of ${countOf(unknown, 'group')} it is not known how far behind ${unknown === 1 ? 'it is' : 'they are'}.`
+  if (unknown > 0) return `The lag of ${countOf(unknown, 'group')} is unknown.`
   return `${who} are less than 10 s behind.`
 }

@@ -23,7 +23,7 @@ export interface Newest {
 export async function readNewest({ visitor, cluster, snapshot, signal }: PageRequest): Promise<Newest> {
   const running = snapshot.brokers.filter(({ isRunning }) => isRunning).map(({ id }) => id)
   const [changes, traffic] = await Promise.all([
-    soon(readChanges(visitor.client, { most: MAX_CHANGES, beforeMs: null, signal })),
+    soon(readChanges(visitor.client, { max: MAX_CHANGES, beforeMs: null, signal })),
     running.length === 0
       ? ('unknown' as const)
       : soon(trafficOf(cluster, running).then((traffic) => traffic ?? ('unknown' as const))),
@@ -46,10 +46,10 @@ function soon<T>(reading: Promise<T>): Promise<T | null> {
 }
 
 export function changesPart({ changes }: Newest, request: PageRequest): Markup {
-  const heading = html`<h2>What changed</h2>`
+  const heading = html`<h2>Recent changes</h2>`
   if (changes === null)
     return html`${heading}
-      <p class="foot">The changes are being read.</p>`
+      <p class="foot">Loading the audit log.</p>`
   if ('why' in changes)
     return html`${heading}
       <p class="foot">${changes.why}</p>`
@@ -60,7 +60,7 @@ export function changesPart({ changes }: Newest, request: PageRequest): Markup {
       changes.changes.slice(0, ROWS),
       request,
       html`<caption>
-        What changed
+        Recent changes
       </caption>`,
     )}
     <p class="foot"><a href="/changes">All changes</a></p>`
@@ -70,10 +70,10 @@ export function clientsPart({ traffic }: Newest): Markup {
   const heading = html`<h2>Busiest clients</h2>`
   if (traffic === 'unknown')
     return html`${heading}
-      <p class="foot">This cluster does not tell what its clients do. <a href="/clients">Why?</a></p>`
+      <p class="foot">This cluster does not report client metrics. <a href="/clients">Why?</a></p>`
   if (traffic === null || traffic.spanMs === 0)
     return html`${heading}
-      <p class="foot">The clients are being counted.</p>`
+      <p class="foot">Collecting client metrics.</p>`
   const { spanMs, clients } = traffic
   const bytesOf = ({ written, read }: ClientTraffic): number => written + read
   const busiest = clients
@@ -82,10 +82,10 @@ export function clientsPart({ traffic }: Newest): Markup {
     .slice(0, ROWS)
   if (busiest.length === 0 && traffic.silent.length > 0)
     return html`${heading}
-      <p class="foot">Some nodes do not tell what their clients do. <a href="/clients">Why?</a></p>`
+      <p class="foot">Some nodes do not report client metrics. <a href="/clients">Why?</a></p>`
   if (busiest.length === 0)
     return html`${heading}
-      <p class="foot">No client has written or read for ${durationText(spanMs)}.</p>`
+      <p class="foot">No client has produced or consumed for ${durationText(spanMs)}.</p>`
   const rate = (bytes: number): string => speedText((1_000 * bytes) / spanMs)
   return html`<table>
       <caption>
@@ -96,9 +96,9 @@ export function clientsPart({ traffic }: Newest): Markup {
         <tr>
           <th>Client</th>
           <th class="wide">User</th>
-          <th class="r">Writes</th>
-          <th class="r">Reads</th>
-          <th class="r">Slowed by quota</th>
+          <th class="r">Produced</th>
+          <th class="r">Consumed</th>
+          <th class="r">Throttled</th>
         </tr>
       </thead>
       <tbody>

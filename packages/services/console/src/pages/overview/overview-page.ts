@@ -14,7 +14,7 @@ const MAX_FINDINGS = 6
 const MAX_BROKERS = 5
 const INCOMPLETE_MS = 2_000
 
-/** The state of the cluster: the worst fact first, and the way to its remedy. */
+/** The health of the cluster: the worst finding first, with a link to its fix. */
 export const overviewPage: Page = {
   path: '/',
   place: 'overview',
@@ -58,7 +58,7 @@ function allClear({ sentence }: Overview, request: PageRequest): string {
   const seesCluster = request.snapshot.brokers.length > 0
   if (!knowsAllGroups(request.snapshot)) return UNKNOWN_GROUPS
   if (!knowsAllConnectors(request, seesCluster)) return UNKNOWN_CONNECTORS
-  return seesCluster ? sentence : 'All that you may see is well.'
+  return seesCluster ? sentence : 'Everything that you can view is healthy.'
 }
 
 /** What the first sentence leaves out: the rest of the message, and what to do. */
@@ -77,7 +77,7 @@ function alsoPart(findings: readonly Finding[], nowMs: number): Markup {
   return html`<section class="gap">
     <table>
       <caption>
-        Also
+        Other findings
       </caption>
       <tbody>
         ${shown.map((finding) => {
@@ -123,7 +123,7 @@ function partitionsText({ topics }: ClusterSnapshot): string {
   return without === 0 ? `${total}, each with a leader` : `${total}, ${countText(without)} without a leader`
 }
 
-/** Those first that do not run, that fill up or that are behind. */
+/** Brokers that are down, filling up or out of sync come first. */
 function byNeed(a: BrokerState, b: BrokerState): number {
   return (
     Number(a.isRunning) - Number(b.isRunning) ||

@@ -3,7 +3,7 @@ import { KafkaError } from '@millrace/client'
 import type { ConnectorState } from '../../connect/connector-state.ts'
 import { changePanel } from '../change-panel.ts'
 import { addressOf, type Change, type ChangeRequest, type PageRequest, Refusal } from '../page.ts'
-import { type Chosen, chosenIn, connectorAddress, connectorsFor, type FoundConnector } from './connectors.ts'
+import { type Chosen, chosenIn, connectorUrl, connectorsFor, type FoundConnector } from './connectors.ts'
 
 interface Action {
   readonly name: string
@@ -21,8 +21,8 @@ const ACTIONS = {
     name: 'Restart',
     fits: ({ state }) => state !== 'PAUSED' && state !== 'STOPPED',
     effect: ({ tasks }) =>
-      `The connector and its ${countOf(tasks.length, 'task')} end and start again. They go on where they were.`,
-    done: 'starts again',
+      `The connector and its ${countOf(tasks.length, 'task')} restart, and resume from their committed offsets.`,
+    done: 'is restarting',
     method: 'POST',
     path: '/restart?includeTasks=true&onlyFailed=false',
   },
@@ -30,7 +30,7 @@ const ACTIONS = {
     name: 'Pause',
     fits: ({ state }) => state !== 'PAUSED' && state !== 'STOPPED',
     effect: ({ tasks }) =>
-      `${countOf(tasks.length, 'task')} ${tasks.length === 1 ? 'rests and keeps its' : 'rest and keep their'} place. What arrives meanwhile waits.`,
+      `${countOf(tasks.length, 'task')} ${tasks.length === 1 ? 'pauses and keeps its' : 'pause and keep their'} offsets. New records wait until the connector is resumed.`,
     done: 'is paused',
     method: 'PUT',
     path: '/pause',
@@ -38,8 +38,8 @@ const ACTIONS = {
   resume: {
     name: 'Resume',
     fits: ({ state }) => state === 'PAUSED' || state === 'STOPPED',
-    effect: () => 'Its tasks go on where they were.',
-    done: 'goes on',
+    effect: () => 'Its tasks resume where they paused.',
+    done: 'is resuming',
     method: 'PUT',
     path: '/resume',
   },
@@ -56,11 +56,11 @@ export function actionButtons(chosen: Chosen, { query }: PageRequest): Markup {
   const workers = query['workers'] !== undefined
   const fitting = Object.entries(ACTIONS).filter(([, { fits }]) => fits(chosen.connector))
   return html`<p class="bar foot">
-    ${fitting.map(([change, { name }]) => html`<a class="b" href="${connectorAddress(chosen, { workers, change })}">${name}…</a> `)}
+    ${fitting.map(([change, { name }]) => html`<a class="b" href="${connectorUrl(chosen, { workers, change })}">${name}…</a> `)}
   </p>`
 }
 
-/** What the action in the address will do. */
+/** What the action in the URL will do. */
 export function actionPanel(chosen: Chosen, { query, visitor }: PageRequest): Markup | null {
   const { connector } = chosen
   const workers = query['workers'] !== undefined
@@ -77,33 +77,33 @@ export function actionPanel(chosen: Chosen, { query, visitor }: PageRequest): Ma
         text: action.name,
         fields: { ...fieldsOf(chosen), change: name },
       },
-      cancel: connectorAddress(chosen, { workers }),
+      cancel: connectorUrl(chosen, { workers }),
     },
     visitor,
   )
 }
 
-/** Starts a task that has failed again. That can only help, so it needs no further question. */
+/** Restarts a failed task. That is harmless, so it needs no confirmation. */
 export function restartForm(chosen: Chosen, { visitor }: PageRequest): Markup {
   const { connector, task } = chosen
   if (!visitor.mayChange) return html``
   return html`<form method="post" action="${addressOf(['pipeline', connector.name, 'change'])}">
     ${Object.entries({ ...fieldsOf(chosen), change: 'try', task: task?.id ?? '' }).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}" />`)}
-    <button class="go">Try now</button>
+    <button class="go">Restart now</button>
   </form>`
 }
 
-/** With the state that the person has seen. */
+/** With the state that the user has seen. */
 function fieldsOf({ cluster, connector }: FoundConnector): Readonly<Record<string, string>> {
   return { workers: cluster.group ?? cluster.address.url.origin, seen: connector.state }
 }
 
-/** Restarts, pauses or resumes a connector, or starts a failed task again. */
+/** Restarts, pauses or resumes a connector, or restarts a failed task. */
 export const changeConnector: Change = {
   path: '/pipeline/:connector/change',
   make: async (request) => {
     const { form, params, programs } = request
-    await refuseWithoutRights(request)
+    await requirePermission(request)
     const all = await connectorsFor(request)
     const query = { workers: form['workers'] }
     const { task = '' } = form
@@ -113,7 +113,7 @@ export const changeConnector: Change = {
     )
     const { cluster, connector } = chosen
     const path = `/connectors/${encodeURIComponent(connector.name)}`
-    const to = connectorAddress(chosen, {
+    const to = connectorUrl(chosen, {
       task: chosen.task?.id ?? null,
       workers: all.filter((one) => one.connector.name === connector.name).length > 1,
     })
@@ -122,17 +122,17 @@ export const changeConnector: Change = {
         chosen.task === null ? '/restart?includeTasks=true&onlyFailed=true' : `/tasks/${chosen.task.id}/restart`
       await programs.connect.change(cluster, { method: 'POST', path: `${path}${one}` })
       return {
-        message: `${chosen.task === null ? connector.name : `Task ${chosen.task.id} of ${connector.name}`} starts again.`,
+        message: `${chosen.task === null ? connector.name : `Task ${chosen.task.id} of ${connector.name}`} is restarting.`,
         to,
       }
     }
     const name = actionIn(form['change'])
-    if (name === null) throw new Refusal(400, 'The form names no change.', 'Open the page of the connector again.')
+    if (name === null) throw new Refusal(400, 'The form names no change.', 'Reload the connector page.')
     if (connector.state !== form['seen'] || !ACTIONS[name].fits(connector))
       throw new Refusal(
         409,
         `Connector ${connector.name} is ${connector.state.toLowerCase()} now.`,
-        'Nothing was changed. Look at it again.',
+        'Nothing was changed. Reload the page.',
       )
     const { method, path: end, done } = ACTIONS[name]
     await programs.connect.change(cluster, { method, path: `${path}${end}` })
@@ -141,10 +141,10 @@ export const changeConnector: Change = {
 }
 
 /**
- * Workers do not know the users of the cluster, so the console decides who may change connectors: who may change the settings of the cluster. The cluster checks
- * that with a change that does nothing.
+ * Workers do not know the cluster's users, so the console authorizes connector changes: they require AlterConfigs on the cluster. The cluster checks
+ * that with a no-op change.
  */
-async function refuseWithoutRights({ visitor }: ChangeRequest): Promise<void> {
+async function requirePermission({ visitor }: ChangeRequest): Promise<void> {
   if (visitor.name === null) return
   const nothing = [{ type: 'broker', name: '', changes: {} }] as const
   await visitor.client.admin.configs.alter(nothing, { validateOnly: true }).catch((error: Error) => {
@@ -152,7 +152,7 @@ async function refuseWithoutRights({ visitor }: ChangeRequest): Promise<void> {
       throw new Refusal(
         403,
         `${visitor.name} may not change connectors.`,
-        'It takes the right to change the settings of the cluster: alter-configs on the cluster.',
+        'This requires the alter-configs permission on the cluster.',
       )
     throw error
   })

@@ -3,7 +3,7 @@ import { causeIn, type ConnectorState, failedTasks, type TaskState } from '../..
 import { addressOf, type PageRequest } from '../page.ts'
 import { recordCountOf } from '../topic/record-count.ts'
 import { actionButtons, restartForm } from './connector-actions.ts'
-import { type Chosen, connectorAddress } from './connectors.ts'
+import { type Chosen, connectorUrl } from './connectors.ts'
 
 const MAX_TASKS = 100
 
@@ -19,7 +19,7 @@ export function connectorPane(chosen: Chosen, request: PageRequest): Markup {
     <h2 id="connector">${name}${task !== null && `, task ${task.id}`}</h2>
     <p class="soft">${[outside, kind === 'unknown' ? '' : kind].filter((part) => part !== '').join(', ')}</p>
     ${failing !== null && errorPart(shown, failing, request)}
-    ${task === null ? actionButtons(chosen, request) : html`<p class="foot"><a href="${connectorAddress(chosen, { workers: request.query['workers'] !== undefined })}">The whole connector</a></p>`}
+    ${task === null ? actionButtons(chosen, request) : html`<p class="foot"><a href="${connectorUrl(chosen, { workers: request.query['workers'] !== undefined })}">View connector</a></p>`}
     ${tasksTable(chosen, request)} ${deadLetters(connector, request)}
   </aside>`
 }
@@ -31,7 +31,7 @@ function errorPart(
 ): Markup {
   if (state !== 'FAILED') return html`<p class="foot">${stateSentence(state)}${detail !== null && ` ${detail}.`}</p>`
   const { connector, task } = chosen
-  const text = trace ?? 'Its worker has reported no error.'
+  const text = trace ?? 'Its worker reported no error.'
   const messages = messagesIn(text)
   const since =
     request.snapshot.findings.find(
@@ -49,7 +49,7 @@ ${messages.map((message, at) => [at === 0 ? null : '\n\n', at === messages.lengt
     ${
       messages.join('\n') !== text.trim() &&
       html`<details>
-        <summary>The whole error</summary>
+        <summary>Stack trace</summary>
         <pre class="box">${text}</pre>
       </details>`
     }
@@ -60,7 +60,7 @@ ${messages.map((message, at) => [at === 0 ? null : '\n\n', at === messages.lengt
     </div>`
 }
 
-/** The message of the error and those of its causes, without the places in the code. */
+/** The messages of the error and its causes, without stack frames. */
 export function messagesIn(trace: string): readonly string[] {
   const messages: string[] = []
   for (const line of trace.split('\n')) {
@@ -72,16 +72,16 @@ export function messagesIn(trace: string): readonly string[] {
   return messages.filter((message, at) => !messages.slice(0, at).includes(message))
 }
 
-/** Workers of Millrace start a failed task again by themselves, and say when. */
+/** Millrace workers restart a failed task automatically, and report when. */
 function againText(detail: string | null): string {
   const [, time = ''] = /^starts again at (\S+)$/.exec(detail ?? '') ?? []
   const ms = Date.parse(time)
-  return Number.isNaN(ms) ? '' : ` Starts again at ${timeText(ms)}.`
+  return Number.isNaN(ms) ? '' : ` Restarts at ${timeText(ms)}.`
 }
 
 /** If the same runs on other workers, the difference is in the worker. */
 function adviceFor({ tasks }: ConnectorState, task: TaskState | null): string {
-  const start = 'Correct what the error says, then start it again.'
+  const start = 'Fix the cause of the error, then restart it.'
   const others = tasks.filter(({ state, worker }) => state === 'RUNNING' && worker !== task?.worker)
   const workers = [...new Set(others.map(({ worker }) => worker))].slice(0, 3)
   if (
@@ -95,11 +95,11 @@ function adviceFor({ tasks }: ConnectorState, task: TaskState | null): string {
 
 function stateSentence(state: string): string {
   const words: Readonly<Record<string, string>> = {
-    RUNNING: 'It runs.',
+    RUNNING: 'It is running.',
     PAUSED: 'It is paused.',
     STOPPED: 'It is stopped.',
-    UNASSIGNED: 'No worker has it now.',
-    RESTARTING: 'It starts again.',
+    UNASSIGNED: 'It is not assigned to a worker.',
+    RESTARTING: 'It is restarting.',
   }
   return words[state] ?? state
 }
@@ -125,7 +125,7 @@ function tasksTable(chosen: Chosen, { query }: PageRequest): Markup {
           ({ id, state, worker }) =>
             html`<tr class="${id === open?.id ? 'on' : ''}">
               <th scope="row">
-                <a href="${connectorAddress(chosen, { task: id, workers: query['workers'] !== undefined })}">${id}</a>
+                <a href="${connectorUrl(chosen, { task: id, workers: query['workers'] !== undefined })}">${id}</a>
               </th>
               <td>
                 <span class="${state === 'FAILED' ? 'err' : state === 'RUNNING' ? '' : 'warn'}"
@@ -140,13 +140,13 @@ function tasksTable(chosen: Chosen, { query }: PageRequest): Markup {
     ${shown.length < tasks.length && html`<p class="foot">${MAX_TASKS} of ${countOf(tasks.length, 'task')}.</p>`}`
 }
 
-/** Where a sink puts the records that it cannot handle. */
+/** The dead letter queue of a sink. */
 function deadLetters({ deadLetters: name }: ConnectorState, { snapshot }: PageRequest): Markup {
   const topic = snapshot.topics.get(name ?? '')
   if (topic === undefined) return html``
   const count = recordCountOf(topic)
   const records = count === null ? 'An unknown number of records' : countOf(count, 'record')
   return html`<p class="foot">
-    <a href="${addressOf(['topics', topic.name])}">${records} in dead letters</a>
+    <a href="${addressOf(['topics', topic.name])}">${records} in the dead letter queue</a>
   </p>`
 }

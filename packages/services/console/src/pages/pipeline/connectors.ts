@@ -8,7 +8,7 @@ export interface FoundConnector {
   readonly connector: ConnectorState
 }
 
-/** The connectors that a person may see: those of groups of workers that the cluster shows to this person. */
+/** The connectors that a user may see: those of groups of workers that the cluster shows to this user. */
 export async function connectorsFor({ programs, visitor, snapshot }: PageRequest): Promise<readonly FoundConnector[]> {
   await programs.connect.upToDate()
   const seesAll = await visitor.seesCluster()
@@ -24,7 +24,7 @@ export async function connectorsFor({ programs, visitor, snapshot }: PageRequest
 
 export const UNKNOWN_CONNECTORS = 'The state of some connectors is unknown.'
 
-/** Whether all workers that concern this person were found and have answered. */
+/** Whether all workers relevant to this user were discovered and have responded. */
 export function knowsAllConnectors({ programs, snapshot }: PageRequest, seesCluster: boolean): boolean {
   if (snapshot.gaps.some(({ what }) => what === 'Groups')) return false
   const seesWorkers =
@@ -32,7 +32,7 @@ export function knowsAllConnectors({ programs, snapshot }: PageRequest, seesClus
   return !seesWorkers || programs.connect.gaps.length === 0
 }
 
-/** Without the names of topics that the person may not see. */
+/** Without the names of topics that the user may not see. */
 function visible(connector: ConnectorState, { topics }: PageRequest['snapshot']): ConnectorState {
   const { deadLetters } = connector
   return {
@@ -42,12 +42,12 @@ function visible(connector: ConnectorState, { topics }: PageRequest['snapshot'])
   }
 }
 
-/** What stands beside the picture: a connector, or one of its tasks. */
+/** What the side pane shows: a connector, or one of its tasks. */
 export interface Chosen extends FoundConnector {
   readonly task: TaskState | null
 }
 
-/** The connector that the address names. */
+/** The connector that the URL names. */
 export function chosenIn(
   { params, query }: Pick<PageRequest, 'params' | 'query'>,
   all: readonly FoundConnector[],
@@ -58,14 +58,14 @@ export function chosenIn(
       connector.name === name && [undefined, cluster.group, cluster.address.url.origin].includes(query['workers']),
   )
   if (found === undefined)
-    throw new Refusal(404, `There is no connector ${name}.`, 'It may have been deleted, or its workers do not answer.')
+    throw new Refusal(404, `There is no connector ${name}.`, 'It may have been deleted, or its workers do not respond.')
   const task = found.connector.tasks.find(({ id }) => String(id) === number) ?? null
   if (number !== undefined && task === null) throw new Refusal(404, `Connector ${name} has no task ${number}.`)
   return { ...found, task }
 }
 
-/** The page of a connector. Two groups of workers can have connectors of one name; then the address names the workers, too. */
-export function connectorAddress(
+/** The page of a connector. Two groups of workers can have connectors of one name; then the URL names the workers, too. */
+export function connectorUrl(
   { cluster, connector }: FoundConnector,
   {
     task = null,

@@ -22,7 +22,7 @@ const MAX_COLUMNS = 25
 /** Places where lines pass columns. */
 const MAX_LINES = 2_000
 
-/** Finds the column of each node, so that all edges go to the right. Null if nobody could follow the picture, which would take long to arrange, too. */
+/** Assigns each node a column so that all edges point right. Null if the graph is too tangled to read, and would also be slow to lay out. */
 export function layersOf({ nodes, edges }: Graph): Layers | null {
   const isTopic = new Map(nodes.map((node) => [node.id, node.isTopic]))
   const open = withoutCircles(
@@ -60,7 +60,7 @@ export function layersOf({ nodes, edges }: Graph): Layers | null {
   return { points: [...boxes.values(), ...lines], ways, links }
 }
 
-/** An edge that closes a circle ends at a second box of its node, which stands further right. */
+/** An edge that closes a cycle ends at a second box of its node, further right. */
 function withoutCircles(ids: readonly string[], edges: readonly GraphEdge[]): readonly GraphEdge[] {
   const after = Map.groupBy(edges, ({ from }) => from)
   const state = new Map<string, 'open' | 'done'>()
@@ -87,7 +87,7 @@ function withoutCircles(ids: readonly string[], edges: readonly GraphEdge[]): re
   return found
 }
 
-/** Each node stands right of all that lead to it. Programs that write nothing stand in the last column for programs. */
+/** Each node is placed right of its predecessors. Programs that write nothing go in the last program column. */
 function columnsOf(
   ids: readonly string[],
   edges: readonly GraphEdge[],

@@ -24,7 +24,7 @@ export interface Box {
   readonly column: number
   /** The middle, in pixels from the top. */
   readonly y: number
-  /** The records go round in a circle, and this topic stands further left already. */
+  /** The graph has a cycle, and this topic already appears further left. */
   readonly isAgain: boolean
 }
 
@@ -43,7 +43,7 @@ export interface Layout {
 }
 
 export const BOX_HEIGHT = 38
-/** Everything stands on lines with this distance, so that ways are straight where they can be. */
+/** Everything snaps to a grid with this spacing, so that edges are straight where possible. */
 const STEP = 16
 
 /** Arranges a graph so that all records go from left to right. Neither boxes nor lines cover a box. Null if it is too entangled for a picture. */
@@ -89,7 +89,7 @@ function placed(
   for (let round = 0; round < ROUNDS; round++)
     for (const column of round % 2 === 0 ? columns : columns.toReversed())
       spread(column, (id) => meanOf(links.get(id) ?? []), ys)
-  // The last time each column follows the one before it, which stands already.
+  // In the last pass, each column follows the previous one, which is already fixed.
   for (const [at, column] of columns.entries()) {
     spread(column, (id) => meanOf((links.get(id) ?? []).filter((other) => columnOf.get(other) === at - 1)), ys)
     snap(column, ys)
@@ -114,7 +114,7 @@ function spread(column: readonly Placed[], wanted: (id: string) => number | null
   let offset = 0
   for (const [at, point] of column.entries()) {
     offset += at === 0 ? 0 : distance(column[at - 1] as Placed, point)
-    // Without a wish a point stays where it is.
+    // A point without a preferred position stays where it is.
     const y = wanted(point.id) ?? ys.get(point.id) ?? offset
     let block: Block = { sum: y - offset, points: [{ id: point.id, offset }] }
     for (let above = blocks.at(-1); above !== undefined && startOf(above) > startOf(block); above = blocks.at(-1)) {

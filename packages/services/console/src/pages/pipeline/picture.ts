@@ -4,13 +4,13 @@ import { addressOf } from '../page.ts'
 import { type Box, BOX_HEIGHT, layoutOf, type Way } from './layout.ts'
 import type { Program } from './programs.ts'
 
-/** More boxes than this are no picture any more. */
+/** A graph with more boxes is unreadable. */
 export const MAX_BOXES = 300
 const BOX_WIDTH = 127
 const COLUMN_WIDTH = 148
 const TOP = 24
 const TONES = ['', 'warn', 'err']
-/** So many characters have room in a box. */
+/** How many characters fit in a box. */
 const MAX_CHARACTERS = 17
 const MAX_OF_TOPIC = 21
 const MAX_SMALL = 21
@@ -22,7 +22,7 @@ export interface Part {
   readonly left: 'readers' | 'healthy' | 'most' | null
 }
 
-/** At most so many boxes that people can look at them: all, or without plain readers, or only the ways to what has failed. */
+/** Limits the graph to a readable size: everything, or without plain consumer groups, or only the paths to failures. */
 export function partOf(programs: readonly Program[]): Part {
   const fits = (some: readonly Program[]): boolean => some.length + topicsOf(some).size <= MAX_BOXES
   if (fits(programs)) return { programs, left: null }
@@ -54,7 +54,7 @@ function waysTo(ends: readonly Program[], all: readonly Program[]): readonly Pro
   for (const program of all)
     for (const topic of program.writes) writers.set(topic, [...(writers.get(topic) ?? []), program])
   const found = new Set(ends)
-  // A set goes on with what is added while it is read.
+  // Iterating a set also visits the elements added during the iteration.
   for (const program of found)
     for (const topic of program.reads) for (const writer of writers.get(topic) ?? []) found.add(writer)
   return [...found]
@@ -74,9 +74,7 @@ export function pictureOf(programs: readonly Program[], snapshot: ClusterSnapsho
   ]
   const layout = layoutOf({ nodes, edges })
   if (layout === null)
-    return html`<p class="note">
-      There are too many ways between these programs for a picture. The table has all of them.
-    </p>`
+    return html`<p class="note">The graph has too many edges to draw. The table lists everything.</p>`
   const { boxes, ways, columns, height } = layout
   const toneOf = ({ from, to }: Way): string => (byId.get(to) ?? byId.get(from))?.tone ?? ''
   // What needs attention is drawn over the rest.
@@ -87,7 +85,7 @@ export function pictureOf(programs: readonly Program[], snapshot: ClusterSnapsho
       width="${columns * COLUMN_WIDTH - COLUMN_WIDTH + BOX_WIDTH + 2}"
       height="${height + TOP + 2}"
       role="group"
-      aria-label="From sources to sinks. The table below says the same."
+      aria-label="From sources to sinks. The table below has the same information."
     >
       ${Array.from({ length: columns }, (_, at) => html`<text class="head" x="${left(at)}" y="10">${headOf(at, columns)}</text>`)}
       ${sorted.map((way) => html`<path class="${toneOf(way)}" d="${lineOf(way)}" />`)}
@@ -162,14 +160,14 @@ function topicBox({ id, column, y, isAgain }: Box, { topics }: ClusterSnapshot):
         height="${BOX_HEIGHT}"
       />
       <text x="${left(column) + 5}" y="${y + TOP - 3}">${short(name, MAX_OF_TOPIC)}</text>
-      <text class="sub" x="${left(column) + 5}" y="${y + TOP + 12}">${isAgain ? 'again, see left' : speed}</text>
+      <text class="sub" x="${left(column) + 5}" y="${y + TOP + 12}">${isAgain ? 'cycle, see left' : speed}</text>
     </g></a
   >`
 }
 
 /** Names often differ at their end, so the middle is left out. */
-function short(text: string, most: number): string {
-  if (text.length <= most) return text
-  const start = Math.ceil((most - 1) / 2)
-  return `${text.slice(0, start)}…${text.slice(start + 1 - most)}`
+function short(text: string, max: number): string {
+  if (text.length <= max) return text
+  const start = Math.ceil((max - 1) / 2)
+  return `${text.slice(0, start)}…${text.slice(start + 1 - max)}`
 }

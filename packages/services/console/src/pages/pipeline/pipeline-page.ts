@@ -61,13 +61,13 @@ export function sentenceOf(all: readonly Program[], isWhole = true): string {
   const failed = programs.filter(({ tone }) => tone === 'err')
   const [first] = failed
   if (first === undefined && !isWhole) return UNKNOWN_CONNECTORS
-  if (programs.length === 0) return 'There are no connectors or stream applications.'
+  if (programs.length === 0) return 'There are no connectors or streams applications.'
   if (first === undefined) {
     const resting = programs.filter(({ tone }) => tone === 'warn').length
     const total = totalOf(programs)
     return resting === 0
-      ? `All is well: ${total}.`
-      : `Nothing has failed: ${total}. ${countText(resting)} ${resting === 1 ? 'does' : 'do'} not run fully.`
+      ? `Healthy: ${total}.`
+      : `Nothing has failed: ${total}. ${countText(resting)} ${resting === 1 ? 'is' : 'are'} not fully running.`
   }
   if (failed.length > 1)
     return `${countText(failed.length)} of ${countText(programs.length)} have failed: ${listOf(failed)}.`
@@ -75,7 +75,7 @@ export function sentenceOf(all: readonly Program[], isWhole = true): string {
     first.behindMs !== null && first.behindMs >= 10_000 && !first.tasks.includes('behind')
       ? ` is ${durationText(first.behindMs)} behind`
       : ''
-  return `${first.name}${late}: ${first.tasks}.${!isWhole || all.some((one) => one !== first && one.tone === 'err') ? '' : ' All else flows.'}`
+  return `${first.name}${late}: ${first.tasks}.${!isWhole || all.some((one) => one !== first && one.tone === 'err') ? '' : ' Nothing else has failed.'}`
 }
 
 /** `5 connectors, 2 stream applications`. */
@@ -84,7 +84,7 @@ function totalOf(programs: readonly Program[]): string {
   const connectors = programs.length - applications
   return [
     ...(connectors > 0 ? [countOf(connectors, 'connector')] : []),
-    ...(applications > 0 ? [countOf(applications, 'stream application')] : []),
+    ...(applications > 0 ? [countOf(applications, 'streams application')] : []),
   ].join(', ')
 }
 
@@ -97,15 +97,15 @@ function listOf(programs: readonly Program[]): string {
 }
 
 const LEFT = {
-  readers: 'Groups that only read are left out.',
-  healthy: 'Only what has failed is shown, and the ways that lead to it.',
-  most: 'The worst are shown.',
+  readers: 'Plain consumer groups are omitted.',
+  healthy: 'Only paths to failures are shown.',
+  most: 'The most severe are shown.',
 } as const
 
 function leftOut({ left, programs }: Part, all: readonly Program[]): Markup {
   return html`<p class="foot">
-    ${left !== null && `The picture has at most ${MAX_BOXES} boxes: ${countText(programs.length)} of ${countText(all.length)} programs. ${LEFT[left]}`}
-    The cluster does not tell which other programs write to a topic.
+    ${left !== null && `The graph has at most ${MAX_BOXES} boxes: ${countText(programs.length)} of ${countText(all.length)} applications and connectors. ${LEFT[left]}`}
+    Other producers are not shown, because the cluster does not report them.
   </p>`
 }
 
@@ -115,13 +115,13 @@ function tableOf(
 ): Markup {
   if (programs.length === 0)
     return html`<p class="none">
-      They appear here by themselves: <code>millrace connect</code> starts a worker for connectors, and
-      <code>@millrace/streams</code> runs applications. Workers of Kafka Connect are found, too, if the console reaches
-      them.
+      They appear here automatically: <code>millrace connect</code> starts a worker for connectors, and
+      <code>@millrace/streams</code> runs applications. Kafka Connect workers are also discovered if the console can
+      reach them.
     </p>`
   return html`<table class="list gap">
     <caption>
-      Connectors and stream applications
+      Connectors and streams applications
       <small>worst first</small>
     </caption>
     <thead>
@@ -131,7 +131,7 @@ function tableOf(
         <th class="wide">To</th>
         <th>Tasks</th>
         <th class="r">Records</th>
-        <th class="r">Behind</th>
+        <th class="r">Time lag</th>
       </tr>
     </thead>
     <tbody>

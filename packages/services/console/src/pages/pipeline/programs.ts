@@ -3,7 +3,7 @@ import type { ClusterSnapshot, GroupState } from '@millrace/diagnostics'
 import { type ConnectorState, failedTasks } from '../../connect/connector-state.ts'
 import { type ApplicationTopics, topologyTopicOf } from '../../connect/topologies.ts'
 import { addressOf, type PageRequest } from '../page.ts'
-import { connectorAddress, connectorsFor, type FoundConnector } from './connectors.ts'
+import { connectorUrl, connectorsFor, type FoundConnector } from './connectors.ts'
 
 /** A program that writes or reads topics: a connector, a stream application, or a group of consumers. */
 export interface Program {
@@ -41,7 +41,7 @@ function weightOf({ tone, kind }: Program): number {
   return (tone === 'err' ? 4 : tone === 'warn' ? 2 : 0) + (kind === 'readers' ? 0 : 1)
 }
 
-/** Brings together what the workers, the topologies and the groups tell. */
+/** Combines the state of workers, topologies and groups. */
 export function programsOf(
   snapshot: ClusterSnapshot,
   connectors: readonly FoundConnector[],
@@ -80,7 +80,7 @@ function connectorProgram(
     kind: isSource ? 'source' : 'sink',
     ...conditionOf(connector),
     about: outside,
-    address: connectorAddress({ cluster, connector }, { workers: isAmbiguous }),
+    address: connectorUrl({ cluster, connector }, { workers: isAmbiguous }),
     reads: isSource ? [] : [...new Set([...topics, ...(group?.topics ?? [])])],
     writes: isSource ? topics : [],
     behindMs: group?.behindMs ?? null,

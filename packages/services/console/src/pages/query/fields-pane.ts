@@ -13,7 +13,7 @@ const COLUMNS = [
   ['value', 'JSON or text'],
 ] as const
 
-/** So many of the newest records are looked at. */
+/** How many of the newest records are sampled. */
 const SAMPLE = 20
 const MAX_FIELDS = 60
 const MAX_DEPTH = 3
@@ -66,12 +66,12 @@ export async function fieldsPane(request: PageRequest, topic: string | null): Pr
           ? fields
           : topic !== null && fields.length > 0 && `From the newest records of ${topic}. `
       }
-      A bound on <code>time</code> makes a query read less.
+      A condition on <code>time</code> reduces the data scanned.
     </p>
   </aside>`
 }
 
-/** The fields with their types, or why they cannot be told. */
+/** The fields with their types, or why they are unknown. */
 async function fieldsOf(
   { visitor, cluster, signal }: PageRequest,
   topic: string,

@@ -87,7 +87,7 @@ function checkSize(bytes: number, maxBytes: number): void {
     'REQUEST_REFUSED',
     `Not run: it would read ${sizeText(bytes)}, and ${sizeText(maxBytes)} are allowed.`,
     {
-      fix: "Add a bound, such as: time > datetime('now', '-1 hour'), or let it read more.",
+      fix: "Add a time condition, such as: time > datetime('now', '-1 hour'), or raise the scan limit.",
     },
   )
 }

@@ -19,19 +19,19 @@ import { QueryJob } from './query-job.ts'
 import { fileOf, resultOf } from './query-result.ts'
 
 const GB = 1_000_000_000
-/** How much a query may read, by the value in the address. */
+/** How much a query may read, by the value in the URL. */
 const MAX_READ = { '1GB': GB, '10GB': 10 * GB, '100GB': 100 * GB } as const
 const MAX_CHARACTERS = 5_000
-/** The address has the statement, and must fit into a request. Signs that are no letters take up to nine times their room there. */
+/** The statement is part of the URL, which must fit in a request. Percent-encoding makes a character up to nine times as long. */
 const MAX_OF_ADDRESS = 10_000
 const RUNNING_MS = 500
 
 const queries = new VisitorJobs<QueryJob>({
-  mostOfAVisitor: 10,
-  get mostKept() {
+  maxPerVisitor: 10,
+  get maxKept() {
     return BUDGETS.keptResults
   },
-  mostRunning: 4,
+  maxRunning: 4,
   stoppedAfterMs: 15_000,
   keptMs: 600_000,
 })
@@ -39,7 +39,7 @@ const queries = new VisitorJobs<QueryJob>({
 /** An estimate has a process, too, but a small one for a moment. It does not wait for queries. */
 const estimating = new Turns(() => BUDGETS.parallelQueries)
 
-/** Asks topics in SQL. Opening an address shows the statement and what it would read; only the button runs it. */
+/** Queries topics with SQL. Opening a URL shows the statement and its estimate; only the button runs it. */
 export const queryPage: Page = { path: '/query', place: 'query', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
@@ -52,12 +52,12 @@ async function view(request: PageRequest): Promise<PageView> {
   ])
   return {
     title: 'Query',
-    facts: 'Reads topics, changes nothing',
-    main: html`<h1>Ask topics in SQL</h1>
+    facts: 'Read-only',
+    main: html`<h1>Query topics with SQL</h1>
       <div class="with thin gap">
         <div>
-          ${queryForm(sql, mostRead(query['max']))} ${estimate}
-          ${job === null ? run !== '' && html`<p class="gap">This result is no longer there. Run the statement again.</p>` : resultOf(job, query)}
+          ${queryForm(sql, scanLimitOf(query['max']))} ${estimate}
+          ${job === null ? run !== '' && html`<p class="gap">This result has expired. Run the statement again.</p>` : resultOf(job, query)}
           ${earlierQueries(request, job)}
         </div>
         ${fields}
@@ -73,7 +73,7 @@ async function view(request: PageRequest): Promise<PageView> {
   }
 }
 
-function mostRead(given: string | undefined): keyof typeof MAX_READ {
+function scanLimitOf(given: string | undefined): keyof typeof MAX_READ {
   return given !== undefined && Object.hasOwn(MAX_READ, given) ? (given as keyof typeof MAX_READ) : '1GB'
 }
 
@@ -82,7 +82,7 @@ function queryForm(sql: string, max: keyof typeof MAX_READ): Markup {
     (name) => html`<option value="${name}" ${name === max && html`selected`}>${name.replace('GB', ' GB')}</option>`,
   )
   return html`<form method="post" action="/query" data-changes-nothing>
-    <label class="sr" for="sql">Question in SQL</label>
+    <label class="sr" for="sql">SQL statement</label>
     <textarea
       id="sql"
       name="sql"
@@ -97,7 +97,7 @@ ${sql}</textarea>
     <div class="bar below">
       <button class="go">Run <kbd>Ctrl Enter</kbd></button>
       <button formmethod="get">Estimate</button>
-      <label class="end" for="max">Read at most</label>
+      <label class="end" for="max">Scan limit</label>
       <select id="max" name="max">
         ${sizes}
       </select>
@@ -149,12 +149,12 @@ function earlierQueries({ visitor, nowMs }: PageRequest, shown: QueryJob | null)
   if (earlier.length === 0) return null
   return html`<table class="gap">
     <caption>
-      Earlier questions
+      Query history
     </caption>
     <thead>
       <tr>
         <th>Time</th>
-        <th>Question</th>
+        <th>Query</th>
         <th class="r">Read</th>
       </tr>
     </thead>
@@ -174,25 +174,25 @@ function earlierQueries({ visitor, nowMs }: PageRequest, shown: QueryJob | null)
   </table>`
 }
 
-/** Begins a query. The result is only for the person who has begun it. */
+/** Begins a query. The result is only for the user who has begun it. */
 export const startQuery: Change = { path: '/query', changesNothing: true, make: start }
 
 async function start(request: ChangeRequest): Promise<Changed> {
   const { form, visitor, cluster } = request
   const sql = (form['sql'] ?? '').replaceAll('\r\n', '\n').trim()
-  const max = mostRead(form['max'])
+  const max = scanLimitOf(form['max'])
   if (sql === '') throw new Refusal(400, 'There is no statement.', 'Write one, such as: select * from orders limit 10')
   if (sql.length > MAX_CHARACTERS)
     throw new Refusal(400, `The statement has more than ${MAX_CHARACTERS} characters.`, 'Use millrace query for it.')
   const run = randomUUID()
   const to = addressOf(['query'], { sql, max, run })
   if (to.length > MAX_OF_ADDRESS)
-    throw new Refusal(400, 'The statement is too long for the address of its result.', 'Use millrace query for it.')
+    throw new Refusal(400, 'The statement is too long for the URL of its result.', 'Use millrace query for it.')
   if (!queries.hasRoomFor(visitor))
     throw new Refusal(
       503,
-      'Too many queries run in this console.',
-      'Go back, and try again when one of them has ended.',
+      'Too many queries are running in this console.',
+      'Go back, and try again when one of them has finished.',
     )
   const job = new QueryJob({
     client: visitor.client,
@@ -210,6 +210,6 @@ export const queryRowsPage: Page = { path: '/query/rows', place: 'query', show: 
 
 async function download({ query, visitor }: PageRequest): Promise<PageView> {
   const result = queries.look(visitor, query['run'] ?? '')?.result ?? null
-  if (result === null) throw new Refusal(404, 'This result is no longer there.', 'Run the statement again.')
+  if (result === null) throw new Refusal(404, 'This result has expired.', 'Run the statement again.')
   return { title: 'Rows', main: html``, data: result.rows, file: fileOf(result, query['as']) }
 }

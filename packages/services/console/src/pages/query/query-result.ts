@@ -92,8 +92,8 @@ function downloads({ run, sql }: PageRequest['query']): Markup {
   return html`<p class="bar foot">
     <a class="b" download href="${addressOf(['query', 'rows'], { run, as: 'csv' })}">Download CSV</a>
     <a class="b" download href="${addressOf(['query', 'rows'], { run, as: 'json' })}">Download JSON</a>
-    <button type="button" data-copy-address="${addressOf(['query'], { sql })}">Copy address</button>
-    <span>Whoever opens the address sees the question, and runs it with their own rights.</span>
+    <button type="button" data-copy-address="${addressOf(['query'], { sql })}">Copy URL</button>
+    <span>Users who open the URL see the query, and run it with their own permissions.</span>
   </p>`
 }
 

@@ -1,4 +1,4 @@
-/** The text of a schema for people. JSON gets line breaks; its numbers and texts stay as they are written, also those that JavaScript cannot hold. */
+/** The text of a schema for users. JSON gets line breaks; its numbers and texts stay as they are written, also those that JavaScript cannot hold. */
 export function schemaText({ type, schema }: { readonly type: string; readonly schema: string }): string {
   return type === 'PROTOBUF' ? schema.trimEnd() : indentedJson(schema)
 }

@@ -9,7 +9,7 @@ const WITHOUT_REGISTRY: PageView = {
   title: 'Schemas',
   main: html`<h1>This console has no schema registry.</h1>
     <p class="gap">
-      Start it with the address of one: <code>millrace console --registry http://registry:8081</code>. It then shows the
+      Start it with a registry URL: <code>millrace console --registry http://registry:8081</code>. It then shows the
       subjects with their versions, and decodes records that were written with them.
     </p>`,
   data: { total: 0, found: 0, subjects: [] },
@@ -32,7 +32,7 @@ async function view(request: PageRequest): Promise<PageView> {
       ${
         all.length === 0
           ? html`<p class="none">
-              A program that writes with a schema registers it. To register one by hand:
+              Producers register their schemas automatically. To register one manually:
               <code>millrace schema register orders-value order.avsc</code>
             </p>`
           : html`${filterForm(query['q'] ?? '')} ${tableOf(rows)}
@@ -55,9 +55,9 @@ function tableOf(subjects: readonly SubjectState[]): Markup {
     <thead>
       <tr>
         <th>Subject</th>
-        <th>Language</th>
+        <th>Type</th>
         <th class="r">Latest version</th>
-        <th class="r wide">Id</th>
+        <th class="r wide">ID</th>
         <th>Topic</th>
       </tr>
     </thead>

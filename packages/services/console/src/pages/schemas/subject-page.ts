@@ -4,7 +4,7 @@ import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '
 import { type Line, lineDifferences } from './line-differences.ts'
 import { schemaText } from './schema-text.ts'
 import { TYPE_NAMES } from './schemas-page.ts'
-import { maySeeSubject } from './subject-rights.ts'
+import { maySeeSubject } from './subject-permissions.ts'
 import { registryOf, topicOfSubject } from './subjects.ts'
 
 const MAX_VERSIONS = 100
@@ -20,7 +20,7 @@ async function view(request: PageRequest): Promise<PageView> {
     throw new Refusal(
       404,
       `There is no subject ${subject}, or you may not see it.`,
-      'People see the schemas of topics that they may describe.',
+      'Viewing a schema requires the describe permission on its topic.',
     )
   const versions = await versionsOf(registry, subject)
   const version = chosen(versions, query['version']) ?? (versions[0] as number)
@@ -75,12 +75,12 @@ function before(versions: readonly number[], version: number): number | null {
   return versions.find((one) => one < version) ?? null
 }
 
-/** Null if the registry does not tell. */
+/** Null if the registry does not report it. */
 function levelOf({ admin }: SchemaRegistry, subject: string): Promise<string | null> {
   return admin.compatibility(subject).catch(() => null)
 }
 
-/** What the later version can break although it counts as compatible. Only Millrace's registry tells it. */
+/** What the later version can break although it is compatible. Only Millrace's registry reports this. */
 async function warningsBetween(
   { admin }: SchemaRegistry,
   [one, other]: readonly [RegisteredSchema, RegisteredSchema],
@@ -131,7 +131,7 @@ function referencesOf({ references }: RegisteredSchema): Markup | null {
         <a href="${addressOf(['schemas', subject], { version })}">${subject}, version ${version}</a>
       </li>`,
   )
-  return html`<h2 class="gap">Uses</h2>
+  return html`<h2 class="gap">References</h2>
     <ul>
       ${rows}
     </ul>`
@@ -162,11 +162,11 @@ function versionsPane(subject: string, versions: readonly number[], { version, o
         ${rows}
       </tbody>
     </table>
-    ${versions.length > MAX_VERSIONS && html`<p class="foot">Older versions: ?version=NUMBER in the address</p>`}
+    ${versions.length > MAX_VERSIONS && html`<p class="foot">Older versions: ?version=NUMBER in the URL</p>`}
     ${
       other !== null &&
       html`<p class="foot">
-        <a href="${addressOf(['schemas', subject], { version, compare: 'none' })}">Show the whole text</a>
+        <a href="${addressOf(['schemas', subject], { version, compare: 'none' })}">Show full schema</a>
       </p>`
     }
   </aside>`

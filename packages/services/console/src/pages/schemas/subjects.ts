@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import type { SchemaRegistry, SchemaType } from '@millrace/registry'
 import { type PageRequest, Refusal } from '../page.ts'
-import { visibleSubjects } from './subject-rights.ts'
+import { visibleSubjects } from './subject-permissions.ts'
 
 /** The latest version of a subject. */
 export interface SubjectState {
@@ -9,7 +9,7 @@ export interface SubjectState {
   readonly version: number
   readonly id: number
   readonly type: SchemaType
-  /** The topic that has this schema; null if the name of the subject does not tell. */
+  /** The topic that has this schema; null if the subject name does not indicate one. */
   readonly topic: string | null
 }
 
@@ -24,7 +24,7 @@ interface Read {
   readonly atMs: number
 }
 
-/** A registry can have thousands of subjects, so all people share what was read of it. */
+/** A registry can have thousands of subjects, so all users share one cache. */
 const lists = new WeakMap<SchemaRegistry, Read>()
 
 export function registryOf({ cluster }: PageRequest): SchemaRegistry {
@@ -32,11 +32,11 @@ export function registryOf({ cluster }: PageRequest): SchemaRegistry {
   throw new Refusal(
     404,
     'This console has no schema registry.',
-    'Start it with the address of one: millrace console --registry http://registry:8081',
+    'Start it with a registry URL: millrace console --registry http://registry:8081',
   )
 }
 
-/** All subjects that the person may see. */
+/** All subjects that the user may see. */
 export async function subjectsOf(request: PageRequest): Promise<readonly SubjectState[]> {
   const all = await latestOf(registryOf(request), request.nowMs)
   const visible = await visibleSubjects(
@@ -48,7 +48,7 @@ export async function subjectsOf(request: PageRequest): Promise<readonly Subject
     .map((subject) => ({ ...subject, topic: topicOfSubject(subject.name, request.snapshot) }))
 }
 
-/** Of a large registry this takes seconds. So people see the list as it was while it is read again. */
+/** For a large registry this takes seconds, so users see the cached list while it is reloaded. */
 async function latestOf(registry: SchemaRegistry, nowMs: number): Promise<readonly Latest[]> {
   const last = lists.get(registry)
   const known = last !== undefined && Math.abs(nowMs - last.atMs) < KEPT_MS ? last : undefined
@@ -59,7 +59,7 @@ async function latestOf(registry: SchemaRegistry, nowMs: number): Promise<readon
   lists.set(registry, { subjects: known?.subjects ?? subjects, atMs: nowMs })
   const done = subjects.then(
     () => lists.set(registry, { subjects, atMs: nowMs }),
-    // The next person asks again, and sees why it cannot be read.
+    // The next request retries, and shows the error.
     () => lists.delete(registry),
   )
   if (known === undefined) await done
@@ -68,7 +68,7 @@ async function latestOf(registry: SchemaRegistry, nowMs: number): Promise<readon
 
 /**
  * Subjects are named `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`; those that are named after a record alone belong to no topic. Only the last part is taken off:
- * `shop-bank-value` is of `shop-bank`, also for people who only see `shop`.
+ * `shop-bank-value` is of `shop-bank`, also for users who only see `shop`.
  */
 export function topicOfSubject(subject: string, { topics }: Pick<ClusterSnapshot, 'topics'>): string | null {
   const topic = subject.slice(0, Math.max(0, subject.lastIndexOf('-')))

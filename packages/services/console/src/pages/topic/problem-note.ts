@@ -3,13 +3,17 @@ import { BatchError, KafkaError } from '@millrace/client'
 import { isFailure } from '../failures.ts'
 import type { PageRequest } from '../page.ts'
 
-const RIGHTS = {
+const OPERATIONS = {
   read: 'read the messages of',
-  'describe-configs': 'see the settings of',
+  'describe-configs': 'view the configuration of',
 } as const
 
-/** Stands where a tab cannot show what it is for, and names a missing right and who can give it. Throws what is a fault of the console. */
-export function problemNote(problem: unknown, right: keyof typeof RIGHTS, { params, visitor }: PageRequest): Markup {
+/** Replaces a tab's content with an error, such as a missing permission and how to grant it. Rethrows bugs of the console. */
+export function problemNote(
+  problem: unknown,
+  operation: keyof typeof OPERATIONS,
+  { params, visitor }: PageRequest,
+): Markup {
   const error = problem instanceof BatchError ? problem.cause : problem
   if (!isFailure(error)) throw error
   const topic = params['topic'] ?? ''
@@ -17,7 +21,7 @@ export function problemNote(problem: unknown, right: keyof typeof RIGHTS, { para
     return html`<p class="note err" role="alert">${error.message} ${error.fix}</p>`
   const user = visitor.name === null ? 'NAME' : commandText(visitor.name)
   return html`<p class="note" role="alert">
-    You may not ${RIGHTS[right]} ${topic}. Somebody who may change the rules of the cluster can allow it:
-    <code>millrace acl add --topic ${commandText(topic)} --user ${user} --allow ${right}</code>
+    You may not ${OPERATIONS[operation]} ${topic}. An administrator can grant access:
+    <code>millrace acl add --topic ${commandText(topic)} --user ${user} --allow ${operation}</code>
   </p>`
 }

@@ -10,7 +10,7 @@ export async function sameTopic(request: ChangeRequest): Promise<TopicState> {
   if (topicId !== form['id'])
     throw new Refusal(
       409,
-      `Topic ${name} was deleted and created again since you opened the page.`,
+      `Topic ${name} was recreated since you opened the page.`,
       'Nothing was changed. Look at the new topic first.',
     )
   // The snapshot may still have the one before.

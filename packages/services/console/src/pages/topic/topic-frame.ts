@@ -7,13 +7,13 @@ const TABS = {
   messages: 'Messages',
   partitions: 'Partitions',
   consumers: 'Consumers',
-  settings: 'Settings',
-  access: 'Access',
+  settings: 'Configuration',
+  access: 'ACLs',
 } as const
 
 export type TopicTab = keyof typeof TABS
 
-/** The topic that an address names. One that was created after the snapshot is asked of the cluster. */
+/** The topic that a URL names. One that was created after the snapshot is asked of the cluster. */
 export async function topicOf({ params, snapshot, visitor }: PageRequest): Promise<TopicState> {
   const { topic: name = '' } = params
   const known = snapshot.topics.get(name)
@@ -78,13 +78,13 @@ function figuresOf(topic: TopicState): string {
   const kept = keptText(settings)
   return [
     `${countOf(partitions.length, 'partition')}, ${countOf(replicas, 'replica')}`,
-    bytesOnDisks === null ? null : `${sizeText(bytesOnDisks)} on disks`,
+    bytesOnDisks === null ? null : `${sizeText(bytesOnDisks)} on disk`,
     recordsPerSecond === null
       ? writtenPerSecond === null
         ? null
         : `${speedText(writtenPerSecond)} written`
       : `${countText(Math.round(recordsPerSecond))} records/s`,
-    kept === 'default' ? null : `kept ${kept}`,
+    kept === 'default' ? null : `retention ${kept}`,
   ]
     .filter((part) => part !== null)
     .join(' · ')
@@ -115,7 +115,7 @@ function partitionsMark({ partitions }: TopicState): Markup | null {
   const without = partitions.filter(({ leader }) => leader === null).length
   if (without > 0) return html`<small class="err">${countText(without)} without leader</small>`
   const behind = partitions.reduce((sum, { replicas, isr }) => sum + replicas.length - isr.length, 0)
-  return behind > 0 ? html`<small class="warn">${countText(behind)} behind</small>` : null
+  return behind > 0 ? html`<small class="warn">${countText(behind)} out of sync</small>` : null
 }
 
 function consumersMark(topic: TopicState, { groups }: ClusterSnapshot): Markup | null {

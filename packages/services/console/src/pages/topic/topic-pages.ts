@@ -21,7 +21,7 @@ export const TOPIC_PAGES: readonly Page[] = [
   topicAccessPage,
 ]
 
-/** What people can change about topics. */
+/** What users can change about topics. */
 export const TOPIC_CHANGES: readonly Change[] = [
   createTopic,
   deleteTopic,

@@ -7,7 +7,7 @@ import { addressOf, type Page, type PageRequest, type PageView } from '../page.t
 const SHOWN = {
   '': { name: 'All', has: () => true },
   risk: { name: 'At risk', has: ({ risk }: TopicState) => risk !== null },
-  unread: { name: 'Without readers', has: ({ groups, isInternal }: TopicState) => groups.length === 0 && !isInternal },
+  unread: { name: 'No consumers', has: ({ groups, isInternal }: TopicState) => groups.length === 0 && !isInternal },
   internal: { name: 'Internal', has: ({ isInternal }: TopicState) => isInternal },
 } as const
 
@@ -20,10 +20,10 @@ const SORTED = {
   '': { name: 'risk, then size', compare: byRisk },
   name: { name: 'name', compare: (a: TopicState, b: TopicState) => (a.name < b.name ? -1 : 1) },
   size: { name: 'size', compare: byNumber(({ bytesOnDisks }) => bytesOnDisks) },
-  written: { name: 'written', compare: byNumber(({ writtenPerSecond }) => writtenPerSecond) },
+  written: { name: 'throughput', compare: byNumber(({ writtenPerSecond }) => writtenPerSecond) },
 } as const
 
-/** The list of all topics: those that need somebody first. */
+/** The list of all topics: those that need attention first. */
 export const topicsPage: Page = { path: '/topics', place: 'topics', show: async (request) => view(request) }
 
 function view(request: PageRequest): PageView {
@@ -87,23 +87,23 @@ function filterForm(all: readonly TopicState[], { q, show, sort }: Given): Marku
     ><select id="sort" name="sort" class="wide">
       ${orders}
     </select>
-    <a class="b" href="/topics/new">New topic…</a>
+    <a class="b" href="/topics/new">Create topic…</a>
   </form>`
 }
 
 function tableOf(topics: readonly TopicState[], { history }: PageRequest): Markup {
   if (topics.length === 0)
-    return html`<p class="none">No topic fits. The filter looks for a part of the name; * stands for any text.</p>`
+    return html`<p class="none">No topic matches. The filter matches any part of the name; * is a wildcard.</p>`
   return html`<table class="list long gap">
     <thead>
       <tr>
         <th>Topic</th>
         <th class="wide">Risk</th>
         <th class="r wide">Partitions</th>
-        <th class="r">On disks</th>
-        <th class="r">Written</th>
+        <th class="r">Size</th>
+        <th class="r">Throughput</th>
         <th class="wide">1 hour</th>
-        <th class="wide">Kept</th>
+        <th class="wide">Retention</th>
         <th class="r wide">Groups</th>
       </tr>
     </thead>
@@ -139,13 +139,13 @@ function writtenOf({ writtenPerSecond, recordsPerSecond }: TopicState): string {
   return recordsPerSecond === null ? '' : `${countText(Math.round(recordsPerSecond))} records/s`
 }
 
-/** How long records stay, in the words of the drawing: `7 days`, `latest per key`. */
+/** The retention as displayed: `7 days`, `compacted`. */
 export function keptText(settings: ReadonlyMap<string, string>): string {
   const policy = settings.get('cleanup.policy') ?? 'delete'
   const kept = settings.get('retention.ms')
-  const time = kept === undefined ? 'default' : kept === '-1' ? 'for ever' : durationText(Number(kept))
+  const time = kept === undefined ? 'default' : kept === '-1' ? 'unlimited' : durationText(Number(kept))
   if (!policy.includes('compact')) return time
-  return policy.includes('delete') ? `latest per key, ${time}` : 'latest per key'
+  return policy.includes('delete') ? `compacted, ${time}` : 'compacted'
 }
 
 function dataOf({ partitions, settings, ...topic }: TopicState): object {

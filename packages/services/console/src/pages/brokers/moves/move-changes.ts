@@ -8,17 +8,17 @@ import { MoveJob } from './move-job.ts'
 import { limitIn } from './plan-pane.ts'
 import { forgetPlans, type Purpose, takePlan, tooOld } from './plans.ts'
 
-/** What the cluster refuses, it refuses within this time. */
+/** If the cluster rejects a reassignment, it does so within this time. */
 const REFUSAL_MS = 1_500
 
 const jobs = new WeakMap<ConsoleCluster, MoveJob>()
 
-/** The moves that this console makes or has made last. */
+/** The current or last reassignment of this console. */
 export function jobOf(cluster: ConsoleCluster): MoveJob | null {
   return jobs.get(cluster) ?? null
 }
 
-/** Gives each broker its share of replicas, leaders and data. */
+/** Balances replicas, leaders and data across the brokers. */
 const balance: Change = {
   path: '/brokers/balance',
   make: (request) => begin(request, { kind: 'balance' }),
@@ -30,50 +30,55 @@ const drain: Change = {
   make: (request) => begin(request, { kind: 'drain', broker: brokerIn(request) }),
 }
 
-/** Lets a drained broker get new partitions again. */
+/** Uncordons a drained broker. */
 const open: Change = {
   path: '/brokers/:broker/open',
   make: async (request) => {
     const broker = brokerIn(request)
     await uncordon(request.visitor.client, broker)
     forgetPlans(request.visitor)
-    const message = `Broker ${broker} gets new partitions again. To give it its share of the others, balance the cluster.`
+    const message = `Broker ${broker} is uncordoned. To move existing partitions to it, balance the cluster.`
     return { message, to: addressOf(['brokers', String(broker)]) }
   },
 }
 
-/** Ends the moves of this console after those in progress. */
+/** Stops this console's job after the reassignments in progress. */
 const stopMoves: Change = {
   path: '/brokers/moves/stop',
   make: async ({ cluster, visitor }) => {
     const job = jobOf(cluster)
-    if (job === null || job.endedMs !== null) throw new Refusal(409, 'Nothing is being moved any more.')
+    if (job === null || job.endedMs !== null) throw new Refusal(409, 'No reassignment is in progress.')
     if (job.by !== visitor.name) await refuseOthers(visitor)
     job.stop()
-    return { message: 'It stops after the moves in progress.', to: '/brokers' }
+    return { message: 'Stopping after the reassignments in progress.', to: '/brokers' }
   },
 }
 
-/** Cancels the moves that somebody else has begun. */
+/** Cancels reassignments that were started elsewhere. */
 const cancelOthers: Change = {
   path: '/brokers/moves/cancel',
   make: async ({ visitor, cluster, form }) => {
     const job = jobOf(cluster)
-    if (job !== null && job.endedMs === null) throw new Refusal(409, 'The console itself moves partitions.', 'Stop it.')
+    if (job !== null && job.endedMs === null)
+      throw new Refusal(409, 'This console runs the reassignment.', 'Use Stop instead.')
     const moving = await visitor.client.admin.reassignments()
     if (moving.length > Number(form['moves']))
-      throw new Refusal(409, 'More partitions are being moved than before.', 'Nothing was cancelled. Look again.')
+      throw new Refusal(
+        409,
+        'More partitions are being reassigned than the page showed.',
+        'Nothing was cancelled. Reload the page.',
+      )
     const count = await cancelMoves(visitor.client, () => true)
     forgetPlans(visitor)
     const message =
       count === 0
-        ? 'All moves had ended.'
+        ? 'All reassignments had already completed.'
         : `${countOf(count, 'partition')} ${count === 1 ? 'stays' : 'stay'} on the old brokers.`
     return { message, to: '/brokers' }
   },
 }
 
-/** What people can change about brokers. */
+/** What users can change about brokers. */
 export const BROKER_CHANGES: readonly Change[] = [balance, drain, open, stopMoves, cancelOthers]
 
 async function begin(request: ChangeRequest, purpose: Purpose): Promise<Changed> {
@@ -81,11 +86,11 @@ async function begin(request: ChangeRequest, purpose: Purpose): Promise<Changed>
   refuseSecond(cluster)
   const made = takePlan(visitor, purpose, form['plan'])
   const moving = await visitor.client.admin.reassignments()
-  // Another person may have begun meanwhile, and even have ended.
+  // Another user may have started a job in the meantime, and it may even have completed.
   refuseSecond(cluster)
   if ((jobOf(cluster)?.endedMs ?? 0) >= made.madeMs) throw tooOld()
   if (moving.length > 0)
-    throw new Refusal(409, 'Somebody else moves partitions now.', 'Wait for the end, or cancel these moves first.')
+    throw new Refusal(409, 'Another reassignment is in progress.', 'Wait until it completes, or cancel it.')
   const job = new MoveJob(visitor.client, { made, bytesPerSecond: limitIn(form), by: visitor.name })
   jobs.set(cluster, job)
   const release = visitor.keep()
@@ -96,16 +101,16 @@ async function begin(request: ChangeRequest, purpose: Purpose): Promise<Changed>
     throw new Refusal(409, job.problem)
   }
   const what = purpose.kind === 'balance' ? 'balance the cluster' : `drain broker ${purpose.broker}`
-  return { message: `The console began to ${what}.`, to: '/brokers' }
+  return { message: `Started to ${what}.`, to: '/brokers' }
 }
 
 function refuseSecond(cluster: ConsoleCluster): void {
   const running = jobOf(cluster)
   if (running !== null && running.endedMs === null)
-    throw new Refusal(409, 'Partitions are being moved already.', 'Wait for the end, or stop that first.')
+    throw new Refusal(409, 'A reassignment is already in progress.', 'Wait until it completes, or stop it.')
 }
 
-/** Only who may limit the speed of moves may stop those of somebody else. The cluster checks this change, and does not make it. */
+/** Stopping another user's job requires permission to set the replication throttle. The cluster only validates this change. */
 async function refuseOthers({ client: { admin } }: Visitor): Promise<void> {
   const [broker] = (await admin.describeCluster()).brokers
   const changes = { 'follower.replication.throttled.rate': '1000000' }

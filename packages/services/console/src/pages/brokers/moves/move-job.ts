@@ -15,13 +15,13 @@ const LOOK_MS = 2_000
 
 export interface JobOptions {
   readonly made: MadePlan
-  /** Most bytes that each broker copies in a second; null without a limit. */
+  /** The throttle, in bytes per second per broker; null if unlimited. */
   readonly bytesPerSecond: number | null
-  /** Who has started it; null if people do not log in. */
+  /** Who has started it; null if users do not log in. */
   readonly by: string | null
 }
 
-/** Moves partitions in the background, in small groups as the commands do. */
+/** Reassigns partitions in the background, in small batches as the commands do. */
 export class MoveJob extends MoveProgress {
   readonly purpose: Purpose
   readonly by: string | null
@@ -30,7 +30,7 @@ export class MoveJob extends MoveProgress {
   readonly startedMs = Date.now()
   /** Null while it runs. */
   endedMs: number | null = null
-  /** Why it has ended early; null if it has not. */
+  /** Why it stopped early; null if it did not. */
   problem: string | null = null
   /** What keeps the moves waiting. */
   readonly warnings: string[] = []
@@ -51,7 +51,7 @@ export class MoveJob extends MoveProgress {
     return this.stopping.signal.aborted
   }
 
-  /** Ends after the group that is being moved. */
+  /** Stops after the current batch. */
   stop(): void {
     this.stopping.abort()
   }
@@ -72,7 +72,7 @@ export class MoveJob extends MoveProgress {
   }
 }
 
-/** A broker that was empty when the plan was made can have got partitions until it was cordoned. */
+/** A broker that was empty at planning time may have received partitions before it was cordoned. */
 async function presentDrain(client: Client, broker: number): Promise<Plan> {
   const view = await viewCluster(client.admin)
   await rejectHidden(client, view, broker)

@@ -8,7 +8,7 @@ const LIMITS = [10, 50, 100, 200, 500]
 const DEFAULT_LIMIT = 50
 const MAX_ROWS = 20
 
-/** The speed that the address chooses, in bytes per second and broker. */
+/** The throttle selected in the URL, in bytes per second per broker. */
 export function limitIn({ limit }: PageRequest['query']): number {
   return (LIMITS.find((one) => String(one) === limit) ?? DEFAULT_LIMIT) * MB
 }
@@ -25,20 +25,20 @@ export function planPane(purpose: Purpose, planning: Planning, request: PageRequ
 function bodyOf(purpose: Purpose, planning: Planning, request: PageRequest): Markup {
   const close = html`<a class="b" href="${placeOf(purpose)}" data-close>Close</a>`
   if (planning.state === 'working')
-    return html`<p role="status">The plan is being made. It appears here by itself.</p>
+    return html`<p role="status">Computing the plan. This page updates automatically.</p>
       <p class="bar foot">${close}</p>`
   if (planning.state === 'refused')
     return html`<p class="note">${planning.message} ${planning.fix !== null && planning.fix}</p>
       <p class="bar foot">${close}</p>`
   const { made } = planning
   if (made.plan.moves.length === 0 && purpose.kind === 'balance')
-    return html`<p>Nothing has to move: the brokers have their shares of replicas, leaders and data.</p>
+    return html`<p>Nothing to reassign: replicas, leaders and data are balanced.</p>
       <p class="bar foot">${close}</p>`
   return html`<p>${effectOf(made, limitIn(request.query))}</p>
     ${loadTable(made)} ${movesTable(made.plan.moves)} ${formOf(made, request)}`
 }
 
-/** The sum in words: `Copies 193 GB in 4 partitions. That takes 65 min at 50 MB/s.` */
+/** The summary: how many partitions and bytes are copied, and how long that takes. */
 export function effectOf(
   { plan: { moves, copiedBytes }, purpose, afterwards }: MadePlan,
   bytesPerSecond: number,
@@ -48,10 +48,10 @@ export function effectOf(
   const unknown = copied.filter(({ bytes }) => bytes === null).length
   const parts = [
     copied.length > 0 &&
-      `${countOf(copied.length, 'partition')} ${copied.length === 1 ? 'moves' : 'move'}, ${sizeText(copiedBytes)} to copy. At ${bytesPerSecond / MB} MB/s for each broker that takes at least ${durationText(1_000 * Math.max(1, busiestBytes(moves) / bytesPerSecond))}.`,
+      `${countOf(copied.length, 'partition')} ${copied.length === 1 ? 'moves' : 'move'}, ${sizeText(copiedBytes)} to copy. At ${bytesPerSecond / MB} MB/s per broker, that takes at least ${durationText(1_000 * Math.max(1, busiestBytes(moves) / bytesPerSecond))}.`,
     unknown > 0 && `The size of ${countOf(unknown, 'partition')} is unknown and not counted.`,
     led > 0 && `${countOf(led, 'partition')} only ${led === 1 ? 'gets' : 'get'} another preferred leader.`,
-    purpose.kind === 'drain' && `Broker ${purpose.broker} gets no new partitions any more. ${afterwards}`,
+    purpose.kind === 'drain' && `Broker ${purpose.broker} will be cordoned. ${afterwards}`,
   ]
   return parts.filter((part) => part !== false).join(' ')
 }
@@ -71,7 +71,7 @@ function busiestBytes(moves: readonly PlannedMove[]): number {
       add(received, id, bytes ?? 0)
       add(sent, replicas[0] ?? -1, bytes ?? 0)
     }
-  return [...sent.values(), ...received.values()].reduce((most, bytes) => Math.max(most, bytes), 0)
+  return [...sent.values(), ...received.values()].reduce((max, bytes) => Math.max(max, bytes), 0)
 }
 
 function loadTable({ plan: { before, after } }: MadePlan): Markup {
@@ -82,7 +82,7 @@ function loadTable({ plan: { before, after } }: MadePlan): Markup {
       <tr>
         <th>Broker</th>
         <th class="r">Replicas</th>
-        <th class="r">Preferred leader of</th>
+        <th class="r">Preferred leaders</th>
         <th class="r">Data</th>
       </tr>
     </thead>
@@ -105,7 +105,7 @@ function movesTable(moves: readonly PlannedMove[]): Markup {
   if (copied.length === 0) return html``
   return html`<table class="gap">
     <caption>
-      What is copied
+      Partitions to copy
       ${copied.length > MAX_ROWS && html`<small>the largest ${MAX_ROWS} of ${countText(copied.length)}</small>`}
     </caption>
     <thead>
@@ -135,13 +135,13 @@ function formOf(made: MadePlan, { query, visitor }: PageRequest): Markup {
   const limit = limitIn(query) / MB
   const command = `millrace cluster ${purpose.kind === 'balance' ? 'balance' : `drain ${purpose.broker}`} --throttle ${limit}MB`
   const obstacle = !visitor.mayChange
-    ? 'This console only shows the cluster. Use the command.'
+    ? 'This console is read-only. Use the command.'
     : view.moving.length > 0
-      ? `${countOf(view.moving.length, 'partition')} ${view.moving.length === 1 ? 'is' : 'are'} being moved already. Wait for the end, or cancel that first.`
+      ? `${countOf(view.moving.length, 'partition')} ${view.moving.length === 1 ? 'is' : 'are'} already being reassigned. Wait until that completes, or cancel it.`
       : null
   return html`<form action="${placeOf(purpose)}" data-live-form class="bar gap">
       <input type="hidden" name="change" value="${purpose.kind}" />
-      <label for="limit">Each broker copies at most</label>
+      <label for="limit">Throttle per broker</label>
       <select id="limit" name="limit">
         ${LIMITS.map((one) => html`<option value="${one}" ${one === limit && html`selected`}>${one} MB/s</option>`)}
       </select>
@@ -153,7 +153,7 @@ function formOf(made: MadePlan, { query, visitor }: PageRequest): Markup {
       <input type="hidden" name="plan" value="${id}" />
       <input type="hidden" name="limit" value="${limit}" />
       <button class="go" ${obstacle !== null && html`disabled aria-describedby="why"`}>
-        ${purpose.kind === 'balance' ? 'Begin to balance' : `Drain broker ${purpose.broker}`}
+        ${purpose.kind === 'balance' ? 'Start balancing' : `Drain broker ${purpose.broker}`}
       </button>
       <button type="button" data-copy="${command}">Copy as command</button>
       <a class="b" href="${placeOf(purpose)}" data-close>Close</a>

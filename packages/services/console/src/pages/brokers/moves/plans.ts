@@ -19,7 +19,7 @@ import { Refusal } from '../../page.ts'
 /** What the moves are for. */
 export type Purpose = { readonly kind: 'balance' } | { readonly kind: 'drain'; readonly broker: number }
 
-/** A plan as a person sees it. Exactly this one is carried out. */
+/** A plan as a user sees it. Exactly this one is carried out. */
 export interface MadePlan {
   readonly id: string
   readonly purpose: Purpose
@@ -42,20 +42,20 @@ interface Entry {
   planning: Planning
 }
 
-/** A console may run inside of a broker, which has other things to do between the slices. */
+/** A console may run inside a broker, which needs the event loop between the slices. */
 const SLICE_MS = 10
 const LONGEST_MS = 300_000
 const VALID_MS = 600_000
-/** An answer with nothing to begin is kept only so long, and for `REST` times as long as it took. */
+/** A result with nothing to start is cached only this long, and for `REST` times as long as it took. */
 const ANSWER_MS = 5_000
 const REST = 10
 /** A plan of a small cluster is ready with the page. */
 const PATIENCE_MS = 500
 
-/** By the person and the purpose, because plans contain what a person may see. */
+/** Keyed by user and purpose, because a plan contains what its user may see. */
 const plans = new WeakMap<Visitor, Map<string, Entry>>()
 
-/** The plan for a purpose. It is made in the background if it takes long; the page asks again. */
+/** The plan for a purpose. A slow one is computed in the background while the page polls. */
 export async function planFor(visitor: Visitor, purpose: Purpose): Promise<Planning> {
   const own = plans.get(visitor) ?? new Map<string, Entry>()
   plans.set(visitor, own)
@@ -67,7 +67,7 @@ export async function planFor(visitor: Visitor, purpose: Purpose): Promise<Plann
   return entry.planning
 }
 
-/** The plan that a form names. The next look makes a new one. */
+/** The plan that a form names. The next page view computes a new one. */
 export function takePlan(visitor: Visitor, purpose: Purpose, id: string | undefined): MadePlan {
   const own = plans.get(visitor)
   const planning = own?.get(keyOf(purpose))?.planning
@@ -77,7 +77,7 @@ export function takePlan(visitor: Visitor, purpose: Purpose, id: string | undefi
 }
 
 export function tooOld(): Refusal {
-  return new Refusal(409, 'This plan is too old.', 'Nothing was moved. Go back: the page shows a new plan.')
+  return new Refusal(409, 'This plan has expired.', 'Nothing was moved. Go back: the page shows a new plan.')
 }
 
 /** After moves all plans are out of date. */
@@ -111,7 +111,7 @@ function canBegin(planning: Planning): boolean {
 const TOO_LARGE: Planning = {
   state: 'refused',
   message: 'The cluster has too many partitions for a plan in the console.',
-  fix: 'Use the command, which has a whole process for it.',
+  fix: 'Use the command, which has no such limit.',
 }
 
 async function make(client: Client, purpose: Purpose, signal: AbortSignal): Promise<MadePlan> {

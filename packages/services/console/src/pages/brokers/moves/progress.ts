@@ -4,10 +4,10 @@ import type { PageRequest } from '../../page.ts'
 import type { MoveJob } from './move-job.ts'
 
 const MAX_ROWS = 10
-/** How long the end of moves is news. */
+/** How long a completed job stays on the page. */
 const NEWS_MS = 3_600_000
 
-/** What is being moved now, by this console or by somebody else. */
+/** The reassignments in progress, started by this console or elsewhere. */
 export function progressPart(
   job: MoveJob | null,
   moving: readonly Reassignment[],
@@ -27,13 +27,13 @@ function jobPart(job: MoveJob, { nowMs, visitor }: Pick<PageRequest, 'nowMs' | '
   const since = `since ${momentText(startedMs, nowMs)}${by === null ? '' : `, by ${by}`}`
   const done = `${countOf(partitions, 'partition')} moved, ${sizeText(bytes)} copied`
   if (endedMs !== null) {
-    const end = purpose.kind === 'balance' ? 'is balanced' : 'has no partitions any more'
+    const end = purpose.kind === 'balance' ? 'is balanced' : 'is drained'
     if (problem !== null)
       return html`<p class="note err">
-        ${what} was not ${purpose.kind === 'balance' ? 'balanced' : 'drained'} to the end: ${problem} ${done}.
+        ${what} was not fully ${purpose.kind === 'balance' ? 'balanced' : 'drained'}: ${problem} ${done}.
       </p>`
     return html`<p class="note">
-      ${momentText(endedMs, nowMs)}: ${job.isStopping ? `Stopped as asked` : `${what} ${end}`}: ${done}.
+      ${momentText(endedMs, nowMs)}: ${job.isStopping ? `Stopped on request` : `${what} ${end}`}: ${done}.
       ${!job.isStopping && job.afterwards.replace(/^Then b/, 'B')}
     </p>`
   }
@@ -47,15 +47,15 @@ function jobPart(job: MoveJob, { nowMs, visitor }: Pick<PageRequest, 'nowMs' | '
     ${warnings.map((text) => html`<p class="note">${text}</p>`)}
     ${
       job.isStopping
-        ? html`<p class="foot">It stops after the moves in progress.</p>`
+        ? html`<p class="foot">Stopping after the reassignments in progress.</p>`
         : visitor.mayChange &&
           html`<form method="post" action="/brokers/moves/stop" class="bar foot">
-            <button>Stop</button><span>The moves in progress end first. What was moved stays where it is.</span>
+            <button>Stop</button><span>Reassignments in progress complete first. Nothing is moved back.</span>
           </form>`
     }`
 }
 
-/** Moves that a command or another program has begun. */
+/** Reassignments that a command or another client started. */
 function othersPart(
   moving: readonly Reassignment[],
   { query, visitor }: Pick<PageRequest, 'query' | 'visitor'>,
@@ -63,7 +63,7 @@ function othersPart(
   const isAsked = query['change'] === 'cancel'
   return html`<table>
       <caption>
-        Partitions that are being moved
+        Reassignments in progress
         <small
           >${moving.length > MAX_ROWS ? `${MAX_ROWS} of ${countText(moving.length)}` : countText(moving.length)}</small
         >
@@ -71,8 +71,8 @@ function othersPart(
       <thead>
         <tr>
           <th>Partition</th>
-          <th>Copied to broker</th>
-          <th>Then removed from broker</th>
+          <th>Adding replicas</th>
+          <th>Removing replicas</th>
         </tr>
       </thead>
       <tbody>
@@ -91,13 +91,13 @@ function othersPart(
         ? html`<p class="bar foot"><a class="b" href="/brokers?change=cancel">Cancel…</a></p>`
         : html`<p class="foot">
               ${countOf(moving.length, 'partition')} ${moving.length === 1 ? 'stays' : 'stay'} on the brokers where
-              ${moving.length === 1 ? 'it was' : 'they were'} before, and the limit of the speed is removed.
+              ${moving.length === 1 ? 'it was' : 'they were'} before, and the throttle is removed.
             </p>
             <pre class="box gap">millrace cluster balance --cancel</pre>
             <form method="post" action="/brokers/moves/cancel" class="bar foot">
               <input type="hidden" name="moves" value="${moving.length}" />
-              <button class="go" ${!visitor.mayChange && html`disabled`}>Cancel the moves</button>
-              <a class="b" href="/brokers" data-close>Let them go on</a>
+              <button class="go" ${!visitor.mayChange && html`disabled`}>Cancel reassignments</button>
+              <a class="b" href="/brokers" data-close>Keep running</a>
             </form>`
     }`
 }

@@ -2,18 +2,18 @@ import { countText, ErrorCode, html, type Markup } from '@millrace/base'
 import { type Acl, KafkaError } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { wordsOf } from '../../access/access-page.ts'
-import { grouped, resourceText, type RuleGroup, userText } from '../../access/rules.ts'
+import { grouped, resourceText, type AclGroup, userText } from '../../access/acls.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'
 import { topicOf, topicView } from '../topic-frame.ts'
 
 const MAX_ROWS = 200
 
-/** Who may do what with a topic. */
+/** The ACLs of a topic. */
 export const topicAccessPage: Page = { path: '/topics/:topic/access', place: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
   const topic = await topicOf(request)
-  const rules = await rulesOf(request, topic)
+  const rules = await topicAclsOf(request, topic)
   return topicView(topic, request, {
     tab: 'access',
     main: typeof rules === 'string' ? html`<p class="none">${rules}</p>` : tableOf(topic, rules),
@@ -22,15 +22,15 @@ async function view(request: PageRequest): Promise<PageView> {
 }
 
 const REASONS = new Map<ErrorCode, string>([
-  [ErrorCode.SECURITY_DISABLED, 'This cluster has no rules: whoever reaches it may do everything.'],
+  [ErrorCode.SECURITY_DISABLED, 'This cluster has no authorizer: every client has full access.'],
   [
     ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
-    'You may not see the rules. Somebody who may change them can allow it: millrace acl add --cluster --user NAME --allow describe',
+    'You are not authorized to view ACLs. An administrator can grant access: millrace acl add --cluster --user NAME --allow describe',
   ],
 ])
 
-/** The rules that concern the topic, or why there are none to show. */
-async function rulesOf({ visitor }: PageRequest, { name }: TopicState): Promise<readonly Acl[] | string> {
+/** The ACLs that concern the topic, or why there are none to show. */
+async function topicAclsOf({ visitor }: PageRequest, { name }: TopicState): Promise<readonly Acl[] | string> {
   try {
     return await visitor.client.admin.acls.list({ resourceType: 'topic', resourceName: name, patternType: 'match' })
   } catch (error) {
@@ -42,23 +42,23 @@ async function rulesOf({ visitor }: PageRequest, { name }: TopicState): Promise<
 
 function tableOf({ name }: TopicState, rules: readonly Acl[]): Markup {
   const add = addressOf(['access'], { change: 'add', type: 'topic', name, 'op-read': 1 })
-  const link = html`<a href="${add}">New rule…</a>`
+  const link = html`<a href="${add}">Create ACL…</a>`
   if (rules.length === 0)
     return html`<p class="none">
-        No rule names this topic, so only super users may use it; everybody with allow.everyone.if.no.acl.found.
+        No ACL matches this topic, so only super users have access, or everyone with allow.everyone.if.no.acl.found.
       </p>
       <p class="foot">${link}</p>`
   const groups = grouped(rules)
   return html`<table>
       <caption>
-        Who may use ${name}
+        ACLs of ${name}
       </caption>
       <thead>
         <tr>
-          <th>User</th>
-          <th>May</th>
-          <th class="wide">From</th>
-          <th class="wide">Rule for</th>
+          <th>Principal</th>
+          <th>Operations</th>
+          <th class="wide">Host</th>
+          <th class="wide">Resource</th>
         </tr>
       </thead>
       <tbody>
@@ -66,17 +66,17 @@ function tableOf({ name }: TopicState, rules: readonly Acl[]): Markup {
       </tbody>
     </table>
     ${groups.length > MAX_ROWS && html`<p class="foot">These are ${countText(MAX_ROWS)} of ${countText(groups.length)}.</p>`}
-    <p class="foot">All others are refused, except super users. ${link}</p>`
+    <p class="foot">All other users are denied, except super users. ${link}</p>`
 }
 
-function rowOf(rule: RuleGroup): Markup {
+function rowOf(rule: AclGroup): Markup {
   const { principal, permission, operations, host } = rule
   const user = userText(principal)
   const may = wordsOf(operations)
   return html`<tr>
     <th scope="row"><a href="${addressOf(['access'], { user })}">${user}</a></th>
-    <td>${permission === 'deny' ? html`<span class="err is">not</span> ${may}` : may}</td>
-    <td class="wide">${host === '*' ? 'anywhere' : host}</td>
+    <td>${permission === 'deny' ? html`<span class="err is">deny</span> ${may}` : may}</td>
+    <td class="wide">${host === '*' ? 'any' : host}</td>
     <td class="wide">${resourceText(rule)}</td>
   </tr>`
 }

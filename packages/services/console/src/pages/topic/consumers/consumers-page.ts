@@ -27,8 +27,7 @@ async function view(request: PageRequest): Promise<PageView> {
 function noneText({ name }: TopicState, isKnown: boolean): Markup {
   if (!isKnown) return html`<p class="none">No group is known to read ${name}. ${UNKNOWN_GROUPS}</p>`
   return html`<p class="none">
-    No group reads ${name}. Programs that read without a group are not listed, because the cluster does not store their
-    offsets.
+    No group reads ${name}. Consumers without a group are not listed, because the cluster does not store their offsets.
   </p>`
 }
 
@@ -36,15 +35,15 @@ function tableOf(topic: TopicState, groups: readonly GroupState[]): Markup {
   const readOthers = groups.some(({ topics }) => topics.length > 1)
   return html`<table class="list">
     <caption>
-      Groups that read ${topic.name} ${readOthers && html`<small>with what they have to read in other topics</small>`}
+      Groups that read ${topic.name} ${readOthers && html`<small>lag includes their other topics</small>`}
     </caption>
     <thead>
       <tr>
         <th>Group</th>
         <th>State</th>
         <th class="r wide">Members</th>
-        <th class="r">Behind</th>
-        <th class="r wide">Unread records</th>
+        <th class="r">Time lag</th>
+        <th class="r wide">Offset lag</th>
       </tr>
     </thead>
     <tbody>
@@ -66,5 +65,5 @@ function tableOf(topic: TopicState, groups: readonly GroupState[]): Markup {
 function stateText({ state, members, because }: GroupState, isTroubled: boolean): Markup | string {
   if (because !== null) return isTroubled ? html`<span class="err is">${because}</span>` : because
   if (members === 0) return html`<span class="soft">no members</span>`
-  return state === 'Stable' ? 'reads' : state
+  return state === 'Stable' ? 'stable' : state
 }

@@ -23,9 +23,9 @@ interface Typed {
 }
 
 const POLICIES = {
-  '': 'all records, until they are old',
-  compact: 'the latest record of each key',
-  'compact,delete': 'the latest record of each key, until it is old',
+  '': 'delete: remove records after the retention time',
+  compact: 'compact: keep the latest record of each key',
+  'compact,delete': 'compact and delete',
 } as const
 
 /** Kafka's protocol has no room for more. */
@@ -40,9 +40,9 @@ async function view(request: PageRequest): Promise<PageView> {
   const topic = typed.name === '' || request.query['edit'] === '1' ? null : topicFrom(typed)
   const panel = topic === null ? null : await panelOf(topic, request)
   return {
-    title: 'New topic',
+    title: 'Create topic',
     path: html`<a href="/topics">Topics</a> / new`,
-    main: html`<h1>New topic</h1>
+    main: html`<h1>Create topic</h1>
       <div class="gap">${panel ?? formOf(typed)}</div>`,
     data: { topic },
     refreshMs: Infinity,
@@ -63,11 +63,11 @@ function typedIn(given: Readonly<Record<string, string | undefined>>): Typed {
 function topicFrom({ name, partitions, replicas, kept, policy }: Typed): NewTopic {
   const retention = kept === '' ? null : settingValue('retention.ms', kept)
   if (typeof retention === 'object' && retention !== null)
-    throw new Refusal(400, `${kept} is not a whole number of milliseconds.`, 'Write a time such as 7 days.')
+    throw new Refusal(400, `${kept} is not an integer number of milliseconds.`, 'Enter a duration such as 7 days.')
   return {
     name,
-    ...(partitions !== '' && { partitions: wholeIn('Partitions', partitions, MAX_PARTITIONS) }),
-    ...(replicas !== '' && { replicationFactor: wholeIn('Replicas', replicas, MAX_REPLICAS) }),
+    ...(partitions !== '' && { partitions: integerIn('Partitions', partitions, MAX_PARTITIONS) }),
+    ...(replicas !== '' && { replicationFactor: integerIn('Replication factor', replicas, MAX_REPLICAS) }),
     configs: {
       ...(policy !== '' && { 'cleanup.policy': policy }),
       ...(retention !== null && { 'retention.ms': retention }),
@@ -75,10 +75,10 @@ function topicFrom({ name, partitions, replicas, kept, policy }: Typed): NewTopi
   }
 }
 
-function wholeIn(field: string, text: string, most: number): number {
+function integerIn(field: string, text: string, max: number): number {
   const number = Number(text)
-  if (Number.isInteger(number) && number > 0 && number <= most) return number
-  throw new Refusal(400, `${field}: “${text}” is not a number from 1 to ${countText(most)}.`, 'Go back and correct it.')
+  if (Number.isInteger(number) && number > 0 && number <= max) return number
+  throw new Refusal(400, `${field}: “${text}” is not a number from 1 to ${countText(max)}.`, 'Go back and correct it.')
 }
 
 function formOf({ name, partitions, replicas, kept, policy }: Typed): Markup {
@@ -89,22 +89,16 @@ function formOf({ name, partitions, replicas, kept, policy }: Typed): Markup {
     <label for="name">Name</label>
     <input id="name" name="name" value="${name}" required autofocus autocomplete="off" placeholder="orders" />
     <label for="partitions">Partitions</label>
-    <input
-      id="partitions"
-      name="partitions"
-      value="${partitions}"
-      inputmode="numeric"
-      placeholder="default of the brokers"
-    />
-    <label for="replicas">Replicas</label>
-    <input id="replicas" name="replicas" value="${replicas}" inputmode="numeric" placeholder="default of the brokers" />
-    <label for="policy">Keeps</label>
+    <input id="partitions" name="partitions" value="${partitions}" inputmode="numeric" placeholder="broker default" />
+    <label for="replicas">Replication factor</label>
+    <input id="replicas" name="replicas" value="${replicas}" inputmode="numeric" placeholder="broker default" />
+    <label for="policy">Cleanup policy</label>
     <select id="policy" name="policy">
       ${choices}
     </select>
-    <label for="kept">Old means after</label>
-    <input id="kept" name="kept" value="${kept}" placeholder="default of the brokers; 7 days" />
-    <div class="bar"><button class="go">Show the topic</button> <a class="b" data-close href="/topics">Cancel</a></div>
+    <label for="kept">Retention</label>
+    <input id="kept" name="kept" value="${kept}" placeholder="broker default; 7 days" />
+    <div class="bar"><button class="go">Preview</button> <a class="b" data-close href="/topics">Cancel</a></div>
   </form>`
 }
 

@@ -2,7 +2,7 @@ import { countText, html, type Markup, typedTime } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { addressOf } from '../../page.ts'
 import { messagesPath } from '../topic-frame.ts'
-import type { MessagesAddress } from './messages-address.ts'
+import type { MessagesUrl } from './messages-url.ts'
 
 /** With more partitions a number is typed. */
 const MAX_CHOICES = 200
@@ -10,10 +10,10 @@ const MAX_CHOICES = 200
 const STARTS = { newest: 'Newest', live: 'Live', oldest: 'Oldest' } as const
 
 /** Chooses which records are shown: from where, of which partition, and which condition they meet. */
-export function browseForm(topic: TopicState, address: MessagesAddress): Markup {
+export function browseForm(topic: TopicState, address: MessagesUrl): Markup {
   const { start, filter, decoders, with: link } = address
   const time = typeof start === 'object' ? typedTime(start.timeMs) : ''
-  // The key L goes live and back.
+  // The shortcut L toggles live mode.
   const toggled = start === 'live' ? 'newest' : 'live'
   const starts = Object.entries(STARTS).map(
     ([name, text]) =>
@@ -47,7 +47,7 @@ export function browseForm(topic: TopicState, address: MessagesAddress): Markup 
   </form>`
 }
 
-function partitionField({ partitions }: TopicState, { partition }: MessagesAddress): Markup | null {
+function partitionField({ partitions }: TopicState, { partition }: MessagesUrl): Markup | null {
   if (partitions.length === 1) return null
   if (partitions.length > MAX_CHOICES)
     return html`<label for="part" class="wide">Partition</label>

@@ -36,7 +36,7 @@ function copied(part: DecodedPart | null, bytes: Uint8Array | null): unknown {
   return part === null || part.error !== null || part.decoder === 'hex' ? bytes : shownValue(part)
 }
 
-/** Where the commands reach the cluster. People who may not see the brokers fill it in. */
+/** Where the commands reach the cluster. Users who may not see the brokers fill it in. */
 export function bootstrapOf({ brokers }: ClusterSnapshot): string {
   const broker = brokers.find(({ isRunning }) => isRunning)
   if (broker === undefined) return 'HOST:9092'

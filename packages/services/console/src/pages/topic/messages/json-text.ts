@@ -9,40 +9,40 @@ export interface JsonLimits {
   readonly stringCharacters: number
   /** Of all, with the indentation, which can be many times as much as a deep value itself. */
   readonly characters: number
-  /** The fields of the first level that somebody has searched for. */
+  /** The fields of the first level that a user has searched for. */
   readonly marked?: ReadonlySet<string>
 }
 
 export const CUT: JsonLimits = { partCharacters: 600, stringCharacters: 600, characters: 100_000 }
-/** For a value that somebody wants to see as a whole. */
+/** For a value that a user wants to see as a whole. */
 export const WHOLE: JsonLimits = { partCharacters: Infinity, stringCharacters: Infinity, characters: 4_000_000 }
 
 /** What fits into so many characters stays on one line. */
 const LINE_CHARACTERS = 56
 const INDENT = '  '
 
-/** A larger value is cut: a command gives the whole one. */
+/** A larger value is truncated; a command prints all of it. */
 export const MAX_CHARACTERS = 1_000_000
-/** Functions that call themselves for each level must come to an end. */
+/** Bounds the recursion depth. */
 const MAX_LEVELS = 200
 
 /** The parsed value of a part, or its text if it has more levels or characters than a page can show. Undefined if it has no text. */
-export function shownValue(part: DecodedPart, most = MAX_CHARACTERS): unknown {
+export function shownValue(part: DecodedPart, max = MAX_CHARACTERS): unknown {
   const { text } = part
-  return text === null || (text.length <= most && levelsOf(text) <= MAX_LEVELS) ? valueOf(part) : text
+  return text === null || (text.length <= max && levelsOf(text) <= MAX_LEVELS) ? valueOf(part) : text
 }
 
 /** At least the number of levels: brackets in texts count, too. */
 function levelsOf(text: string): number {
-  let [level, most] = [0, 0]
+  let [level, max] = [0, 0]
   for (const [sign] of text.matchAll(/[[\]{}]/g)) {
     level += sign === '[' || sign === '{' ? 1 : -1
-    most = Math.max(most, level)
+    max = Math.max(max, level)
   }
-  return most
+  return max
 }
 
-/** JSON for people: short parts on one line, long parts only counted. `isCut` tells whether something was left out. */
+/** Pretty-printed JSON: short parts on one line, long parts only counted. `isCut` indicates whether something was omitted. */
 export function jsonMarkup(
   value: unknown,
   limits: JsonLimits,
@@ -161,7 +161,7 @@ export function compactJson(value: unknown): string {
   return fields.length === 0 ? '{}' : `{ ${fields.join(', ')} }`
 }
 
-/** A text, cut after so many characters. */
-export function beginning(text: string, most: number): string {
-  return text.length <= most ? text : `${text.slice(0, most)}…`
+/** A string, truncated to this many characters. */
+export function beginning(text: string, max: number): string {
+  return text.length <= max ? text : `${text.slice(0, max)}…`
 }

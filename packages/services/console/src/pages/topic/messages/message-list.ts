@@ -3,7 +3,7 @@ import type { Client, ConsumedRecord } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { bytesOf, rangesOf, readPage, type RecordPage, type ResultNote } from '@millrace/query'
 import type { Visitor } from '../../../visitors/visitor.ts'
-import type { Start } from './messages-address.ts'
+import type { Start } from './messages-url.ts'
 
 export interface Wanted {
   readonly topic: TopicState
@@ -73,7 +73,7 @@ async function offsetsAt(
   return Object.fromEntries(ranges.map(({ partition, start }) => [partition, start]))
 }
 
-/** What is not asked for again in this time is forgotten. */
+/** Entries that are not requested for this long are evicted. */
 const KEPT_MS = 10_000
 
 /** Lists that are shown live. Only the records that have come since the last time are read. */

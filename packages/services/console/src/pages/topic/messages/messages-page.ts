@@ -9,7 +9,7 @@ import { topicOf, topicView } from '../topic-frame.ts'
 import { COPIES, type CopyName } from './copies.ts'
 import { type MessageList, readMessages } from './message-list.ts'
 import { browseForm } from './browse-form.ts'
-import { type MessagesAddress, MAX_ROWS, readMessagesAddress, ROWS } from './messages-address.ts'
+import { type MessagesUrl, MAX_ROWS, readMessagesUrl, ROWS } from './messages-url.ts'
 import { openRecord } from './opened-record.ts'
 import { recordPane } from './record-pane.ts'
 import { renewSearch, searchBegunMs, searchFor } from './search-job.ts'
@@ -26,7 +26,7 @@ export const messagesPage: Page = { path: '/topics/:topic', place: 'topics', sho
 
 async function view(request: PageRequest): Promise<PageView> {
   const topic = await topicOf(request)
-  const address = readMessagesAddress({ ...request, nowMs: searchBegunMs(request) })
+  const address = readMessagesUrl({ ...request, nowMs: searchBegunMs(request) })
   const { schemas: registry } = request.cluster
   const decoder = new RecordDecoder({
     registry,
@@ -55,7 +55,7 @@ async function view(request: PageRequest): Promise<PageView> {
 interface Shown {
   readonly shown: Markup
   readonly data: object
-  /** Whether more comes by itself. */
+  /** Whether the page should keep refreshing. */
   readonly isRunning?: boolean
 }
 
@@ -73,12 +73,12 @@ interface Reading {
   readonly decoder: RecordDecoder
 }
 
-async function searched(topic: TopicState, address: MessagesAddress, { request, decoder }: Reading): Promise<Shown> {
+async function searched(topic: TopicState, address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
   await renewSearch(request, { topic, address })
   return searchResults(searchFor(request, decoder, { topic, address }), address, request)
 }
 
-async function listOf(topic: TopicState, address: MessagesAddress, { request, decoder }: Reading): Promise<Shown> {
+async function listOf(topic: TopicState, address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
   const { visitor, signal, nowMs } = request
   const { start, untilMs, partition, filter } = address
   const count = filter === '' ? address.rows : FEW_ROWS
@@ -96,16 +96,16 @@ async function listOf(topic: TopicState, address: MessagesAddress, { request, de
   }
 }
 
-function captionOf({ start, untilMs, partition }: MessagesAddress, nowMs: number): MarkupPart {
+function captionOf({ start, untilMs, partition }: MessagesUrl, nowMs: number): MarkupPart {
   const where = partition === null ? 'of all partitions, by time' : `of partition ${partition}`
   if (start === 'newest')
     return html`Newest ${untilMs !== null && `until ${momentText(untilMs, nowMs)} UTC`} <small>${where}</small>`
   if (start === 'oldest') return html`Oldest <small>${where}</small>`
-  if (start === 'live') return html`Live <small>${where}; new records come at the top</small>`
+  if (start === 'live') return html`Live <small>${where}; new records appear at the top</small>`
   return html`From ${momentText(start.timeMs, nowMs)} UTC on <small>${where}</small>`
 }
 
-function emptyText({ name }: TopicState, { start, partition, with: link }: MessagesAddress): Markup {
+function emptyText({ name }: TopicState, { start, partition, with: link }: MessagesUrl): Markup {
   const place = partition === null ? `Topic ${name}` : `Partition ${partition}`
   if (typeof start === 'object')
     return html`<p class="none">
@@ -119,24 +119,24 @@ function emptyText({ name }: TopicState, { start, partition, with: link }: Messa
 function footOf(
   records: readonly DecodedRecord[],
   { hasMore, isFull }: MessageList,
-  { start, rows, filter, with: link }: MessagesAddress,
+  { start, rows, filter, with: link }: MessagesUrl,
 ): Markup | null {
   if (filter !== '') return null
   const others = start === 'newest' ? 'older' : 'newer'
   const canGrow = hasMore && !isFull && start !== 'live' && rows < MAX_ROWS
   return html`<p class="foot">
-    ${canGrow && html`<a data-more href="${link({ rows: rows + ROWS })}">Show ${others} ones</a>`}
+    ${canGrow && html`<a data-more href="${link({ rows: rows + ROWS })}">Show ${others} records</a>`}
     ${isFull && 'No more of these large records fit on a page.'}
     ${hasMore && (isFull || rows >= MAX_ROWS) && `These are ${countText(records.length)}. Choose a time to see others.`}
-    ${!hasMore && start !== 'live' && 'These are all.'}
+    ${!hasMore && start !== 'live' && 'No more records.'}
     <span class="wide"><kbd>J</kbd> <kbd>K</kbd> next and previous</span>
   </p>`
 }
 
-async function paneOf(address: MessagesAddress, { request, decoder }: Reading): Promise<Shown> {
+async function paneOf(address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
   const { snapshot, nowMs, query } = request
   const { copy = '' } = query
-  const opened = await openRecord(request, { ...(address.open as NonNullable<MessagesAddress['open']>), decoder })
+  const opened = await openRecord(request, { ...(address.open as NonNullable<MessagesUrl['open']>), decoder })
   const options = { address, snapshot, nowMs, isWhole: query['whole'] === '1' }
   return {
     shown: recordPane(opened, { ...options, copy: Object.hasOwn(COPIES, copy) ? (copy as CopyName) : 'millrace' }),

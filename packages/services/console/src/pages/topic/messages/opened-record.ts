@@ -1,8 +1,8 @@
 import { type DecodedPart, type DecodedRecord, readPage, type RecordDecoder, type RecordPart } from '@millrace/query'
 import { addressOf, type PageRequest } from '../../page.ts'
-import { maySeeSubject } from '../../schemas/subject-rights.ts'
+import { maySeeSubject } from '../../schemas/subject-permissions.ts'
 
-/** The record that an address opens, or the next one if there is none at its offset. */
+/** The record that a URL opens, or the next one if there is none at its offset. */
 export interface OpenedRecord {
   readonly partition: number
   readonly offset: number
@@ -36,7 +36,7 @@ export async function openRecord(request: PageRequest, { partition, offset, deco
   return { partition, offset, next, schemas: { key, value } }
 }
 
-/** Records only have the id of their schema. Of several subjects with the same one that of the topic counts. */
+/** Records carry only the schema id. If several subjects have it, the topic's subject is preferred. */
 async function placeOf(request: PageRequest, usual: string, part: DecodedPart | null): Promise<SchemaPlace | null> {
   const id = part?.schemaId ?? null
   const { schemas } = request.cluster

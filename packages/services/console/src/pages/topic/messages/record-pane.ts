@@ -13,11 +13,11 @@ import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { type DecodedPart, type DecodedRecord, DECODERS, hexText, type RecordPart, textOrBytes } from '@millrace/query'
 import { COPIES, type CopyName } from './copies.ts'
 import { beginning, CUT, jsonMarkup, MAX_CHARACTERS, shownValue, WHOLE } from './json-text.ts'
-import type { MessagesAddress } from './messages-address.ts'
+import type { MessagesUrl } from './messages-url.ts'
 import type { OpenedRecord, SchemaPlace } from './opened-record.ts'
 
 interface PaneOptions {
-  readonly address: MessagesAddress
+  readonly address: MessagesUrl
   readonly snapshot: ClusterSnapshot
   readonly nowMs: number
   readonly copy: CopyName
@@ -33,7 +33,7 @@ export function recordPane({ partition, offset, next, schemas }: OpenedRecord, o
   return html`<aside class="pane record" aria-label="Record">
     <div class="bar">
       <h2>Partition ${partition}, offset ${countText(offset)}</h2>
-      <button type="button" class="link end" data-copy-address="">Copy address</button>
+      <button type="button" class="link end" data-copy-address="">Copy URL</button>
       <a class="link" data-close href="${link({ open: null, whole: null, copy: null })}" aria-keyshortcuts="Escape"
         >Close</a
       >
@@ -42,8 +42,8 @@ export function recordPane({ partition, offset, next, schemas }: OpenedRecord, o
   </aside>`
 }
 
-function missing(next: DecodedRecord | null, { with: link }: MessagesAddress): Markup {
-  const why = 'There is no record at this offset: it was deleted, belongs to the cluster itself, or is not written yet.'
+function missing(next: DecodedRecord | null, { with: link }: MessagesUrl): Markup {
+  const why = 'There is no record at this offset: it was deleted, is a control record, or has not been written yet.'
   if (next === null) return html`<p>${why}</p>`
   return html`<p>
     ${why}
@@ -55,7 +55,7 @@ function recordParts(record: DecodedRecord, schemas: OpenedRecord['schemas'], op
   const { key, value } = record.decoded
   return [
     html`<dl class="facts">
-      <dt>Written</dt>
+      <dt>Timestamp</dt>
       <dd>${writtenText(record.timestamp, options.nowMs)}</dd>
       <dt>Key</dt>
       <dd class="mono">${key === null ? html`<span class="soft">none</span>` : shownPart(key, false).markup}</dd>
@@ -94,15 +94,15 @@ const NAMES = {
   hex: 'Bytes',
 } as const
 
-/** Says how key and value were read, and lets people read them in another way. */
-function decoderChoice({ decoded }: DecodedRecord, { decoders, with: link }: MessagesAddress): Markup {
+/** Shows how the key and value were decoded, and offers other decoders. */
+function decoderChoice({ decoded }: DecodedRecord, { decoders, with: link }: MessagesUrl): Markup {
   const choice = (part: RecordPart): Markup => {
     const links = [null, ...DECODERS].map((name) => {
       const isChosen = decoders[part] === name
-      const text = name === null ? 'its bytes say' : NAMES[name]
+      const text = name === null ? 'Auto-detect' : NAMES[name]
       return html`<li><a href="${link({ [part]: name })}" ${isChosen && html`aria-current="true"`}>${text}</a></li>`
     })
-    return html`<p>Read the ${part} as</p>
+    return html`<p>Decode the ${part} as</p>
       <ul class="choices">
         ${links}
       </ul>`
@@ -131,22 +131,22 @@ function shownPart(
   }
   const content = shownValue(part)
   if (typeof content !== 'string') return jsonMarkup(content, { ...(isWhole ? WHOLE : CUT), marked })
-  const most = isWhole ? MAX_CHARACTERS : MAX_TEXT
-  return { markup: content.slice(0, most), isCut: content.length > most }
+  const max = isWhole ? MAX_CHARACTERS : MAX_TEXT
+  return { markup: content.slice(0, max), isCut: content.length > max }
 }
 
 function valuePart(value: DecodedPart | null, bytes: number, { address, isWhole }: PaneOptions): Markup {
   if (value === null)
     return html`<h3>Value</h3>
-      <p>null. On a compacted topic it deletes this key.</p>`
+      <p>null. On a compacted topic, this is a tombstone.</p>`
   const size = html`<h3>Value <small class="soft">${sizeText(bytes)}</small></h3>`
   const { markup, isCut } = shownPart(value, isWhole, fieldsIn(address.filter))
   if (value.error !== null)
     return html`${size}
       <p>${markup} <a href="${address.with({ value: 'hex' })}">Show its bytes</a></p>`
   const more = isWhole
-    ? html`<p>This is its beginning. The command below reads all of it.</p>`
-    : html`<p><a href="${address.with({ whole: 1 })}">Show the whole value</a></p>`
+    ? html`<p>The value is truncated. The command below reads all of it.</p>`
+    : html`<p><a href="${address.with({ whole: 1 })}">Show full value</a></p>`
   return html`${size}
     <pre class="box" tabindex="0" role="region" aria-label="Value">${markup}</pre>
     ${isCut && more}`

@@ -11,7 +11,7 @@ import {
 import { type DecodedPart, type DecodedRecord, hexText } from '@millrace/query'
 import { hasFields } from '@millrace/registry'
 import { isUtf8 } from 'node:buffer'
-import type { MessagesAddress } from './messages-address.ts'
+import type { MessagesUrl } from './messages-url.ts'
 import { beginning, compactJson, shownValue } from './json-text.ts'
 
 const DAY_MS = 86_400_000
@@ -22,7 +22,7 @@ const MAX_PART_CHARACTERS = 60
 const MAX_PARSED = 100_000
 
 interface RowsOptions {
-  readonly address: MessagesAddress
+  readonly address: MessagesUrl
   readonly nowMs: number
   readonly caption: MarkupPart
   /** Whether new records cannot move the rows. */
@@ -35,7 +35,7 @@ export function recordRows(
   { address, nowMs, caption, isStill = false }: RowsOptions,
 ): Markup {
   let day = Math.floor(nowMs / DAY_MS)
-  // The list must not move away from somebody who goes through it.
+  // The list must not move away from a user who goes through it.
   const newest = Math.max(...records.map(({ timestamp }) => timestamp))
   const isMoving = !isStill && (address.start === 'live' || (address.start === 'newest' && address.untilMs === null))
   const until = isoTime(newest)
@@ -73,7 +73,7 @@ function dayRow(ms: number): Markup {
   </tr>`
 }
 
-interface RowOptions extends Pick<MessagesAddress, 'open'> {
+interface RowOptions extends Pick<MessagesUrl, 'open'> {
   readonly link: (open: string) => string
   /** A record can be in two lists of a page. */
   readonly list: string
@@ -103,7 +103,7 @@ export function keyText(key: DecodedPart | null): Markup | string {
 
 function valueCell({ value, decoded }: DecodedRecord): Markup {
   if (decoded.value === null)
-    return html`<td class="cut soft">${decoded.key === null ? 'null' : 'null: deletes this key'}</td>`
+    return html`<td class="cut soft">${decoded.key === null ? 'null' : 'null (tombstone)'}</td>`
   const { error } = decoded.value
   if (error !== null)
     return html`<td class="cut">
@@ -127,8 +127,8 @@ function preview(value: unknown): MarkupPart {
 }
 
 /** Text has no quotation marks, unless it would be taken for null. */
-function shortText(value: unknown, most: number): string {
-  return beginning(typeof value === 'string' && value !== 'null' ? value : compactJson(value), most)
+function shortText(value: unknown, max: number): string {
+  return beginning(typeof value === 'string' && value !== 'null' ? value : compactJson(value), max)
 }
 
 /** A record for programs. Keys and values are JSON, or text, as `decoder` says; a header that is not UTF-8 has the decoder `hex`. */

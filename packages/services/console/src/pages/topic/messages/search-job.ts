@@ -11,15 +11,15 @@ import {
 import { type Failure, problemIn } from '../../failures.ts'
 import { type Job, VisitorJobs } from '../../jobs/visitor-jobs.ts'
 import { type PageRequest, Refusal } from '../../page.ts'
-import type { MessagesAddress } from './messages-address.ts'
+import type { MessagesUrl } from './messages-url.ts'
 
 const MAX_FOUND = 1_000
-/** After so many found records their size is looked at. */
+/** The size of the matches is checked after this many records. */
 const FOUND_IN_A_RUN = 20
-/** A page that has shown a running search asks again by itself. A look that comes later than this is a person's. */
+/** A page with a running search refreshes automatically. A request that comes later than this is the user's. */
 const MAX_REFRESH_MS = 30_000
 
-/** A search through a topic that goes on while somebody looks at it. */
+/** A search through a topic, which runs while its page is being viewed. */
 export class SearchJob implements Job {
   readonly decoder: RecordDecoder
   problem: Pick<Failure, 'message' | 'fix'> | null = null
@@ -30,7 +30,7 @@ export class SearchJob implements Job {
   private search: TopicSearch
   /** When it was shown as running; null if it has been shown otherwise since. */
   private shownRunningMs: number | null = null
-  /** Whether it has failed since it was shown last. It does not try again before somebody has seen why. */
+  /** Whether it has failed since it was last shown. It is not retried until the error has been shown. */
   private hasFailed = false
   private running: AbortController | null = null
   private startedMs = 0
@@ -72,7 +72,7 @@ export class SearchJob implements Job {
     this.shownRunningMs = this.isRunning ? performance.now() : null
   }
 
-  /** A search that is asked for again also has to read what was written since. One that a page waits for does not, or on a busy topic it would never end. */
+  /** A repeated search also reads what was written since. One that a page is polling does not, or it would never finish on a busy topic. */
   async addNewRecords(): Promise<void> {
     if (this.isRunning || this.isAwaited || this.hasFailed || this.state.position === null) return
     this.problem = null
@@ -93,7 +93,7 @@ export class SearchJob implements Job {
     return found.length >= MAX_FOUND || bytes >= BUDGETS.resultBytes
   }
 
-  /** Null until it can be told. */
+  /** Null until it can be estimated. */
   get leftMs(): number | null {
     const { readRecords, totalRecords } = this.state
     const spent = this.searchedMs + (this.isRunning ? performance.now() - this.startedMs : 0)
@@ -142,22 +142,25 @@ export class SearchJob implements Job {
 
 interface Wanted {
   readonly topic: TopicState
-  readonly address: MessagesAddress
+  readonly address: MessagesUrl
 }
 
 const searches = new VisitorJobs<SearchJob>({
-  mostOfAVisitor: 10,
-  get mostKept() {
+  maxPerVisitor: 10,
+  get maxKept() {
     return BUDGETS.keptResults
   },
-  get mostRunning() {
+  get maxRunning() {
     return BUDGETS.parallelSearches
   },
   stoppedAfterMs: 10_000,
   keptMs: 600_000,
 })
 
-const FULL = { message: 'Too many searches run in this console.', fix: 'Try again when one of them has ended.' }
+const FULL = {
+  message: 'Too many searches are running in this console.',
+  fix: 'Try again when one of them has finished.',
+}
 
 function questionOf({ params, query }: PageRequest): string {
   return JSON.stringify([params['topic'], ...['at', 'filter', 'partition', 'key', 'value'].map((name) => query[name])])
@@ -174,12 +177,12 @@ function nameOf({ topic, address: { filter, start, partition, decoders } }: Want
   return JSON.stringify([topic.id, filter, start, partition, decoders])
 }
 
-/** Gives the search that an address names the records that were written since it began. */
+/** Gives the search that a URL names the records that were written since it began. */
 export async function renewSearch({ visitor }: PageRequest, wanted: Wanted): Promise<void> {
   if (!wanted.address.isStopped) await searches.look(visitor, nameOf(wanted))?.addNewRecords()
 }
 
-/** The search that an address names. It goes on unless the address says that it shall pause. Throws if the condition is wrong. */
+/** The search that a URL names. It continues unless the URL pauses it. Throws if the condition is invalid. */
 export function searchFor(request: PageRequest, decoder: RecordDecoder, wanted: Wanted): SearchJob {
   const { visitor } = request
   const { found, isStopped } = wanted.address

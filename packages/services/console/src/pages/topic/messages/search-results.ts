@@ -1,21 +1,21 @@
 import { countText, durationText, html, type Markup, type MarkupPart, momentText, sizeText } from '@millrace/base'
 import type { PageRequest } from '../../page.ts'
 import { notesOf } from '../../result-notes.ts'
-import { FOUND_AT_ONCE, type MessagesAddress } from './messages-address.ts'
+import { FOUND_AT_ONCE, type MessagesUrl } from './messages-url.ts'
 import { recordData, recordRows } from './record-rows.ts'
 import type { SearchJob } from './search-job.ts'
 
 /** How far a search is, and what it has found. */
 export async function searchResults(
   job: SearchJob,
-  address: MessagesAddress,
+  address: MessagesUrl,
   { nowMs }: PageRequest,
 ): Promise<{ readonly shown: Markup; readonly data: object; readonly isRunning: boolean }> {
   const { problem, isRunning } = job
   const { found, isDone, readRecords, totalRecords, readBytes, totalBytes, oldestMs, notes } = job.state
   const caption = [headingOf(job), ' ', progressOf(job, nowMs), ' ', controlOf(job, address)]
   job.shown()
-  // The search goes on meanwhile, so its state is not looked at again.
+  // The search continues meanwhile, so its state is not read again.
   const records = await job.decoder.decodeAll(found)
   return {
     isRunning,
@@ -59,11 +59,11 @@ function progressOf({ state, isRunning, leftMs }: SearchJob, nowMs: number): Mar
 
 function controlOf(
   { state: { found, isDone }, isRunning, isFull }: SearchJob,
-  { with: link }: MessagesAddress,
+  { with: link }: MessagesUrl,
 ): MarkupPart {
   if (isDone) return null
   if (isRunning) return html`<a class="link" href="${link({ search: 'stopped' })}">Stop</a>`
-  if (isFull) return html`<small>Make the condition narrower to see others.</small>`
+  if (isFull) return html`<small>Narrow the search to see other matches.</small>`
   const wanted = FOUND_AT_ONCE * (1 + Math.floor(found.length / FOUND_AT_ONCE))
-  return html`<a class="link" href="${link({ search: null, found: wanted })}">Go on</a>`
+  return html`<a class="link" href="${link({ search: null, found: wanted })}">Continue</a>`
 }

@@ -7,7 +7,7 @@ import { sameTopic } from '../same-topic.ts'
 
 /** More partitions are only summed up. */
 const MAX_ROWS = 20
-const LOST = 'They cannot be brought back. Groups that have not read them skip them.'
+const LOST = 'This cannot be undone. Groups that have not read them skip them.'
 
 /** The oldest records of a partition, which would be deleted. */
 interface Deletion extends RecordDeletion {
@@ -31,7 +31,7 @@ export async function recordsPanel(topic: TopicState, request: PageRequest): Pro
     {
       title: `Delete ${what} of ${topic.name}`,
       rows: shown.map(({ partition, first, before: end }) => ({
-        name: `First offset of partition ${partition}`,
+        name: `Start offset of partition ${partition}`,
         from: countText(first),
         to: countText(end),
       })),
@@ -52,10 +52,9 @@ export async function recordsPanel(topic: TopicState, request: PageRequest): Pro
 }
 
 function refusalOf({ isInternal, settings }: TopicState, total: number): string | null {
-  if (isInternal) return 'Not possible here: the cluster keeps its own state in this topic.'
+  if (isInternal) return 'Not possible here: this is an internal topic.'
   const policy = settings.get('cleanup.policy') ?? 'delete'
-  if (!policy.includes('delete'))
-    return 'Not possible: the topic keeps the latest record of each key. Write null for a key to delete it.'
+  if (!policy.includes('delete')) return 'Not possible: the topic is compacted. To delete a key, produce a tombstone.'
   return total === 0 ? 'There is nothing to delete.' : null
 }
 
@@ -63,7 +62,7 @@ function questionOf({ name }: TopicState, typed: string): Markup {
   const address = addressOf(['topics', name, 'partitions'])
   return html`<section class="ask here" aria-labelledby="change-title">
     <h2 id="change-title">Delete the oldest records of ${name}</h2>
-    ${typed !== '' && html`<p class="note err" role="alert">“${typed}” is not a time. Write 2026-12-23 14:00, 14:00 or 7 days ago; times are UTC.</p>`}
+    ${typed !== '' && html`<p class="note err" role="alert">“${typed}” is not a valid time. Enter 2026-12-23 14:00, 14:00 or 7 days ago; times are UTC.</p>`}
     <form class="bar" action="${address}">
       <input type="hidden" name="change" value="records" />
       <label for="before">Before</label>
@@ -76,7 +75,7 @@ function questionOf({ name }: TopicState, typed: string): Markup {
         required
         autofocus
       />
-      <button class="go">Show the effect</button>
+      <button class="go">Preview</button>
     </form>
     <p class="bar">
       <a href="${addressOf(['topics', name, 'partitions'], { change: 'records', before: 'all' })}">All records…</a>
@@ -108,16 +107,16 @@ async function deletionsOf({ admin }: Client, topic: string, timeMs: number | nu
 
 export const deleteRecords: Change = { path: '/topics/:topic/records/delete', make: remove }
 
-/** Deletes up to the offsets that the person has seen, so that newer records stay. */
+/** Deletes up to the offsets that the user has seen, so that newer records stay. */
 async function remove(request: ChangeRequest): Promise<Changed> {
   const { name: topic, partitions } = await sameTopic(request)
   const offsets = (request.form['offsets'] ?? '').split(',').map((text) => /^(\d+):(\d+)$/.exec(text))
   const deletions = offsets.map((match) => ({ topic, partition: Number(match?.[1]), before: Number(match?.[2]) }))
   if (deletions.some(({ partition, before }) => !(partition < partitions.length) || !Number.isSafeInteger(before)))
-    throw new Refusal(400, 'The form does not say which records to delete.', 'Open it again.')
+    throw new Refusal(400, 'The form does not say which records to delete.', 'Reload the page.')
   await request.visitor.client.admin.deleteRecordsOf(deletions)
   return {
-    message: `Deleted the records of ${topic} that you saw.`,
+    message: `Deleted the previewed records of ${topic}.`,
     to: addressOf(['topics', topic, 'partitions']),
   }
 }

@@ -12,22 +12,22 @@ const MAX_GROUPS = 5
 export function deletionPanel(topic: TopicState, { visitor }: PageRequest): Markup {
   const { name, id, bytesOnDisks, groups, isInternal } = topic
   const records = recordCountOf(topic)
-  const size = bytesOnDisks === null ? '' : `, ${sizeText(bytesOnDisks)} on disks,`
+  const size = bytesOnDisks === null ? '' : `, ${sizeText(bytesOnDisks)} on disk,`
   const readers = [...groups.slice(0, MAX_GROUPS), ...(groups.length > MAX_GROUPS ? ['others'] : [])].join(', ')
   return changePanel(
     {
       title: `Delete topic ${name}`,
       effect: html`Its ${records === null ? 'records' : countOf(records, 'record')}${size} are deleted and cannot be
-      brought back.
+      recovered.
       ${groups.length > 0 && `${countText(groups.length)} ${groups.length === 1 ? 'group reads' : 'groups read'} it: ${readers}.`}`,
       command: `millrace topic delete ${commandText(name)}`,
-      refusal: isInternal ? 'Not possible here: the cluster keeps its own state in this topic.' : null,
+      refusal: isInternal ? 'Not possible here: this is an internal topic.' : null,
       action: {
         address: addressOf(['topics', name, 'delete']),
         text: 'Delete topic',
         fields: { id },
         asks: html`<div class="bar">
-          <label for="name">Type its name</label>
+          <label for="name">Type the topic name to confirm</label>
           <input id="name" name="name" class="grow mono" autocomplete="off" required autofocus />
         </div>`,
       },
@@ -42,7 +42,7 @@ export const deleteTopic: Change = { path: '/topics/:topic/delete', make: remove
 async function remove(request: ChangeRequest): Promise<Changed> {
   const { name, id, isInternal } = await sameTopic(request)
   const { form, visitor } = request
-  if (isInternal) throw new Refusal(409, `The cluster keeps its own state in ${name}.`)
+  if (isInternal) throw new Refusal(409, `${name} is an internal topic.`)
   if (form['name']?.trim() !== name)
     throw new Refusal(
       409,

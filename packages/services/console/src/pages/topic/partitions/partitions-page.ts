@@ -35,7 +35,7 @@ async function view(request: PageRequest): Promise<PageView> {
   })
 }
 
-/** Few partitions stay in the order of their numbers, where people look for them. */
+/** Few partitions stay in the order of their numbers, where users look for them. */
 function needOf({ leader, replicas, isr }: PartitionState): number {
   return leader === null ? 2 : isr.length < replicas.length ? 1 : 0
 }
@@ -58,18 +58,18 @@ function tableOf(topic: TopicState, rows: readonly PartitionState[], { brokers }
     ? ids.map((id) => html`<th>Broker ${id}</th>`)
     : html`<th>Leader</th>
         <th>In sync</th>
-        <th>Behind</th>`
+        <th>Out of sync</th>`
   return html`<table class="${hasColumns ? 'map' : ''}">
     <caption>
-      Who has which partition
+      Replica assignment
       <small>${stateOf(topic.partitions)}</small>
     </caption>
     <thead>
       <tr>
         <th>Partition</th>
         ${columns}
-        <th class="r wide">First offset</th>
-        <th class="r wide">Next offset</th>
+        <th class="r wide">Start offset</th>
+        <th class="r wide">End offset</th>
         <th class="r">Size</th>
       </tr>
     </thead>
@@ -97,14 +97,14 @@ function stateOf(partitions: readonly PartitionState[]): string {
   const behind = partitions.reduce((sum, { replicas, isr }) => sum + replicas.length - isr.length, 0)
   const least = Math.min(...partitions.map(({ isr }) => isr.length))
   const copies = `all records are on at least ${countOf(least, 'broker')}`
-  return behind === 0 ? `all replicas are in sync; ${copies}` : `${countOf(behind, 'replica')} behind; ${copies}`
+  return behind === 0 ? `all replicas are in sync; ${copies}` : `${countOf(behind, 'replica')} out of sync; ${copies}`
 }
 
 function replicaCell({ leader, replicas, isr }: PartitionState, broker: number): Markup {
   if (broker === leader) return html`<td class="lead"><b>leader</b></td>`
   if (!replicas.includes(broker)) return html`<td></td>`
   if (isr.includes(broker)) return html`<td class="soft">in sync</td>`
-  return html`<td class="late"><span class="warn">behind</span></td>`
+  return html`<td class="late"><span class="warn">out of sync</span></td>`
 }
 
 function brokerCells({ leader, replicas, isr }: PartitionState): Markup {

@@ -7,7 +7,7 @@ import { MAX_PARTITIONS } from '../create/new-topic-page.ts'
 import { sameTopic } from '../same-topic.ts'
 
 const EFFECT =
-  'New records of a key can go to another partition than before, so a consumer may see them before older ones of that key. Partitions cannot be removed again.'
+  'New records of a key can go to another partition than before, so a consumer may see them before older ones of that key. Partitions cannot be removed.'
 
 /** Asks how many partitions a topic shall have, and shows what that does. */
 export async function growthPanel(topic: TopicState, request: PageRequest): Promise<Markup> {
@@ -22,7 +22,7 @@ export async function growthPanel(topic: TopicState, request: PageRequest): Prom
       <p>${EFFECT}</p>
       <form class="bar" action="${address}">
         <input type="hidden" name="change" value="partitions" />
-        <label for="to">Partitions in all</label>
+        <label for="to">Total partitions</label>
         <input
           id="to"
           name="to"
@@ -33,7 +33,7 @@ export async function growthPanel(topic: TopicState, request: PageRequest): Prom
           required
           autofocus
         />
-        <button class="go">Show the effect</button>
+        <button class="go">Preview</button>
         <span class="soft">Now ${countText(count)}</span>
         <a class="b end" data-close href="${address}">Cancel</a>
       </form>
@@ -65,9 +65,9 @@ async function raise(request: ChangeRequest): Promise<Changed> {
   const total = Number(form['to'])
   const now = (await admin.describeTopic(name)).partitions.length
   if (now !== Number(form['from']))
-    throw new Refusal(409, `${name} has ${countOf(now, 'partition')} now.`, 'Go back and look at the effect again.')
+    throw new Refusal(409, `${name} has ${countOf(now, 'partition')} now.`, 'Go back and preview the change again.')
   if (!(total > now && total <= MAX_PARTITIONS))
-    throw new Refusal(400, 'The form does not say how many partitions to add.', 'Open it again.')
+    throw new Refusal(400, 'The form does not say how many partitions to add.', 'Reload the page.')
   await admin.createPartitions(name, total)
   return { message: `${name} has ${countOf(total, 'partition')} now.`, to: addressOf(['topics', name, 'partitions']) }
 }

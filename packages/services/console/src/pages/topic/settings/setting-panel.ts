@@ -15,7 +15,7 @@ interface PanelOptions {
   readonly isAll: boolean
 }
 
-/** Asks for a new value of a setting; when it is in the address, shows what it changes. */
+/** Asks for a new value of a setting; when it is in the URL, shows what it changes. */
 export async function settingPanel(setting: ConfigEntry, options: PanelOptions): Promise<Markup> {
   const { query } = options
   const isReset = query['reset'] === '1'
@@ -23,7 +23,7 @@ export async function settingPanel(setting: ConfigEntry, options: PanelOptions):
   if (!isReset && typed === '') return questionOf(setting, options, null)
   const to = isReset ? null : settingValue(setting.name, typed)
   if (to !== null && typeof to === 'object')
-    return questionOf(setting, options, `${typed} is not a whole number of ${to.unit}.`)
+    return questionOf(setting, options, `${typed} is not an integer number of ${to.unit}.`)
   return previewOf(setting, to, options)
 }
 
@@ -40,19 +40,19 @@ function questionOf(setting: ConfigEntry, { topic, query, isAll }: PanelOptions,
       <input type="hidden" name="change" value="${name}" />
       <label for="to">New value</label>
       <input id="to" name="to" class="grow mono" value="${query['to'] ?? value}" required autofocus />
-      <button class="go">Show the effect</button>
+      <button class="go">Preview</button>
     </form>
     <p class="bar">
       <span class="soft">Now ${settingText(name, value)}. ${exampleOf(name)}</span>
-      ${source === 'topic' && html`<a href="${addressOf(address, { ...base, change: name, reset: 1 })}">Return to the default</a>`}
+      ${source === 'topic' && html`<a href="${addressOf(address, { ...base, change: name, reset: 1 })}">Reset to default</a>`}
       <a class="b end" data-close href="${addressOf(address, base)}">Cancel</a>
     </p>
   </section>`
 }
 
 function exampleOf(name: string): string {
-  if (name.endsWith('.ms')) return 'Write milliseconds, or a time such as 3d or 12h.'
-  return name.endsWith('.bytes') ? 'Write bytes, or a size such as 10GB.' : ''
+  if (name.endsWith('.ms')) return 'Enter milliseconds, or a duration such as 3d or 12h.'
+  return name.endsWith('.bytes') ? 'Enter bytes, or a size such as 10GB.' : ''
 }
 
 async function previewOf(setting: ConfigEntry, to: string | null, options: PanelOptions): Promise<Markup> {
@@ -69,14 +69,14 @@ async function previewOf(setting: ConfigEntry, to: string | null, options: Panel
   const argument = to === null ? `--delete-config ${name}` : `--config ${commandText(`${name}=${to}`)}`
   return changePanel(
     {
-      title: to === null ? `Return ${name} of ${topic.name} to the default` : `Set ${name} of ${topic.name}`,
+      title: to === null ? `Reset ${name} of ${topic.name} to the default` : `Set ${name} of ${topic.name}`,
       rows: [{ name, from: settingText(name, value), to: settingText(name, then) }],
       effect: effectOf(change) ?? documentation,
       command: `millrace topic alter ${commandText(topic.name)} ${argument}`,
       refusal,
       action: {
         address: addressOf(['topics', topic.name, 'settings']),
-        text: to === null ? 'Return to the default' : `Set to ${settingText(name, to)}`,
+        text: to === null ? 'Reset to default' : `Set to ${settingText(name, to)}`,
         fields: { id: topic.id, name, from: value ?? '', ...(to !== null && { to }) },
       },
       cancel: addressOf(['topics', topic.name, 'settings'], { show: isAll ? 'all' : null }),

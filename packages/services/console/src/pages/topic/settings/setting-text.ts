@@ -1,7 +1,7 @@
 import { countOf, durationText, sizeText } from '@millrace/base'
 import type { ConfigEntry } from '@millrace/client'
 
-/** With larger values Kafka says that there is no limit. */
+/** Kafka uses larger values to mean unlimited. */
 const NO_LIMIT = 2 ** 62
 const UNITS: readonly (readonly [ending: string, ms: number])[] = [
   ['.hours', 3_600_000],
@@ -9,7 +9,7 @@ const UNITS: readonly (readonly [ending: string, ms: number])[] = [
   ['.seconds', 1_000],
 ]
 
-/** The value of a setting as people say it: `30 days`, `1.1 GB`, `no limit`. */
+/** The value of a setting as users say it: `30 days`, `1.1 GB`, `no limit`. */
 export function settingText(name: string, value: string | null): string {
   if (value === null) return 'hidden'
   if (value === '') return 'empty'
@@ -24,7 +24,7 @@ export function settingText(name: string, value: string | null): string {
   return name === 'compression.type' && value === 'producer' ? 'as the producer' : value
 }
 
-/** The value that the topic would have without one of its own, in the unit of its name. Null if the cluster does not tell. */
+/** The value that the topic would inherit without an override, in the unit of its name. Null if the cluster does not report it. */
 export function inheritedValue({ name, synonyms = [] }: ConfigEntry): string | null {
   const next = synonyms.find(({ source }) => source !== 'topic')
   if (next === undefined || next.value === null) return null
@@ -44,26 +44,26 @@ export function effectOf({ name, from, to, replicas }: Change): string | null {
   const isLess = limitOf(to) < limitOf(from)
   if (name === 'retention.ms')
     return isLess
-      ? `Records that are older than ${settingText(name, to)} are deleted within minutes. They cannot be brought back.`
-      : 'Records stay longer. What has been deleted does not come back.'
+      ? `Records that are older than ${settingText(name, to)} are deleted within minutes. This cannot be undone.`
+      : 'Records are retained longer. Deleted records are not restored.'
   if (name === 'retention.bytes')
     return isLess
-      ? `Of each partition the oldest records above ${settingText(name, to)} are deleted within minutes. They cannot be brought back.`
-      : 'Records stay longer. What has been deleted does not come back.'
+      ? `In each partition, the oldest records beyond ${settingText(name, to)} are deleted within minutes. This cannot be undone.`
+      : 'Records are retained longer. Deleted records are not restored.'
   if (name === 'cleanup.policy' && to.includes('compact') && !from.includes('compact'))
-    return 'Of each key only the latest record stays, and records without a key are refused.'
+    return 'Only the latest record of each key is retained, and records without a key are rejected.'
   if (name === 'cleanup.policy' && to === 'delete' && from.includes('compact'))
-    return 'Records are deleted when they are old, also the latest one of a key.'
+    return 'Records are deleted when their retention expires, even the latest record of a key.'
   if (name === 'min.insync.replicas' && Number(to) === replicas && replicas > 1)
-    return 'When one broker stops, writes with acks=all are refused until it is back.'
-  if (name === 'compression.type') return 'It counts for new records. Old ones stay as they are.'
+    return 'When one broker stops, writes with acks=all are rejected until it is back.'
+  if (name === 'compression.type') return 'It applies to new records only.'
   return null
 }
 
 /** Why a change would do harm that nobody wants; null if it would not. */
 export function harmOf({ name, to, replicas }: Change): string | null {
   return name === 'min.insync.replicas' && Number(to) > replicas
-    ? `Not possible: the topic has ${countOf(replicas, 'replica')}, so all writes with acks=all would be refused.`
+    ? `Not possible: the topic has ${countOf(replicas, 'replica')}, so all writes with acks=all would be rejected.`
     : null
 }
 

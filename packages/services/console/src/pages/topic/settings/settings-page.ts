@@ -60,13 +60,13 @@ function tableOf(topic: TopicState, settings: readonly ConfigEntry[], { isAll, t
   const foot = html`<p class="foot">
     ${
       isAll
-        ? html`<a href="${address({})}">Show only those that are not the default</a>`
+        ? html`<a href="${address({})}">Show overrides only</a>`
         : html`<a href="${address({ show: 'all' })}">Show all ${countText(total)}</a>`
     }
-    <a href="${addressOf(['changes'], { q: topic.name, kind: 'topic' })}">Who changed them</a>
+    <a href="${addressOf(['changes'], { q: topic.name, kind: 'topic' })}">Audit log</a>
   </p>`
   if (settings.length === 0)
-    return html`<p class="none">All settings of this topic are the defaults of the brokers.</p>
+    return html`<p class="none">This topic has no overrides: all settings are broker defaults.</p>
       ${foot}`
   const rows = settings.map((setting) => {
     const { name, value, source } = setting
@@ -81,7 +81,7 @@ function tableOf(topic: TopicState, settings: readonly ConfigEntry[], { isAll, t
   })
   return html`<table class="list">
       <caption>
-        ${isAll ? 'All settings' : 'Settings that are not the default'}
+        ${isAll ? 'All settings' : 'Overrides'}
         <small>${isAll ? `${countText(own)} are set on this topic` : `${countText(own)} of ${countText(total)}`}</small>
       </caption>
       <thead>
@@ -89,7 +89,7 @@ function tableOf(topic: TopicState, settings: readonly ConfigEntry[], { isAll, t
           <th>Setting</th>
           <th>Value</th>
           <th>Default</th>
-          ${isAll && html`<th class="wide">Meaning</th>`}
+          ${isAll && html`<th class="wide">Description</th>`}
           <td></td>
         </tr>
       </thead>
@@ -123,9 +123,9 @@ async function change(request: ChangeRequest): Promise<Changed> {
     throw new Refusal(
       409,
       `${name} of ${topic.name} was changed meanwhile: it is ${settingText(name, setting.value)} now.`,
-      'Go back and look at the effect again.',
+      'Go back and preview the change again.',
     )
   await visitor.client.admin.alterTopicConfigs(topic.name, { [name]: to })
-  const what = to === null ? 'has its default again' : `is ${settingText(name, to)} now`
+  const what = to === null ? 'was reset to its default' : `is ${settingText(name, to)} now`
   return { message: `${name} of ${topic.name} ${what}.`, to: addressOf(['topics', topic.name, 'settings']) }
 }

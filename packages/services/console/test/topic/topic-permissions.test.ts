@@ -43,11 +43,11 @@ test('a tab names the right that is missing, and how it is given', async () => {
     /Messages Partitions .* You may not read the messages of orders\. .* millrace acl add --topic orders --user ann --allow read$/,
   )
   expect(await open(settingsPage)).toContain('--user ann --allow describe-configs')
-  expect(await open(topicAccessPage)).toContain('You may not see the rules.')
+  expect(await open(topicAccessPage)).toContain('You are not authorized to view ACLs.')
 })
 
-test('the rules of a topic are listed in words', async () => {
+test('the ACLs of a topic are listed in words', async () => {
   expect(await open(topicAccessPage, cluster.client)).toMatch(
-    /Who may use orders .* ann see anywhere topics that begin with ord All others/,
+    /ACLs of orders .* ann describe any topics with prefix ord All other users/,
   )
 })

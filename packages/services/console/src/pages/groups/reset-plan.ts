@@ -2,13 +2,13 @@ import { momentIn } from '@millrace/base'
 import type { TopicPartition } from '@millrace/client'
 import type { PlannedOffset } from '@millrace/operations'
 
-/** Where a group shall go on: the first records, the end, an offset, or the first record from a time on (milliseconds since 1970). */
+/** The target of an offset reset: earliest, latest, an offset, or a timestamp in epoch milliseconds. */
 export type Target =
   | { readonly kind: 'start' | 'end' }
   | { readonly kind: 'offset'; readonly offset: number }
   | { readonly kind: 'time'; readonly ms: number }
 
-/** What a person may write: `start`, `end`, `48211906`, `2026-12-23 14:00`, `14:00` or `2 h ago`. Null for anything else. */
+/** What a user may write: `start`, `end`, `48211906`, `2026-12-23 14:00`, `14:00` or `2 h ago`. Null for anything else. */
 export function targetIn(text: string, nowMs: number): Target | null {
   const given = text.trim().toLowerCase()
   if (given === 'start' || given === 'end') return { kind: given }
@@ -20,7 +20,7 @@ export function targetIn(text: string, nowMs: number): Target | null {
   return ms >= 0 ? { kind: 'time', ms } : null
 }
 
-/** A partition of a group, with the place that was asked for. */
+/** A partition of a group, with the requested offset. */
 export interface Place extends Omit<PlannedOffset, 'wanted'> {
   /** The committed offset. */
   readonly from: number
@@ -50,7 +50,7 @@ export function planOf(places: readonly Place[], keepsUnread: boolean): readonly
   })
 }
 
-/** The plan that a person has seen, for the form that carries it out: what has changed since then is not moved by mistake. */
+/** Encodes the previewed plan for the form that executes it, so that offsets that have changed since are not reset by mistake. */
 export function encodePlan(plan: readonly Move[]): string {
   return plan
     .filter(({ stays }) => !stays)
@@ -58,7 +58,7 @@ export function encodePlan(plan: readonly Move[]): string {
     .join()
 }
 
-/** Null if the text is none of `encodePlan`. */
+/** Null if the text was not produced by `encodePlan`. */
 export function decodePlan(text: string): readonly (TopicPartition & Pick<Move, 'from' | 'to'>)[] | null {
   const moves = text.split(',').map((one) => {
     const [, topic = '', ...numbers] = /^([^:]+):(\d+):(\d+):(\d+)$/.exec(one) ?? []

@@ -56,7 +56,7 @@ const restart = (request: PageRequest): Promise<unknown> =>
   })
 
 it('lets people start tasks again who may change the settings of the cluster', async () => {
-  expect(await restart(requestOf('ada', 'a'))).toMatchObject({ message: 'Task 1 of search-index starts again.' })
+  expect(await restart(requestOf('ada', 'a'))).toMatchObject({ message: 'Task 1 of search-index is restarting.' })
   expect(worker.changes).toEqual(['POST /connectors/search-index/tasks/1/restart'])
 })
 

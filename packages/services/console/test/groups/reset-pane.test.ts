@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { GroupDetails } from '../../src/pages/groups/group-reading.ts'
-import { rewindPane } from '../../src/pages/groups/rewind-pane.ts'
-import { commandOf, type Rewind } from '../../src/pages/groups/rewind.ts'
-import { planOf } from '../../src/pages/groups/rewind-plan.ts'
+import { resetPane } from '../../src/pages/groups/reset-pane.ts'
+import { commandOf, type OffsetReset } from '../../src/pages/groups/reset.ts'
+import { planOf } from '../../src/pages/groups/reset-plan.ts'
 import { requestFor, textOf } from '../pages.ts'
 import { snapshot, topic } from '../snapshot.ts'
 
@@ -25,7 +25,7 @@ const GROUP: GroupDetails = {
 }
 
 /** Each partition to another offset. */
-function rewindTo(...wanted: readonly number[]): Rewind {
+function rewindTo(...wanted: readonly number[]): OffsetReset {
   const places = PARTITIONS.map(({ topic: name, partition, offset: from, end }, at) => ({
     topic: name,
     partition,
@@ -54,25 +54,23 @@ test('the command moves the same partitions', () => {
 })
 
 test('the sum says what is read again, and which partitions stay', () => {
-  const main = rewindPane(GROUP, rewindTo(40, 40, 60), requestFor(snapshot()))
-  expect(textOf({ main })).toContain(
-    '20 records are read again. Partition 2 stays: 10 unread records would be skipped.',
-  )
-  expect(textOf({ main })).toContain('Rewind 2 partitions')
+  const main = resetPane(GROUP, rewindTo(40, 40, 60), requestFor(snapshot()))
+  expect(textOf({ main })).toContain('20 records are replayed. Partition 2 stays: 10 unread records would be skipped.')
+  expect(textOf({ main })).toContain('Reset 2 partitions')
 })
 
-test('a stream application is told that records would count twice in its state', () => {
+test('a streams application is told that records would count twice in its state', () => {
   const request = requestFor(snapshot({ topics: [topic('fraud-totals-changelog')] }))
-  expect(textOf({ main: rewindPane(GROUP, rewindTo(40), request) })).toContain('count twice')
-  expect(textOf({ main: rewindPane(GROUP, rewindTo(), request) })).not.toContain('count twice')
-  expect(textOf({ main: rewindPane(GROUP, rewindTo(40), requestFor(snapshot())) })).not.toContain('count twice')
+  expect(textOf({ main: resetPane(GROUP, rewindTo(40), request) })).toContain('counted twice')
+  expect(textOf({ main: resetPane(GROUP, rewindTo(), request) })).not.toContain('counted twice')
+  expect(textOf({ main: resetPane(GROUP, rewindTo(40), requestFor(snapshot())) })).not.toContain('counted twice')
 })
 
 test('a console that only shows has the command instead of the button', () => {
   const request = requestFor(snapshot())
   const { client } = request.visitor
   const visitor = { client, name: null, mayChange: false } as typeof request.visitor
-  const { text } = rewindPane(GROUP, rewindTo(40), { ...request, visitor })
-  expect(text).toContain('This console only shows the cluster.')
+  const { text } = resetPane(GROUP, rewindTo(40), { ...request, visitor })
+  expect(text).toContain('This console is read-only.')
   expect(text).not.toContain('method="post"')
 })

@@ -8,11 +8,11 @@ import {
   OPERATIONS_OF,
   principalOf,
   resourceText,
-  type RuleGroup,
-  ruleCommand,
-  ruleText,
+  type AclGroup,
+  aclCommand,
+  aclText,
   userText,
-} from './rules.ts'
+} from './acls.ts'
 
 type Query = PageRequest['query']
 type Type = keyof typeof OPERATIONS_OF
@@ -25,18 +25,18 @@ const TYPES: Readonly<Record<Type, string>> = {
 }
 const CLUSTER_NAME = 'kafka-cluster'
 
-/** Asks for a new rule, and shows what it means as soon as it is whole. */
+/** The form for a new ACL, with a preview once it is complete. */
 export function addPanel(rules: readonly Acl[], { query, visitor }: PageRequest): Markup {
-  const rule = ruleIn(query)
+  const rule = aclIn(query)
   return html`${formOf(query)}
   ${
     rule !== null &&
     changePanel(
       {
-        title: `${ruleText(rule)}.`,
+        title: `${aclText(rule)}.`,
         effect: effectOf(rule, rules),
-        command: ruleCommand('add', rule) ?? '',
-        action: { address: '/access/add', text: 'Add the rule', fields: { rule: JSON.stringify(rule) } },
+        command: aclCommand('add', rule) ?? '',
+        action: { address: '/access/add', text: 'Create ACL', fields: { rule: JSON.stringify(rule) } },
         cancel: '/access',
       },
       visitor,
@@ -44,37 +44,37 @@ export function addPanel(rules: readonly Acl[], { query, visitor }: PageRequest)
   }`
 }
 
-/** Shows what somebody loses before a rule is removed. */
+/** Previews the effect of removing an ACL. */
 export function removePanel(rules: readonly Acl[], request: PageRequest): Markup {
   const { query, visitor } = request
-  const rule = decodeRule(query['rule'])
+  const rule = decodeAcl(query['rule'])
   const exists = rule !== null && aclsOf(rule).every((one) => rules.some((other) => isSame(one, other)))
-  if (!exists) return html`<p class="note">This rule does not exist any more.</p>`
+  if (!exists) return html`<p class="note">This ACL no longer exists.</p>`
   const isOwn = visitor.name !== null && rule.principal === `User:${visitor.name}` && rule.permission === 'allow'
   const who = userText(rule.principal)
   const effect =
     rule.permission === 'deny'
-      ? `Afterwards ${who} may do it where another rule allows it.`
-      : `Afterwards ${who} is refused, unless another rule allows it.`
+      ? `Afterwards ${who} has access if another ACL allows it.`
+      : `Afterwards ${who} is denied access, unless another ACL allows it.`
   return changePanel(
     {
-      title: `Remove the rule: ${ruleText(rule)}.`,
-      effect: isOwn ? `${effect} This rule is about you: you may lose the right to bring it back.` : effect,
-      command: ruleCommand('remove', rule) ?? 'kafka-acls.sh --remove',
-      action: { address: '/access/remove', text: 'Remove the rule', fields: { rule: JSON.stringify(rule) } },
+      title: `Remove ACL: ${aclText(rule)}.`,
+      effect: isOwn ? `${effect} This ACL applies to you: you may lose the permission to restore it.` : effect,
+      command: aclCommand('remove', rule) ?? 'kafka-acls.sh --remove',
+      action: { address: '/access/remove', text: 'Remove ACL', fields: { rule: JSON.stringify(rule) } },
       cancel: addressOf(['access'], { user: query['user'] }),
     },
     visitor,
   )
 }
 
-/** What else changes with a rule. */
-function effectOf(rule: RuleGroup, rules: readonly Acl[]): string {
+/** The side effects of adding an ACL. */
+function effectOf(rule: AclGroup, rules: readonly Acl[]): string {
   const same = rules.filter((one) => one.resourceType === rule.resourceType && concerns(one, rule.resourceName))
-  if (rule.permission === 'deny') return 'What is denied stays so, whatever other rules allow.'
-  if (aclsOf(rule).every((one) => rules.some((other) => isSame(one, other)))) return 'This rule exists already.'
-  if (same.length > 0) return 'It counts at once, also for clients that are connected.'
-  return `This is the first rule for ${resourceText(rule)}. If the cluster lets everybody use what has no rule (allow.everyone.if.no.acl.found), all others are refused from now on.`
+  if (rule.permission === 'deny') return 'A deny ACL takes precedence over all allow ACLs.'
+  if (aclsOf(rule).every((one) => rules.some((other) => isSame(one, other)))) return 'This ACL already exists.'
+  if (same.length > 0) return 'It takes effect immediately, also for connected clients.'
+  return `This is the first ACL for ${resourceText(rule)}. If resources without ACLs are open to everyone (allow.everyone.if.no.acl.found), all other users lose access.`
 }
 
 function formOf(query: Query): Markup {
@@ -83,14 +83,14 @@ function formOf(query: Query): Markup {
   const option = (value: string, text: string, isChosen: boolean): Markup =>
     html`<option value="${value}" ${isChosen && html`selected`}>${text}</option>`
   return html`<form class="ask here" action="/access" data-live-form aria-labelledby="add-title">
-    <h2 id="add-title">New rule</h2>
+    <h2 id="add-title">Create ACL</h2>
     <input type="hidden" name="change" value="add" />
     <p class="bar">
       <label class="sr" for="rule-user">User</label>
-      <input id="rule-user" name="user" value="${user}" placeholder="User; * for everybody" autocomplete="off" />
+      <input id="rule-user" name="user" value="${user}" placeholder="User; * for all" autocomplete="off" />
       <label class="sr" for="rule-may">Permission</label>
       <select id="rule-may" name="may">
-        ${option('', 'may', query['may'] !== 'deny')} ${option('deny', 'may not', query['may'] === 'deny')}
+        ${option('', 'Allow', query['may'] !== 'deny')} ${option('deny', 'Deny', query['may'] === 'deny')}
       </select>
     </p>
     <fieldset class="bar">
@@ -117,14 +117,14 @@ function formOf(query: Query): Markup {
         html`<label class="sr" for="rule-name">Name</label>
           <input id="rule-name" name="name" value="${name}" placeholder="Name; * for all" autocomplete="off" />
           <label
-            ><input type="checkbox" name="prefixed" value="1" ${query['prefixed'] === '1' && html`checked`} />all names
-            that begin so</label
+            ><input type="checkbox" name="prefixed" value="1" ${query['prefixed'] === '1' && html`checked`} />Match as a
+            prefix</label
           >`
       }
-      <label class="sr" for="rule-host">Address</label>
-      <input id="rule-host" name="host" value="${host}" placeholder="From any address" autocomplete="off" />
+      <label class="sr" for="rule-host">Host</label>
+      <input id="rule-host" name="host" value="${host}" placeholder="Any host" autocomplete="off" />
     </p>
-    <p class="bar"><button>Show what it means</button><a class="b" href="/access" data-close>Close</a></p>
+    <p class="bar"><button>Preview</button><a class="b" href="/access" data-close>Close</a></p>
   </form>`
 }
 
@@ -133,7 +133,7 @@ function typeIn({ type }: Query): Type {
 }
 
 /** Null until a user, an operation and a name are given. */
-function ruleIn(query: Query): RuleGroup | null {
+function aclIn(query: Query): AclGroup | null {
   const type = typeIn(query)
   const { user = '', name = '', host = '' } = query
   const operations = OPERATIONS_OF[type].filter((one) => query[`op-${one}`] === '1')
@@ -154,10 +154,10 @@ export function isSame(one: Acl, other: Acl): boolean {
   return (Object.keys(one) as (keyof Acl)[]).every((key) => one[key] === other[key])
 }
 
-/** The rule of a form or an address; null if it is none. The client checks its values. */
-export function decodeRule(text: string | undefined): RuleGroup | null {
+/** The ACL in a form or URL; null if it is invalid. The client validates its values. */
+export function decodeAcl(text: string | undefined): AclGroup | null {
   try {
-    const rule = JSON.parse(text ?? '') as RuleGroup
+    const rule = JSON.parse(text ?? '') as AclGroup
     const { resourceType, resourceName, patternType, principal, host, permission, operations } = rule
     const texts = [resourceType, resourceName, patternType, principal, host, permission, ...operations]
     if (operations.length === 0 || !texts.every((one) => typeof one === 'string')) return null

@@ -3,13 +3,13 @@ import type { Admin, StartPosition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
 import type { PageRequest } from '../page.ts'
 import { firstUnreadOf, type GroupDetails, type GroupPartition, placeText } from './group-reading.ts'
-import { type Move, type Place, planOf, type Target, targetIn } from './rewind-plan.ts'
+import { type Move, type Place, planOf, type Target, targetIn } from './reset-plan.ts'
 
-/** More are for the command. */
+/** Larger resets need the command. */
 export const MAX_PARTITIONS = 1_000
 
-/** What the address says about moving the group, and what that would do. */
-export interface Rewind {
+/** The offset reset that the URL requests, and its effect. */
+export interface OffsetReset {
   /** As it was written; empty if nobody has asked for anything. */
   readonly given: string
   readonly target: Target | null
@@ -19,17 +19,17 @@ export interface Rewind {
   readonly plan: readonly Move[]
   /** The ids of the topics for which the plan was made. */
   readonly topicIds: readonly string[]
-  /** Partitions without a leader or without a committed offset, which nobody can move. */
+  /** Partitions without a leader or a committed offset, which cannot be reset. */
   readonly left: number
   /** Too many partitions were chosen. */
   readonly isTooLarge: boolean
 }
 
-/** Finds out where each partition would go on. Nothing is changed. */
-export async function readRewind(
+/** Computes the new offset of each partition, as a dry run. */
+export async function readReset(
   { query, visitor, nowMs }: Pick<PageRequest, 'query' | 'visitor' | 'nowMs'>,
   group: GroupDetails,
-): Promise<Rewind> {
+): Promise<OffsetReset> {
   const { rewind: given = '', of = '', unread } = query
   const target = targetIn(given, nowMs)
   const chosen = group.partitions.filter(
@@ -76,7 +76,7 @@ function positionOf(target: Target): StartPosition {
 }
 
 /** The command that does the same. */
-export function commandOf({ name, partitions }: GroupDetails, { target, plan, of }: Rewind): string {
+export function commandOf({ name, partitions }: GroupDetails, { target, plan, of }: OffsetReset): string {
   const moved = plan.filter(({ stays }) => !stays)
   const committed = partitions.filter(({ offset }) => offset !== null)
   const scope =

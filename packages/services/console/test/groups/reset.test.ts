@@ -1,7 +1,7 @@
 import type { Client } from '@millrace/client'
 import { expect, test } from 'vitest'
 import type { GroupDetails } from '../../src/pages/groups/group-reading.ts'
-import { readRewind } from '../../src/pages/groups/rewind.ts'
+import { readReset } from '../../src/pages/groups/reset.ts'
 import { Visitor } from '../../src/visitors/visitor.ts'
 import { NOW_MS } from '../snapshot.ts'
 
@@ -22,7 +22,7 @@ test.each([0, 1, 2, 3])('a partition without a leader at call %i is rewound to i
   }
   const client = { admin: { describeTopics: async () => [], partitionOffsets } } as unknown as Client
   const visitor = new Visitor({ name: null, client, mayChange: true })
-  const { plan, left } = await readRewind(
+  const { plan, left } = await readReset(
     { query: { rewind: '2 h ago', unread: 'skip' }, visitor, nowMs: NOW_MS },
     GROUP,
   )

@@ -6,10 +6,10 @@ import { messagesPath } from '../topic-frame.ts'
 /** Where the list begins. */
 export type Start = 'newest' | 'live' | 'oldest' | { readonly timeMs: number }
 
-/** What the address of the messages of a topic says. */
-export interface MessagesAddress {
+/** The parameters in the URL of a topic's messages. */
+export interface MessagesUrl {
   readonly start: Start
-  /** Keeps a list of the newest records as it is, while somebody reads in it and others come. */
+  /** Freezes a list of the newest records, so that new ones do not shift it while it is being read. */
   readonly untilMs: number | null
   /** Null for all partitions. */
   readonly partition: number | null
@@ -20,12 +20,12 @@ export interface MessagesAddress {
   /** Whether the search pauses. */
   readonly isStopped: boolean
   readonly open: { readonly partition: number; readonly offset: number } | null
-  /** How keys and values are read; null means as their bytes say. */
+  /** How keys and values are decoded; null means auto-detect. */
   readonly decoders: { readonly key: DecoderName | null; readonly value: DecoderName | null }
   readonly rows: number
   /** What could not be understood, as sentences. */
   readonly problems: readonly string[]
-  /** The same address with changes. Null leaves a parameter out. */
+  /** The same URL with changes. Null leaves a parameter out. */
   readonly with: (changes: Readonly<Partial<Record<Parameter, string | number | null>>>) => string
 }
 
@@ -47,15 +47,16 @@ type Parameter = (typeof PARAMETERS)[number]
 
 export const ROWS = 50
 export const MAX_ROWS = 500
-/** A search pauses after so many found records, until somebody wants more. */
+/** A search pauses after so many found records, until a user wants more. */
 export const FOUND_AT_ONCE = 100
 
-export function readMessagesAddress({ params, query, nowMs }: PageRequest): MessagesAddress {
+export function readMessagesUrl({ params, query, nowMs }: PageRequest): MessagesUrl {
   const { at = '', partition = '', open = '' } = query
   const problems: string[] = []
   const start = startOf(at, nowMs)
-  if (start === null) problems.push(`“${at}” is not a time. Write 2026-12-23 14:00, 14:00 or 2 h ago; times are UTC.`)
-  if (!/^\d*$/.test(partition)) problems.push(`“${partition}” is not the number of a partition.`)
+  if (start === null)
+    problems.push(`“${at}” is not a valid time. Enter 2026-12-23 14:00, 14:00 or 2 h ago; times are UTC.`)
+  if (!/^\d*$/.test(partition)) problems.push(`“${partition}” is not a partition number.`)
   const decoderOf = (part: 'key' | 'value'): DecoderName | null => {
     const given = query[part] ?? ''
     const found = DECODERS.find((one) => one === given) ?? null
@@ -64,7 +65,7 @@ export function readMessagesAddress({ params, query, nowMs }: PageRequest): Mess
   }
   const decoders = { key: decoderOf('key'), value: decoderOf('value') }
   const [, openPartition, offset] = /^(\d+):(\d+)$/.exec(open) ?? []
-  if (open !== '' && offset === undefined) problems.push(`“${open}” is not a record. Write PARTITION:OFFSET.`)
+  if (open !== '' && offset === undefined) problems.push(`“${open}” is not a record position. Enter PARTITION:OFFSET.`)
   // A link to share means the same time tomorrow.
   const kept: Partial<Record<Parameter, string | undefined>> = {
     ...Object.fromEntries(PARAMETERS.map((name) => [name, query[name]])),

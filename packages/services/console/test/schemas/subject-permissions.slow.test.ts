@@ -13,7 +13,7 @@ const rule = (permission: 'allow' | 'deny', resourceName: string, principal = 'U
   return { principal, resourceType: 'topic', resourceName, operation: 'describe', permission }
 }
 
-const RULES: readonly NewAcl[] = [
+const ACLS: readonly NewAcl[] = [
   { principal: 'User:eve', resourceType: 'cluster', resourceName: 'kafka-cluster', operation: 'describe' },
   rule('allow', 'orders'),
   rule('deny', 'orders-key'),
@@ -32,7 +32,7 @@ test.each([
   ['false', ALLOWED],
   ['true', [...ALLOWED, ...WITHOUT_RULES]],
 ])(
-  'people see the subjects that the registry shows them, if everyone is allowed without rules: %s',
+  'people see the subjects that the registry shows them, if everyone is allowed without ACLs: %s',
   async (everyone, seen) => {
     await using cluster = await createTestCluster({
       registry: true,
@@ -44,7 +44,7 @@ test.each([
         'super.users': 'User:ada',
       },
     })
-    await cluster.client.admin.acls.create(RULES)
+    await cluster.client.admin.acls.create(ACLS)
     const schemas = schemaRegistry({ url: cluster.registry })
     const all = [...ALLOWED, ...WITHOUT_RULES, ...DENIED]
     for (const subject of all) await schemas.admin.register(subject, { schema: '"long"' })

@@ -64,7 +64,7 @@ async function ask(path: string, form?: Readonly<Record<string, string>>): Promi
 const offsetOf = async (name: string): Promise<number | undefined> =>
   (await cluster.client.admin.groups.offsets(name))[0]?.offset
 
-it('shows and moves only the groups on which people have rights', async () => {
+it('shows and moves only the groups on which people have permissions', async () => {
   expect(await ask('/groups')).toMatchObject({ body: { total: 1, groups: [{ name: 'search-index' }] } })
   expect(await ask('/groups/search-index?rewind=start')).toMatchObject({
     body: { rewind: [{ from: 2, to: 0, again: 2 }] },

@@ -2,17 +2,17 @@ import { commandText, countOf, countText, html, type Markup, type MarkupPart, ty
 import { addressOf, type PageRequest } from '../page.ts'
 import { type GroupDetails, placeText } from './group-reading.ts'
 import { membersInTheWay } from './members.ts'
-import { commandOf, MAX_PARTITIONS, type Rewind } from './rewind.ts'
-import { encodePlan, type Move } from './rewind-plan.ts'
+import { commandOf, MAX_PARTITIONS, type OffsetReset } from './reset.ts'
+import { encodePlan, type Move } from './reset-plan.ts'
 
 const HOUR_MS = 3_600_000
 const MAX_CHOICES = 200
 
-/** The form for a new place, and what it would do to each partition. */
-export function rewindPane(group: GroupDetails, rewind: Rewind, request: PageRequest): Markup {
+/** The form to reset offsets, with a preview for each partition. */
+export function resetPane(group: GroupDetails, rewind: OffsetReset, request: PageRequest): Markup {
   const { given, of, keepsUnread } = rewind
   return html`<aside class="pane" aria-labelledby="rewind-title">
-    <h2 id="rewind-title">Rewind</h2>
+    <h2 id="rewind-title">Reset offsets</h2>
     <form action="${addressOf(['groups', group.name])}" data-live-form>
       <p class="bar">
         <label for="rewind">to</label>
@@ -37,8 +37,8 @@ export function rewindPane(group: GroupDetails, rewind: Rewind, request: PageReq
       <p class="foot">
         <input type="hidden" name="unread" value="skip" />
         <label
-          ><input type="checkbox" name="unread" value="keep" ${keepsUnread && html`checked`} />Skip no record that is
-          still unread</label
+          ><input type="checkbox" name="unread" value="keep" ${keepsUnread && html`checked`} />Do not skip unread
+          records</label
         >
       </p>
       <noscript><button>Show</button></noscript>
@@ -51,20 +51,20 @@ function exampleTime({ nowMs }: PageRequest): string {
   return typedTime(nowMs - HOUR_MS).slice(0, 16)
 }
 
-/** What the new place would do, or why that cannot be said. */
-function resultOf(group: GroupDetails, rewind: Rewind, request: PageRequest): MarkupPart {
+/** The preview of the reset, or why there is none. */
+function resultOf(group: GroupDetails, rewind: OffsetReset, request: PageRequest): MarkupPart {
   const { given, target, plan, isTooLarge } = rewind
   if (given === '')
     return html`<p class="foot">
-      A time in UTC, an offset, <b>start</b> or <b>end</b>. You see what it does before anything changes.
+      A time in UTC, an offset, <b>start</b> or <b>end</b>. A preview is shown before anything changes.
     </p>`
   if (target === null)
     return html`<p class="note err" role="alert">
-      “${given}” is no place. Write a time such as ${exampleTime(request)}, an offset, start or end.
+      “${given}” is not a valid position. Enter a time such as ${exampleTime(request)}, an offset, start or end.
     </p>`
   if (isTooLarge)
     return html`<p class="note">
-      These are more than ${countText(MAX_PARTITIONS)} partitions. Choose a topic, or use the command:
+      The selection has more than ${countText(MAX_PARTITIONS)} partitions. Choose a topic, or use the command:
       <code>${commandOf(group, rewind)}</code>
     </p>`
   const { mayChange } = request.visitor
@@ -105,7 +105,7 @@ function planTable(plan: readonly Move[], { partitions }: GroupDetails): Markup 
             <td class="r">${countText(from)}</td>
             <td class="r">${countText(to)}</td>
             <td class="r">
-              ${stays ? html`<span class="${skipped > 0 ? 'warn' : 'soft'}">stays</span>` : skipped > 0 ? html`<span class="warn">${countText(skipped)} skipped</span>` : `${countText(again)} again`}
+              ${stays ? html`<span class="${skipped > 0 ? 'warn' : 'soft'}">unchanged</span>` : skipped > 0 ? html`<span class="warn">${countText(skipped)} skipped</span>` : `${countText(again)} replayed`}
             </td>
           </tr>`,
       )}
@@ -114,7 +114,7 @@ function planTable(plan: readonly Move[], { partitions }: GroupDetails): Markup 
 }
 
 /** The sum of the plan in words. */
-function effectOf({ plan, left }: Rewind): Markup {
+function effectOf({ plan, left }: OffsetReset): Markup {
   const moved = plan.filter(({ stays }) => !stays)
   const again = moved.reduce((sum, one) => sum + one.again, 0)
   const skipped = moved.reduce((sum, one) => sum + one.skipped, 0)
@@ -122,16 +122,20 @@ function effectOf({ plan, left }: Rewind): Markup {
   const [first] = kept
   const unread = kept.reduce((sum, one) => sum + one.skipped, 0)
   return html`<p class="foot">
-    ${again > 0 && html`<b>${countOf(again, 'record')} ${again === 1 ? 'is' : 'are'} read again.</b>`}
-    ${skipped > 0 && html` <b class="warn">${countOf(skipped, 'record')} ${skipped === 1 ? 'is' : 'are'} never read.</b>`}
+    ${again > 0 && html`<b>${countOf(again, 'record')} ${again === 1 ? 'is' : 'are'} replayed.</b>`}
+    ${skipped > 0 && html` <b class="warn">${countOf(skipped, 'record')} ${skipped === 1 ? 'is' : 'are'} skipped.</b>`}
     ${moved.length === 0 && html`<b>Nothing changes.</b>`}
     ${first !== undefined && ` ${kept.length === 1 ? `Partition ${first.partition} stays` : `${countText(kept.length)} partitions stay`}: ${countOf(unread, 'unread record')} would be skipped.`}
     ${left > 0 && ` ${countOf(left, 'partition')} without a leader or a committed offset ${left === 1 ? 'is' : 'are'} left out.`}
   </p>`
 }
 
-/** What programs of a certain kind need. */
-function remarksOf({ name, members }: GroupDetails, { plan }: Rewind, { snapshot, programs }: PageRequest): Markup {
+/** Notes for streams applications and connectors. */
+function remarksOf(
+  { name, members }: GroupDetails,
+  { plan }: OffsetReset,
+  { snapshot, programs }: PageRequest,
+): Markup {
   const isRead = plan.some(({ stays, again }) => !stays && again > 0)
   const hasState = [...snapshot.topics.keys()].some(
     (topic) => topic.startsWith(`${name}-`) && topic.endsWith('-changelog'),
@@ -139,16 +143,16 @@ function remarksOf({ name, members }: GroupDetails, { plan }: Rewind, { snapshot
   const connector = programs.connect.clusters
     .flatMap(({ connectors }) => connectors)
     .find(({ group }) => group === name)
-  return html`${isRead && hasState && html`<p class="note warn">${name} is a stream application and keeps its state, so the records that it reads again would count twice. It may refuse to start.</p>`}
-  ${connector !== undefined && members.length > 0 && html`<p class="foot">It is the group of a connector. This ends its tasks: <code>millrace connector stop ${commandText(connector.name)}</code></p>`}`
+  return html`${isRead && hasState && html`<p class="note warn">${name} is a stateful streams application, so replayed records would be counted twice. It may refuse to start.</p>`}
+  ${connector !== undefined && members.length > 0 && html`<p class="foot">This group belongs to a connector. To stop its tasks: <code>millrace connector stop ${commandText(connector.name)}</code></p>`}`
 }
 
 /** The button, or why there is none. */
-function doPart(group: GroupDetails, rewind: Rewind, mayChange: boolean): Markup {
+function doPart(group: GroupDetails, rewind: OffsetReset, mayChange: boolean): Markup {
   const moved = rewind.plan.filter(({ stays }) => !stays)
   if (moved.length === 0) return html``
   const what = whatOf(moved)
-  const obstacle = mayChange ? membersInTheWay(group) : html`This console only shows the cluster. Use the command.`
+  const obstacle = mayChange ? membersInTheWay(group) : html`This console is read-only. Use the command.`
   const copy = html`<button type="button" data-copy="${commandOf(group, rewind)}">Copy as command</button>`
   if (obstacle !== null)
     return html`<p class="note" id="why">${obstacle}</p>
@@ -160,10 +164,10 @@ function doPart(group: GroupDetails, rewind: Rewind, mayChange: boolean): Markup
   </form>`
 }
 
-/** `Rewind 11 partitions`, `Skip 1 record`. */
+/** `Reset 11 partitions`, `Skip 1 record`. */
 function whatOf(moved: readonly Move[]): string {
   const skipped = moved.reduce((sum, one) => sum + one.skipped, 0)
   return moved.every((one) => one.skipped > 0)
     ? `Skip ${countOf(skipped, 'record')}`
-    : `Rewind ${countOf(moved.length, 'partition')}`
+    : `Reset ${countOf(moved.length, 'partition')}`
 }

@@ -1,30 +1,30 @@
 import { commandText } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 
-/** What a rule is about. */
+/** The resource pattern of an ACL. */
 export type Resource = Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'>
 
-/** Rules that differ only in their operations. People think of them as one. */
-export interface RuleGroup extends Omit<Acl, 'operation'> {
+/** ACLs that differ only in their operations. Users think of them as one. */
+export interface AclGroup extends Omit<Acl, 'operation'> {
   readonly operations: readonly Acl['operation'][]
 }
 
 const OPERATIONS: Readonly<Record<Acl['operation'], string>> = {
-  all: 'do everything with',
+  all: 'perform all operations on',
   read: 'read',
   write: 'write',
   create: 'create',
   delete: 'delete',
-  alter: 'change',
-  describe: 'see',
-  'describe-configs': 'see settings of',
-  'alter-configs': 'change settings of',
-  'cluster-action': 'act as a broker in',
-  'idempotent-write': 'write without duplicates in',
+  alter: 'alter',
+  describe: 'describe',
+  'describe-configs': 'describe configs of',
+  'alter-configs': 'alter configs of',
+  'cluster-action': 'perform cluster actions on',
+  'idempotent-write': 'perform idempotent writes on',
   'create-tokens': 'create tokens for',
-  'describe-tokens': 'see tokens of',
-  'two-phase-commit': 'commit in two phases with',
-  unknown: 'do something that this console does not know with',
+  'describe-tokens': 'describe tokens of',
+  'two-phase-commit': 'use two-phase commit with',
+  unknown: 'perform an unknown operation on',
 }
 
 const RESOURCES: Readonly<Record<Acl['resourceType'], readonly [one: string, all: string]>> = {
@@ -34,10 +34,10 @@ const RESOURCES: Readonly<Record<Acl['resourceType'], readonly [one: string, all
   'transactional-id': ['transactional id', 'all transactional ids'],
   'delegation-token': ['delegation token', 'all delegation tokens'],
   user: ['user', 'all users'],
-  unknown: ['something unknown named', 'everything of an unknown type'],
+  unknown: ['unknown resource', 'everything of an unknown type'],
 }
 
-/** The operations that a rule for a resource can have, the usual ones first. */
+/** The operations that an ACL for a resource can have, the usual ones first. */
 export const OPERATIONS_OF = {
   topic: ['read', 'write', 'create', 'delete', 'alter', 'describe', 'describe-configs', 'alter-configs', 'all'],
   group: ['read', 'describe', 'delete', 'all'],
@@ -60,25 +60,25 @@ export function operationsText(operations: readonly Acl['operation'][]): string 
   return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
 }
 
-/** `topic orders`, `all topics`, `topics that begin with seller.`. */
+/** `topic orders`, `all topics`, `topics with prefix seller.`. */
 export function resourceText({ resourceType, resourceName, patternType }: Resource): string {
   const [one, all] = RESOURCES[resourceType]
   if (resourceType === 'cluster' || resourceName === '*') return all
-  return patternType === 'prefixed' ? `${one}s that begin with ${resourceName}` : `${one} ${resourceName}`
+  return patternType === 'prefixed' ? `${one}s with prefix ${resourceName}` : `${one} ${resourceName}`
 }
 
 export function userText(principal: string): string {
   return principal === 'User:*' ? 'everybody' : typedUser(principal)
 }
 
-/** A principal as people and commands write it: `principalOf` makes the same one of it. So `User:spiffe://shop/web` keeps its type. */
+/** A principal as typed in forms and commands, such that `principalOf` restores it. So `User:spiffe://shop/web` keeps its type. */
 export function typedUser(principal: string): string {
   const name = principal.replace(/^User:/, '')
   return principalOf(name) === principal ? name : principal
 }
 
-/** A whole sentence about a rule. */
-export function ruleText(rule: RuleGroup): string {
+/** A whole sentence about an ACL. */
+export function aclText(rule: AclGroup): string {
   const may = rule.permission === 'deny' ? 'may not' : 'may'
   const from = rule.host === '*' ? '' : ` from ${rule.host}`
   const isAny = rule.permission === 'deny' && rule.resourceName === '*'
@@ -86,8 +86,8 @@ export function ruleText(rule: RuleGroup): string {
   return `${userText(rule.principal)} ${may} ${operationsText(rule.operations)} ${what}${from}`
 }
 
-/** Sorted by user. What is forbidden comes first, because it counts more. */
-export function grouped(rules: readonly Acl[]): readonly RuleGroup[] {
+/** Sorted by user. Deny ACLs come first, because they take precedence. */
+export function grouped(rules: readonly Acl[]): readonly AclGroup[] {
   const keyOf = ({ principal, permission, resourceType, resourceName, patternType, host }: Acl): string =>
     JSON.stringify([principal, permission !== 'deny', resourceType, resourceName, patternType, host])
   return [...Map.groupBy(rules, keyOf)]
@@ -98,8 +98,8 @@ export function grouped(rules: readonly Acl[]): readonly RuleGroup[] {
     })
 }
 
-/** The command that adds or removes these rules; null for resources that the command does not know. */
-export function ruleCommand(verb: 'add' | 'remove', rule: RuleGroup): string | null {
+/** The command that adds or removes these ACLs; null for resources that the command does not know. */
+export function aclCommand(verb: 'add' | 'remove', rule: AclGroup): string | null {
   const { resourceType, resourceName, patternType, principal, host, permission, operations } = rule
   if (resourceType !== 'cluster' && !['topic', 'group', 'transactional-id'].includes(resourceType)) return null
   return [
@@ -112,18 +112,18 @@ export function ruleCommand(verb: 'add' | 'remove', rule: RuleGroup): string | n
   ].join(' ')
 }
 
-/** The single rules, as the cluster keeps them. */
-export function aclsOf({ operations, ...rule }: RuleGroup): readonly Acl[] {
+/** The individual ACLs, as the cluster stores them. */
+export function aclsOf({ operations, ...rule }: AclGroup): readonly Acl[] {
   return operations.map((operation) => ({ ...rule, operation }))
 }
 
-/** Whether a rule is about a resource with this name. */
+/** Whether an ACL matches a resource with this name. */
 export function concerns({ resourceName, patternType }: Resource, name: string): boolean {
   if (resourceName === '*') return true
   return patternType === 'prefixed' ? name.startsWith(resourceName) : resourceName === name
 }
 
-/** Whether a rule is about this user, by name or because it is about everybody. */
+/** Whether an ACL applies to this user, by name or by wildcard. */
 export function isFor({ principal }: Pick<Acl, 'principal'>, user: string): boolean {
   return principal === 'User:*' || principal === principalOf(user)
 }

@@ -2,14 +2,14 @@ import { ErrorCode } from '@millrace/base'
 import { type Acl, BatchError, type Client, KafkaError } from '@millrace/client'
 import type { PageRequest } from '../page.ts'
 
-/** So many names are in one request. */
+/** The max number of names per request. */
 const AT_ONCE = 500
 
 type Asking = Pick<PageRequest, 'visitor' | 'cluster'>
 
 /**
- * Those of the subjects that a registry would show to this person. It wants Describe on a topic, and takes the rules for the name of the subject together with those
- * for its topic. The cluster decides about each of the two names alone; only where it allows just one, the rules are needed.
+ * The subjects that a registry would show to this user. It requires Describe on a topic, and combines the ACLs for the subject name with those
+ * for its topic. The cluster authorizes each of the two names separately; the ACLs are needed only where it allows just one.
  */
 export async function visibleSubjects(
   subjects: readonly string[],
@@ -41,7 +41,7 @@ function namesOf(subject: string): readonly string[] {
   return [...new Set([name, name.replace(/-(?:key|value)$/, '')])]
 }
 
-/** A broker refuses a topic that somebody may not describe before it looks whether it exists. */
+/** A broker rejects an unauthorized topic before it checks whether the topic exists. */
 async function describable({ admin }: Client, names: readonly string[]): Promise<ReadonlySet<string>> {
   const allowed = new Set<string>()
   for (let from = 0; from < names.length; from += AT_ONCE) {
@@ -64,7 +64,7 @@ function isAllowed(outcome: unknown): boolean {
   throw outcome
 }
 
-/** Whether the rules for `other` take away what the user may do with `name`. A denial for some hosts counts for all. */
+/** Whether the ACLs for `other` revoke the user's access to `name`. A deny ACL for some hosts is applied to all. */
 function isOverruled(
   rules: readonly Acl[],
   { user, name, other }: Readonly<Record<'user' | 'name' | 'other', string>>,
@@ -72,7 +72,7 @@ function isOverruled(
   const ofOther = rules.filter((rule) => isAbout(rule, other))
   const denies = ({ permission, principal, operation }: Acl): boolean =>
     permission === 'deny' && ['User:*', `User:${user}`].includes(principal) && ['all', 'describe'].includes(operation)
-  // Without any rule it was allowed by `allow.everyone.if.no.acl.found`, which ends with the first one.
+  // Without any ACL it was allowed by `allow.everyone.if.no.acl.found`, which no longer applies once there is one.
   return ofOther.some(denies) || (ofOther.length > 0 && !rules.some((rule) => isAbout(rule, name)))
 }
 

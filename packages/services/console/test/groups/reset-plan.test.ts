@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { decodePlan, encodePlan, type Place, planOf, targetIn } from '../../src/pages/groups/rewind-plan.ts'
+import { decodePlan, encodePlan, type Place, planOf, targetIn } from '../../src/pages/groups/reset-plan.ts'
 
 const place = (change: Partial<Place>): Place => ({
   topic: 'orders',

@@ -6,7 +6,7 @@ const SECOND_KEY_MS = 1_500
 
 let wentAt = -Infinity
 
-/** The keys that the list behind `?` names. */
+/** Handles the keyboard shortcuts that `?` lists. */
 export function addKeys(): void {
   addEventListener('keydown', (event) => {
     const { target, key, ctrlKey, metaKey, altKey } = event
@@ -17,13 +17,13 @@ export function addKeys(): void {
     if (performance.now() - wentAt < SECOND_KEY_MS) {
       wentAt = -Infinity
       click(`#nav a[data-key="${CSS.escape(key.toUpperCase())}"]`)
-    } else if (KEYS[key] === undefined) return
-    else KEYS[key]()
+    } else if (SHORTCUTS[key] === undefined) return
+    else SHORTCUTS[key]()
     event.preventDefault()
   })
 }
 
-const KEYS: Readonly<Record<string, () => void>> = {
+const SHORTCUTS: Readonly<Record<string, () => void>> = {
   '/': () => (find('main input[type=search]') ?? find('#jump'))?.focus(),
   '?': () => find('#keys')?.showPopover(),
   g: () => (wentAt = performance.now()),

@@ -81,10 +81,10 @@ const RULE = {
 }
 const rules = (): Promise<readonly unknown[]> => cluster.client.admin.acls.list({ resourceName: 'secrets' })
 
-it('adds and removes rules for who may change them', async () => {
+it('adds and removes ACLs for who may change them', async () => {
   expect(await ask('ada', '/access/add', { rule: JSON.stringify(RULE) })).toEqual({
     status: 200,
-    body: { message: 'The rule was added: bob may read and write topic secrets.' },
+    body: { message: 'The ACL was added: bob may read and write topic secrets.' },
   })
   expect(await rules()).toHaveLength(2)
   expect(await ask('ada', '/access?user=bob&on=secrets')).toMatchObject({ body: { rules: [{}, {}] } })
@@ -93,7 +93,7 @@ it('adds and removes rules for who may change them', async () => {
   expect(await ask('ada', '/access/remove', { rule: JSON.stringify(RULE) })).toMatchObject({ status: 409 })
 })
 
-it('does not let people give themselves rights or more traffic', async () => {
+it('does not let people give themselves permissions or more traffic', async () => {
   expect(await ask('bob', '/access/add', { rule: JSON.stringify(RULE) })).toMatchObject({ status: 403 })
   const quota = { entity: '{"user":"bob"}', seen: '{}', difference: '{"producer_byte_rate":1}' }
   expect(await ask('bob', '/clients/quota', quota)).toMatchObject({ status: 403 })
@@ -107,7 +107,7 @@ it.each(['/brokers', '/brokers/1', '/clients'])(
     expect(await ask('bob', path)).toMatchObject({
       status: 403,
       body: {
-        error: 'bob may not see the cluster: the right to describe it is missing.',
+        error: 'bob may not view the cluster: this requires the describe permission on it.',
         fix: expect.stringContaining('millrace acl add --cluster --user bob --allow describe') as string,
       },
     })
@@ -127,23 +127,23 @@ it('says why quotas are missing', async () => {
   })
 })
 
-it('shows an overview of what people may see, and why the rules are missing', async () => {
+it('shows an overview of what people may see, and why the ACLs are missing', async () => {
   const { body } = await ask('bob', '/')
   expect(body).toMatchObject({ brokers: [], traffic: 'unknown' })
   expect(JSON.stringify(body)).not.toContain('secrets')
   expect(await ask('bob', '/access')).toMatchObject({
     status: 200,
-    body: { rules: { why: expect.stringMatching(/^You may not see this/) as string } },
+    body: { rules: { why: expect.stringMatching(/^You are not authorized to view this/) as string } },
   })
 })
 
 it('sets a quota, and refuses a form that has seen another one', async () => {
   const quota = { entity: '{"user":"bob"}', seen: '{}', difference: '{"producer_byte_rate":1000000}' }
   expect(await ask('ada', '/clients/quota', quota)).toMatchObject({
-    body: { message: 'user bob: writes at most 1 MB/s.' },
+    body: { message: 'user bob: produce rate 1 MB/s.' },
   })
   expect(await ask('ada', '/clients/quota', quota)).toMatchObject({
     status: 409,
-    body: { error: 'Somebody else has changed this quota: user bob writes at most 1 MB/s.' },
+    body: { error: 'This quota was changed concurrently: user bob produce rate 1 MB/s.' },
   })
 })

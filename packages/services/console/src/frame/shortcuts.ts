@@ -1,19 +1,19 @@
 import { html } from '@millrace/base'
 
 const KEYS_OF_PAGES = [
-  [['/'], 'find; on a list, filter it'],
-  [['G', 'letter'], 'go to a page; its letter stands in the menu'],
+  [['/'], 'search, or filter the current list'],
+  [['G', 'letter'], 'go to a page; the menu shows its letter'],
   [['J', 'K'], 'next row, previous row'],
-  [['Enter', 'Esc'], 'open the row, close it'],
+  [['Enter', 'Esc'], 'open or close the row'],
   [['[', ']'], 'previous tab, next tab'],
-  [['L'], 'live records on or off'],
-  [['Y'], 'copy the address of what you see'],
+  [['L'], 'turn live records on or off'],
+  [['Y'], 'copy the URL of the current view'],
   [['Ctrl', 'Enter'], 'run the query'],
 ] as const
 
-/** The list of keys. The script of the pages handles them. */
-export const KEYS = html`<div class="ask" id="keys" popover>
-  <h2>Keys</h2>
+/** The list of keyboard shortcuts. The browser script handles them. */
+export const SHORTCUTS = html`<div class="ask" id="keys" popover>
+  <h2>Keyboard shortcuts</h2>
   <table>
     <tbody>
       ${KEYS_OF_PAGES.map(
