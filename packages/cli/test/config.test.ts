@@ -90,6 +90,12 @@ describe('millrace config explain', () => {
     expect(code).toBe(1)
   })
 
+  it('names the node setting that gives a topic setting its default', async () => {
+    const { code, stderr } = await run(['config', 'explain', 'retention.ms'])
+    expect(stderr).toContain('millrace config explain log.retention.ms')
+    expect(code).toBe(2)
+  })
+
   it('names the nearest setting if there is none with this name', async () => {
     const { code, stderr } = await run(['config', 'explain', 'num.partition'])
     expect(stderr).toBe('There is no setting "num.partition".\nDid you mean num.partitions?\n')

@@ -1,5 +1,5 @@
 import { nearestName } from '@millrace/base'
-import { BROKER_KEYS, type ConfigKey } from '@millrace/settings'
+import { BROKER_KEYS, type ConfigKey, TOPIC_KEYS } from '@millrace/settings'
 import type { Property } from '@millrace/server'
 import { UsageError } from '../failure.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../node-settings.ts'
@@ -60,6 +60,12 @@ function textOf({ key, value, default: fallback, origin, meaning }: Explained): 
 }
 
 function unknownSetting(key: string): UsageError {
+  const inherited = TOPIC_KEYS.get(key)?.brokerKeys[0]?.name
+  if (inherited !== undefined)
+    return new UsageError(
+      `${key} is a topic setting, not a node setting.`,
+      `For its default, run: millrace config explain ${inherited}`,
+    )
   const nearest = nearestName(key, BROKER_KEYS.keys())
   return new UsageError(
     `There is no setting "${key}".`,

@@ -16,14 +16,14 @@ export function loginEntrance({ sasl, ...connection }: ConnectionSettings): Entr
       fix: 'Set the credentials of the console in --command-config: security.protocol=SASL_SSL, sasl.mechanism=PLAIN or SCRAM-SHA-512, and sasl.jaas.config.',
     })
   const { mechanism } = sasl
-  const logins = new ClusterAuthenticator({
+  const authenticator = new ClusterAuthenticator({
     connection: { ...connection, sasl, clientId: 'console-logins' },
     claim: 'sub',
   })
   return {
     kind: 'login',
     enter: async ({ user, password }) => {
-      const login = await logins.checkLogin({ scheme: 'basic', user, password })
+      const login = await authenticator.checkLogin({ scheme: 'basic', user, password })
       if ('problem' in login) return { refusal: REFUSALS[login.problem] }
       const own = { mechanism, username: user, password }
       return { user, client: createClient({ ...connection, sasl: own, clientId: 'console' }) }

@@ -87,7 +87,7 @@ export class JsonConverter implements Converter {
     const json = parse(text)
     if (!isEnvelope(json))
       throw new DataError(
-        'JsonConverter with schemas.enable requires "schema" and "payload" fields and may not contain additional fields. For plain JSON set schemas.enable=false.',
+        'JsonConverter with schemas.enable requires "schema" and "payload" fields and may not contain additional fields. For plain JSON, set schemas.enable=false together with the converter, such as value.converter=JsonConverter and value.converter.schemas.enable=false.',
       )
     if (json.schema === null) return { schema: null, value: decodeValue(null, json.payload) }
     const schema = schemaFromJson(json.schema)

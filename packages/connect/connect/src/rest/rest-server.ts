@@ -39,15 +39,15 @@ export type Handler = (request: FastifyRequest, reply: FastifyReply) => unknown
 /** Kafka Connect's REST API. Every worker serves all requests: it forwards to the leader, or to the owner of a task, those that it cannot handle itself. */
 export class RestServer {
   private readonly worker: RestWorker
-  private readonly logins: ClusterAuthenticator | null
+  private readonly authenticator: ClusterAuthenticator | null
   private readonly domains = localDomains()
   private readonly listeners: readonly Listener[]
   private readonly servers: readonly FastifyInstance[]
 
-  /** Without `logins` there is no authentication: anyone who reaches the worker may use it. */
-  constructor(worker: RestWorker, logins: ClusterAuthenticator | null) {
+  /** Without `authenticator` there is no authentication: anyone who reaches the worker may use it. */
+  constructor(worker: RestWorker, authenticator: ClusterAuthenticator | null) {
     this.worker = worker
-    this.logins = logins
+    this.authenticator = authenticator
     this.listeners = listenersOf(worker.config)
     this.servers = this.listeners.map(({ routes }) => this.create(routes))
   }
@@ -71,8 +71,8 @@ export class RestServer {
   }
 
   private async authenticate({ headers, url }: FastifyRequest, reply: FastifyReply): Promise<void> {
-    if (isProbe(url) || this.logins === null) return
-    const login = await this.logins.check(headers.authorization)
+    if (isProbe(url) || this.authenticator === null) return
+    const login = await this.authenticator.check(headers.authorization)
     if ('user' in login) {
       if (this.worker.config['rest.users'].includes(login.user)) return
       throw new RestError(403, 'This user is not in rest.users of the workers.')
@@ -160,7 +160,7 @@ export class RestServer {
       const problem = isProbe(url) ? null : originProblem(headers, this.knownNames)
       if (problem !== null) throw new RestError(403, problem)
     })
-    if (this.logins !== null) server.addHook('onRequest', (request, reply) => this.authenticate(request, reply))
+    if (this.authenticator !== null) server.addHook('onRequest', (request, reply) => this.authenticate(request, reply))
     const { 'access.control.allow.origin': origin, 'access.control.allow.methods': methods } = this.worker.config
     if (origin !== '')
       server.addHook('onRequest', async (_, reply) => {

@@ -28,7 +28,7 @@ export function judgeVotes(votes: Votes): readonly CheckResult[] {
     check: 'controllers',
     severity: 'problem',
     message: `Controller ${id} is a voter, but does not respond. Of the ${voters.length} voters ${sparesText(votes)}.`,
-    fix: `Start it, and check its log. If it is permanently lost: millrace quorum remove-controller ${id}`,
+    fix: `Start it, and check its log. If it is permanently lost, start a replacement with the same node.id, or remove it: millrace quorum remove-controller ${id}`,
   }))
   if (voters.length % 2 === 0)
     found.push({
