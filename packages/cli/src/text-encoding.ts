@@ -90,15 +90,9 @@ export class LineNotes {
   /** Adds what is unusual about the bytes of a line. */
   check(line: number, bytes: Buffer): void {
     if (!isUtf8(bytes))
-      this.add(
-        line,
-        'not in UTF-8, written as they are. If they are text, specify the encoding: --encoding windows-1252',
-      )
+      this.add(line, 'not in UTF-8, written as they are. If they are text, set --encoding, such as windows-1252')
     else if (bytes.includes(0))
-      this.add(
-        line,
-        'with zero bytes, written as they are. If they are UTF-16, specify the encoding: --encoding utf-16le',
-      )
+      this.add(line, 'with zero bytes, written as they are. If they are UTF-16, use --encoding utf-16le')
     else if (bytes.includes(RETURN))
       this.add(
         line,

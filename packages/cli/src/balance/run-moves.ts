@@ -55,9 +55,7 @@ export async function runMoves(
   onEndSignal((signal: EndSignal) => {
     commandProcess().exitCode = exitCodeOf(signal)
     stopping.abort()
-    warn(
-      'Stopping after the reassignments in progress. Press Ctrl-C again to exit now; the cluster will complete them.',
-    )
+    warn('Stopping after the reassignments in progress. Press Ctrl-C again to leave them to the cluster.')
   })
   const stop = stopping.signal
   await withMover({ client, bytesPerSecond: throttle ?? null, progress, stop, warn }, (mover) =>

@@ -78,11 +78,7 @@ export function addTransaction(program: Command): void {
     .action(async (ids, options) => (await load()).describeTransactions(ids, options))
   withCluster(transaction.command('abort [ids...]'))
     .description('abort the open transactions of transactional ids, or hanging transactions in partitions')
-    .option(
-      '--topic <name[:0,1]>',
-      'abort the hanging transactions in a topic: those unknown to any coordinator',
-      collect,
-    )
+    .option('--topic <name[:0,1]>', 'abort the hanging transactions in a topic, or in some partitions', collect)
     .action(async (ids, options) => (await load()).abortTransactions(ids, options))
 }
 
@@ -104,11 +100,7 @@ function withEntity(command: Command): Command {
   return command
     .addOption(new Option('--user <name>', 'user the quota applies to').conflicts('userDefaults'))
     .option('--user-defaults', 'default quota for all users')
-    .addOption(
-      new Option('--client <id>', 'client id the quota applies to; can be combined with --user').conflicts(
-        'clientDefaults',
-      ),
-    )
+    .addOption(new Option('--client <id>', 'client id; can be combined with --user').conflicts('clientDefaults'))
     .option('--client-defaults', 'default quota for all client ids')
     .addOption(new Option('--ip <address>', 'IP address the quota applies to').conflicts('ipDefaults'))
     .option('--ip-defaults', 'default quota for all IP addresses')

@@ -59,10 +59,7 @@ export function addDoctor(program: Command): void {
 export function addChanges(program: Command): void {
   withCluster(program.command('changes'))
     .description('show the audit log of changes to topics, settings, ACLs, users, quotas, groups and schemas')
-    .option(
-      '--since <time>',
-      'show only changes within a duration such as 1d, or since a time such as 2026-01-31T12:00:00Z',
-    )
+    .option('--since <time>', 'show only changes since a time (2026-01-31T12:00:00Z) or a duration ago (1d)')
     .option('--topic <name>', 'show only changes to this topic and its committed offsets')
     .option('--user <name>', 'show only changes made by this user')
     .action(async (options) => (await import('../commands/changes.ts')).listChanges(options))

@@ -84,9 +84,7 @@ export function addDev(program: Command): void {
 
 export function addDemo(program: Command): void {
   alias(program.command('demo'), '--bootstrap-server <host:port,...>', 'bootstrap')
-    .description(
-      'run a simulated ride-hailing workload on three nodes: thousands of records per second and three consumer groups',
-    )
+    .description('run a simulated ride-hailing workload on three nodes: thousands of records per second, three groups')
     .option(
       '-b, --bootstrap <host:port,...>',
       'use an existing cluster without authentication; the demo topics are deleted on exit',
@@ -193,10 +191,11 @@ export function addChaos(program: Command): void {
     .option('-n, --nodes <count>', 'number of nodes (default: 3)', unsigned)
     .option('--faults <kinds>', 'fault types to inject, such as kill,pause (default: all that are available)')
     .addOption(
-      new Option(
-        '--in <where>',
-        'where to run the nodes (default: the environment that supports the most faults)',
-      ).choices(['containers', 'namespaces', 'processes']),
+      new Option('--in <where>', 'where to run the nodes (default: where the most faults work)').choices([
+        'containers',
+        'namespaces',
+        'processes',
+      ]),
     )
     .option('-o, --out <directory>', 'directory for the report and, after a violation, the logs and data of the nodes')
     .option('-b, --bootstrap <host:port,...>', 'test an existing cluster instead; you inject the faults')

@@ -9,9 +9,7 @@ export function addQuery(program: Command): void {
   withCluster(program.command('query <statement>'))
     .description('run a SQL query on topics, by default on their last 10,000 records')
     .addOption(
-      new Option('--since <duration>', 'read only records within this duration, such as 10m, 2h or 1d').conflicts(
-        'from',
-      ),
+      new Option('--since <duration>', 'read only recent records, such as the last 10m, 2h or 1d').conflicts('from'),
     )
     .option('-f, --from <where>', `start position: earliest, ${PLACE}`)
     .option('--to <where>', `end position, exclusive: ${PLACE}`)
@@ -30,9 +28,7 @@ export function addQuery(program: Command): void {
     .addOption(
       new Option('--value-format <format>', 'format of all values (default: detected per record)').choices(DECODERS),
     )
-    .addOption(
-      new Option('--key-format <format>', 'format of all keys (default: detected per record)').choices(DECODERS),
-    )
+    .addOption(new Option('--key-format <format>', 'like --value-format, for keys').choices(DECODERS))
     .addOption(registryOption())
     .addHelpText('after', HELP)
     .action(async (statement, options) => (await import('../commands/query.ts')).query(statement, options))

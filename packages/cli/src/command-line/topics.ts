@@ -50,10 +50,7 @@ export function addTopic(program: Command): void {
   withCluster(topic.command('elect [name]'))
     .description('run a preferred leader election, for this topic or all topics')
     .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
-    .option(
-      '--unclean',
-      'run an unclean election for partitions without a leader; records missing on the elected replica are lost',
-    )
+    .option('--unclean', 'allow out-of-sync replicas to lead offline partitions; records they lack are lost')
     .action(async (name, options) => (await import('../commands/topic-elect.ts')).electLeaders(name, options))
   withCluster(topic.command('delete-records <name>'))
     .description('delete the oldest records of a topic')
@@ -75,11 +72,7 @@ export function addProduce(program: Command): void {
     .description('produce one record per non-empty line of standard input, or a single record with --value')
     .option('-v, --value <text>', 'produce a single record with this value instead of reading standard input')
     .option('-k, --key <text>', 'key for the record given with --value')
-    .option(
-      '-H, --header <key=value>',
-      'header to add to every record; may be repeated, even with the same key',
-      collect,
-    )
+    .option('-H, --header <key=value>', 'header for every record; may be repeated, even with the same key', collect)
     .option('-K, --key-separator <text>', 'separator between key and value in each line; \\t is a tab')
     .option('--null <text>', 'marker for a null key or value, such as NULL; "" treats empty ones as null')
     .option(
@@ -90,11 +83,7 @@ export function addProduce(program: Command): void {
     .option('--key-format <type>', 'like --value-format, for keys')
     .option('--schema <file>', 'value schema to register and use (default: the latest schema of the topic)')
     .option('--key-schema <file>', 'like --schema, for keys')
-    .option(
-      '--reference <name=subject:version>',
-      'registered schema that --schema references; may be repeated',
-      collect,
-    )
+    .option('--reference <name=subject:version>', 'schema referenced by --schema; may be repeated', collect)
     .option('--message <name>', 'Protobuf message type (default: the first in the schema)')
     .addOption(registryOption())
     .option('-p, --partition <number>', 'partition to produce to (default: chosen by key)', unsigned)

@@ -90,8 +90,7 @@ function resourceOf({ topic, group, transactionalId, cluster }: AclOptions): Res
   const found = named.flatMap(([resourceType, resourceName]) =>
     resourceName === undefined ? [] : [{ resourceType, resourceName }],
   )
-  if (found.length > 1)
-    throw new UsageError('An ACL applies to a single resource.', 'Run the command once for each resource.')
+  if (found.length > 1) throw new UsageError('An ACL has one resource.', 'Run the command once for each resource.')
   return found[0] ?? null
 }
 

@@ -36,8 +36,7 @@ export interface ChaosCommandOptions {
 }
 
 const NODES = 3
-const OWN_FAULTS =
-  'Inject faults into your cluster now, and heal them before this run ends. Press Ctrl-C to stop early.\n'
+const OWN_FAULTS = 'Inject faults into your cluster now, and heal them before this run ends. Ctrl-C stops it early.\n'
 
 /** Runs a cluster and clients under faults, or only the clients against the user's own cluster. The exit code is 1 if something was violated. */
 export async function chaos(options: ChaosCommandOptions): Promise<void> {
@@ -110,8 +109,7 @@ async function environmentOf(options: ChaosCommandOptions, folder: string): Prom
 }
 
 function checkCombination({ nodes = NODES, bootstrap, containers, faults, in: kind }: ChaosCommandOptions): void {
-  if (nodes < NODES)
-    throw new UsageError(`A cluster of ${nodes} nodes cannot tolerate a node failure.`, 'Use --nodes 3 or more.')
+  if (nodes < NODES) throw new UsageError(`${nodes} nodes cannot tolerate a node failure.`, 'Use --nodes 3 or more.')
   if (bootstrap === undefined && containers !== undefined)
     throw new UsageError('--containers needs the address of the cluster.', 'Add -b host:port.')
   if (bootstrap !== undefined && kind !== undefined)

@@ -143,8 +143,7 @@ async function cancel(
   options: DrainOptions,
 ): Promise<void> {
   await cancelRunning(client, options, ({ replicas, to }) => replicas.includes(id) && !to.includes(id))
-  if (!isRunning)
-    return note(`Broker ${id} is not running. Start it and run this again, so that it gets new partitions.`)
+  if (!isRunning) return note(`Broker ${id} is not running. Start it and run this again to undo the drain.`)
   await uncordon(client, id)
   if (options.json === true) printJson({ event: 'open', broker: id })
   else print(`Broker ${id} accepts new partitions again.\n`)

@@ -226,10 +226,7 @@ export async function request({ url }: WorkerOptions, question: RestRequest): Pr
   const { method = 'GET', path, body, signal = AbortSignal.timeout(TIMEOUT_MS) } = question
   const base = url.includes('://') ? url : `http://${url}`
   if (!URL.canParse(base))
-    throw new UsageError(
-      `--url: "${url}" is not a valid URL`,
-      'Use the URL of a worker, such as http://127.0.0.1:8083.',
-    )
+    throw new UsageError(`--url: "${url}" is not a valid URL`, 'Use a worker URL, such as http://127.0.0.1:8083.')
   const parsed = new URL(base)
   const login = credentialsInUrl(parsed)
   const init = {

@@ -88,9 +88,7 @@ async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions):
   const groups = answers
     .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
     .toSorted((a, b) => (a.group < b.group ? -1 : 1))
-  const failed = answers
-    .filter((response) => response.status === 'rejected')
-    .map(({ reason }) => reason as MillraceError)
+  const failed = answers.filter((one) => one.status === 'rejected').map(({ reason }) => reason as MillraceError)
   const [first] = failed
   if (options.json === true) for (const group of groups) printJson(group)
   else if (groups.length > 0) printTable(SUMMARY, groups.map(summaryCells))

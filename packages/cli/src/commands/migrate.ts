@@ -120,9 +120,7 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
   const groups = await groupProgress(source, target, topics).catch(() => [])
   for (const { group, state } of groups)
     if (state === 'at the source')
-      note(
-        `Group ${group} has members at the source. Records that they consume after the promotion will be consumed again here.`,
-      )
+      note(`Group ${group} has members at the source. What they read after the promotion is reread here.`)
     else if (state === 'further at the source')
       note(`Group ${group} is further at the source than here, so it will reprocess some records.`)
     else if (state === 'set back at the source')

@@ -61,10 +61,7 @@ export function initSecurity(dir: string, options: InitOptions): void {
   const known = knownIn(path)
   const admin = options.admin ?? known?.administrator.name ?? 'admin'
   if (!/^[\w.-]+$/.test(admin))
-    throw new UsageError(
-      `--admin: "${admin}" is not a valid user name`,
-      'Use letters, digits, dots, hyphens and underscores.',
-    )
+    throw new UsageError(`--admin: "${admin}" is not a valid user name`, 'Use letters, digits, ".", "-" and "_".')
   const where = known === null ? options : { ...whereIn(known, options), ...options }
   const places = placesOf(where, path)
   mkdirSync(path, { recursive: true, mode: 0o700 })

@@ -40,7 +40,7 @@ export async function server(options: ServerOptions): Promise<void> {
   }
   const ending = new Ending(log, orphaned)
   let node: Node | null = null
-  process.on('message', (question) => void (question === SHUTDOWN || respond(node, question as NodeRequest)))
+  process.on('message', (message) => void (message === SHUTDOWN || respond(node, message as NodeRequest)))
   node = await startNode(world, config, { lock: lockDirectory, isNew: options.temporary !== undefined })
   ending.started(node)
   await node.ready

@@ -51,9 +51,7 @@ function forPeople(ready: Ready, options: DevOptions): readonly string[] {
     '',
     ...(console === null ? [] : [`console    ${console} shows all of this in a browser`]),
     ...advertised.map((bootstrap, index) => `${index === 0 ? 'bootstrap' : 'or       '}  ${bootstrap}`),
-    ...(isLoopback(host)
-      ? []
-      : [`open       on ${host} without authentication: anyone who can reach it has full access`]),
+    ...(isLoopback(host) ? [] : [`open       on ${host} without authentication: every client has full access`]),
     ...(topics.length === 1 ? [] : [`topics     ${topics.join(', ')}`]),
     `data       ${dataText(cluster)}`,
     `produce    ${withOwnName(`millrace produce ${commandText(topic)}${at}`)} --value "hello"`,

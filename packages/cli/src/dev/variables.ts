@@ -41,8 +41,7 @@ export function devVariables(
 function obstacleTo({ key, value }: Property, nodes: number): string | null {
   if (isMeantForSecurity(key) || SECURITY.test(key))
     return 'a development cluster has no TLS, authentication or ACLs; millrace server has them'
-  if (key.includes('listener'))
-    return 'the listeners are determined by --host, --port and --advertise, and are PLAINTEXT'
+  if (key.includes('listener')) return 'the listeners are set by --host, --port and --advertise, and are PLAINTEXT'
   if (IDENTITY.test(key)) return 'the nodes are determined by --nodes'
   if (DIRECTORY_KEYS.test(key)) return '--data sets the data directory'
   return REPLICAS.test(key) && Number(value) > nodes ? `it needs --nodes ${value}` : null

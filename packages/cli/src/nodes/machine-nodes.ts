@@ -28,10 +28,7 @@ export function machineNodes(config: NodeConfig, count: number): readonly Machin
   const { nodeId, http } = config
   if (!config.broker) throw invalid('--nodes runs several brokers, but process.roles has no broker.', 'Run it alone.')
   if (nodeId >= ID_DISTANCE)
-    throw invalid(
-      `--nodes derives the ids of additional nodes from node.id, but ${nodeId} is too large.`,
-      'Use 0 to 999.',
-    )
+    throw invalid(`--nodes derives the other node ids from node.id, but ${nodeId} is too large.`, 'Use 0 to 999.')
   if (http === null)
     throw invalid(
       '--nodes requires an HTTP listener for the combined health check.',

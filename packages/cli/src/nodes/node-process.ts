@@ -129,8 +129,7 @@ export class NodeProcess {
   async readiness(): Promise<NodeReadiness> {
     const response = await this.ask('/readyz', null)
     if (response === null) {
-      const message =
-        this.child === null ? 'The process has exited and will be restarted.' : 'The node does not respond.'
+      const message = this.child === null ? 'The process exited and will restart.' : 'The node does not respond.'
       return { ready: false, reasons: [{ reason: 'unreachable', message }], warnings: [] }
     }
     const readiness = JSON.parse(response.body.join('')) as NodeReadiness

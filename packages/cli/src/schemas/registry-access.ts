@@ -87,13 +87,9 @@ async function authOf(settings: Settings): Promise<RegistryAuth | null> {
 async function saslCredentials(settings: Settings): Promise<RegistryAuth> {
   const { sasl } = await clientConfig(settings)
   if (!sasl)
-    throw new MillraceError(
-      'CONFIG_INVALID',
-      'basic.auth.credentials.source is SASL_INHERIT, but there are no SASL credentials.',
-      {
-        fix: 'Set sasl.jaas.config, or set basic.auth.user.info=USER:PASSWORD.',
-      },
-    )
+    throw new MillraceError('CONFIG_INVALID', 'basic.auth.credentials.source is SASL_INHERIT, but SASL is not set.', {
+      fix: 'Set sasl.jaas.config or basic.auth.user.info=USER:PASSWORD.',
+    })
   if (sasl.mechanism === 'OAUTHBEARER') return { token: sasl.token }
   const { username, password } = sasl
   return { username, password: typeof password === 'function' ? await password() : password }

@@ -37,9 +37,7 @@ export async function secureServe(
       log.info({}, 'reloaded the keystore')
     }
     const timer = setInterval(() => {
-      renew().catch((error: unknown) =>
-        log.warn({ error }, 'cannot reload the keystore; the previous one stays in use'),
-      )
+      renew().catch((error: unknown) => log.warn({ error }, 'cannot reload the keystore; keeping the old one'))
     }, renewalMs)
     secure.once('close', () => clearInterval(timer))
     secure.listen(port, host)

@@ -137,9 +137,7 @@ export class Mover {
     for (const id of targets) {
       if (running.includes(id) || this.warned.has(id)) continue
       this.warned.add(id)
-      this.parts.warn(
-        `Reassignments are waiting for broker ${id}, which is not running. Start it, or cancel them with --cancel.`,
-      )
+      this.parts.warn(`Reassignments wait for broker ${id}, which is not running. Start it, or use --cancel.`)
     }
   }
 }

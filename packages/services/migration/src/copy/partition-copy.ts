@@ -252,8 +252,7 @@ export class PartitionCopy {
     for (let offset = transaction.txnStartOffset; offset < endOffset;) {
       const response = await this.batchesFrom(offset)
       // Another replica may have records and their marker where the first one has a gap.
-      if (response !== null && response.leaderEpoch !== leaderEpoch)
-        throw new Error('the leader at the source has changed')
+      if (response !== null && response.leaderEpoch !== leaderEpoch) throw new Error('the source leader changed')
       const batches = response === null ? [] : wholeBatches(response.bytes)
       if (batches.some(isOfIt)) return true
       const last = batches.at(-1)

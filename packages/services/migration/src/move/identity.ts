@@ -21,14 +21,10 @@ export async function clusterIdOf({ admin }: Client): Promise<string> {
     return (await admin.describeCluster()).clusterId
   } catch (error) {
     if (!isUnsupported(error)) throw error
-    throw new MillraceError(
-      'REQUEST_REFUSED',
-      'The source lacks the API DescribeCluster, which a migration requires.',
-      {
-        cause: error,
-        fix: `Upgrade it to Apache Kafka ${OLDEST_KAFKA} or newer.`,
-      },
-    )
+    throw new MillraceError('REQUEST_REFUSED', 'The source lacks the API DescribeCluster, which is required.', {
+      cause: error,
+      fix: `Upgrade it to Apache Kafka ${OLDEST_KAFKA} or newer.`,
+    })
   }
 }
 

@@ -45,9 +45,7 @@ const OWN_CLIENT_IDS: readonly unknown[] = [undefined, null, 'millrace-migration
 
 /** What the source has besides topics that is not migrated or behaves differently here. */
 export function differences(both: Compared): readonly PlanNote[] {
-  return [aboutAcls, aboutDefaultAccess, aboutAuthentication, aboutBrokers, aboutGroups, aboutQuotas].flatMap((of) =>
-    of(both),
-  )
+  return [aboutAcls, aboutDefaultAccess, aboutUsers, aboutBrokers, aboutGroups, aboutQuotas].flatMap((of) => of(both))
 }
 
 function hasAuthorizer(here: Properties): boolean {
@@ -113,7 +111,7 @@ function aboutSuperUsers(settings: readonly ConfigEntry[], here: Properties): re
   )
 }
 
-function aboutAuthentication({ settings, hosts, scramUsers }: Compared): readonly PlanNote[] {
+function aboutUsers({ settings, hosts, scramUsers }: Compared): readonly PlanNote[] {
   const given = (settings ?? []).filter(({ source }) => source !== 'default')
   const has = (rule: RegExp): boolean => given.some(({ name, value }) => rule.test(`${name}=${value ?? ''}`))
   const isMsk = hosts.some((host) => MSK_HOST.test(host))
