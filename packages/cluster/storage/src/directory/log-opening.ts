@@ -43,6 +43,8 @@ export interface OpeningRequest {
   readonly topicOf: (topicId: Uuid) => string | undefined
   /** The log's state when it was last fully synced; null if that is unknown, or after a clean shutdown. */
   readonly settled: SettledLog | null
+  /** Runs before a recovery changes any file. */
+  readonly beforeRecovery: (done: Done<void>) => void
   /** The journal's changes of a log; null if it has none. */
   readonly changes: (topicId: Uuid, partition: number) => LogChanges | null
 }
@@ -331,14 +333,16 @@ class Opening {
     const offsets = { recoveryPoint, syncedEnd, highWatermark, unsyncedFrom }
     const journal = { journaled: changes !== null, truncated: changes?.truncated ?? false }
     const log = { dir: this.dir, segments, epochs, ...offsets, ...journal }
-    recoverLog({ disk: world.disk, files, remover, flushMode, wasSynced, ...log }, (error, recovered) => {
+    const request = { disk: world.disk, files, remover, flushMode, wasSynced, ...log }
+    const ended: Done<Recovered> = (error, recovered) => {
       if (error !== null) {
         // A retry has its own segments.
         for (const segment of segments) files.close(segment)
         return this.failed(error)
       }
       if (accepts(recovered)) this.opened(segments, recovered)
-    })
+    }
+    this.request.beforeRecovery((error) => (error === null ? recoverLog(request, ended) : this.failed(error)))
   }
 
   private opened(segments: Segment[], recovered: Recovered): void {

@@ -1,10 +1,18 @@
-import { type DirEntry, type Done, LIMITS, parentOf, readSmallFile, type Uuid } from '@millrace/base'
+import { type DirEntry, type Done, LIMITS, parentOf, readSmallFile, replaceSmallFile, type Uuid } from '@millrace/base'
 import type { DamagedLog, LogDirectoryOptions, OpenedLogs, TornLog } from '../types.ts'
-import { CLEAN_SHUTDOWN, dirName, LOG_SIZES, type NamedPartition, partitionOfMarkedDir } from '../disk/file-names.ts'
-import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
+import {
+  CLEAN_SHUTDOWN,
+  dirName,
+  LOG_SIZES,
+  type NamedPartition,
+  partitionOfMarkedDir,
+  SETTLED_LOGS,
+} from '../disk/file-names.ts'
+import { eachLimited, inOrder, shared, type Step } from '../disk/flow.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
 import type { LogChanges } from '../journal/changes.ts'
 import { type FoundJournal, logKey, readJournal } from '../journal/reading.ts'
+import { encodeSettledLogs } from '../journal/settled-file.ts'
 import { DEFAULT_LOG_CONFIG } from '../log/config.ts'
 import { LogEndCheck } from '../log/end-check.ts'
 import { SegmentedLog } from '../log/partition-log.ts'
@@ -52,6 +60,18 @@ export class DirectoryOpening {
   private readonly damaged: DamagedLog[] = []
   private readonly torn: TornLog[] = []
   private readonly unreadable: string[] = []
+  private isSettledEmptied = false
+  /** Empties the list of settled logs on disk, once. The file stays, because it also says where the replay of the journal begins. */
+  private readonly emptySettled = shared((done) => {
+    if (this.isSettledEmptied || this.journal === null) return done(null)
+    const { world, path } = this.directory
+    const content = encodeSettledLogs(this.journal.id, this.journal.firstNeeded, [])
+    const write = replaceSmallFile(world.disk, path, SETTLED_LOGS, content)
+    write((error) => {
+      this.isSettledEmptied = error === null
+      done(error)
+    })
+  })
 
   constructor(directory: OpeningDirectory, options: LogDirectoryOptions, store: DirectoryCheckpoints) {
     this.directory = directory
@@ -206,11 +226,19 @@ export class DirectoryOpening {
     const modes = { flushMode: directory.flushMode, wasSynced: this.wasSynced }
     const topicOf = (topicId: Uuid): string | undefined => this.topics.get(topicId)
     const request = { world, files, remover, ...modes, dir, name, topic, partition, known, topicOf, changes }
-    const settled = this.journal?.settled.get(name) ?? null
+    let settled = this.journal?.settled.get(name) ?? null
+    // A recovery can shrink the files to their listed sizes. If it then ends before its sync, the next attempt must not skip the log.
+    const beforeRecovery: Step = (ended) => {
+      if (settled === null || changes(settled.topicId, partition) !== null) return ended(null)
+      this.emptySettled((error) => {
+        if (error === null) settled = null
+        ended(error)
+      })
+    }
     let opened: OpenedPartitionDir = { kind: 'unfinished' }
     const open: Step = (ended) =>
       openPartitionDir(
-        { ...request, background, checkpoints: this.found, settled, clean: this.clean },
+        { ...request, background, checkpoints: this.found, settled, beforeRecovery, clean: this.clean },
         (error, found) => {
           opened = found
           ended(error)

@@ -13,6 +13,9 @@ export interface FoundJournal {
   readonly changes: ReadonlyMap<string, LogChanges>
   /** The logs that were fully synced at the last checkpoint, by directory name. */
   readonly settled: ReadonlyMap<string, SettledLog>
+  readonly id: Uint8Array
+  /** The last checkpoint covers all groups below this one. */
+  readonly firstNeeded: number
   readonly files: number
   readonly groups: number
   /** Bytes of batches. */
@@ -91,7 +94,7 @@ function readFiles(disk: Disk, paths: readonly string[], known: KnownJournal, do
   eachLimited(paths, 1, readOne, (error) => {
     if (error !== null) return done(error, null)
     try {
-      done(null, gather(runs, known.settled))
+      done(null, gather(runs, known))
     } catch (cause) {
       if (!(cause instanceof IoError)) throw cause
       done(cause, null)
@@ -122,7 +125,7 @@ const firstOf = ({ groups }: FileRun): number => groups[0]?.number ?? Number.POS
 const lastOf = ({ groups }: FileRun): number => groups.at(-1)?.number ?? -1
 
 /** Combines the files. Throws `IoError` if a group is missing and later ones exist. */
-function gather(runs: readonly FileRun[], settled: Settled): FoundJournal {
+function gather(runs: readonly FileRun[], { journalId, settled }: KnownJournal): FoundJournal {
   let { firstNeeded } = settled
   for (const { groups } of runs) for (const group of groups) firstNeeded = Math.max(firstNeeded, group.firstNeeded)
   const needed = runs.filter((run) => lastOf(run) >= firstNeeded).toSorted((a, b) => firstOf(a) - firstOf(b))
@@ -136,7 +139,7 @@ function gather(runs: readonly FileRun[], settled: Settled): FoundJournal {
   const later = Math.max(...runs.map((run) => run.later), -1)
   if (later > next) throw missing(runs, before, next, later)
   const logs = new Map(settled.logs.map((log) => [log.name, log]))
-  return { ...changesOf(needed, firstNeeded), settled: logs }
+  return { ...changesOf(needed, firstNeeded), settled: logs, id: journalId, firstNeeded }
 }
 
 /** The error for group `number`, which is damaged or missing although group `later` exists. */
@@ -149,7 +152,10 @@ function missing(runs: readonly FileRun[], before: FileRun | null, number: numbe
   return damageError(path, `group ${number} of the journal is ${state}, but the later group ${later} is intact`)
 }
 
-function changesOf(runs: readonly FileRun[], firstNeeded: number): Omit<FoundJournal, 'settled'> {
+function changesOf(
+  runs: readonly FileRun[],
+  firstNeeded: number,
+): Omit<FoundJournal, 'settled' | 'id' | 'firstNeeded'> {
   const changes = new Map<string, LogChanges>()
   let [groups, bytes] = [0, 0]
   for (const { path, groups: found } of runs)

@@ -4,6 +4,7 @@ import { BatchList } from '../batch-list.ts'
 import {
   batchAt,
   createLog,
+  directoryOf,
   type Opened,
   openDirectory,
   readAll,
@@ -133,6 +134,24 @@ describe('after a crash, logs that had not changed since a checkpoint of the jou
       expect(reads).toBeGreaterThan(restart(withLogs(3)).reads)
     }
   })
+})
+
+it('a log whose interrupted recovery restored the sizes in the list is recovered again', () => {
+  const index = fileOf(1, '00000000000000000004.index')
+  const stopped = withLogs(2)
+  stopped.world.kill()
+  const { disk } = stopped.world
+  // An entry that was written after the checkpoint. The recovery removes it, and ends before it has synced that.
+  const listed = Buffer.from(disk.file(index).content)
+  disk.put(index, Buffer.concat([listed, Buffer.from([0, 0, 0, 9, 0, 0, 7, 0])]))
+  disk.hangs = (operation, path) => operation === 'sync' && path === index
+  const world = new SimWorld(2, disk)
+  directoryOf(world, lists).open(() => undefined)
+  world.run(1_000_000)
+  expect(disk.file(index).content).toEqual(listed)
+  disk.hangs = () => false
+  expect(restart({ ...stopped, world }).logs.map(({ endOffset }) => endOffset)).toEqual([0, 6])
+  expect(disk.file(index).durable).toEqual(listed)
 })
 
 describe('after a crash', () => {
