@@ -17,8 +17,8 @@ const OWN_SETTINGS = [
   /^(node\.id|broker\.(id|rack)|process\.roles|controller\.quorum\.(voters|bootstrap\.servers))$/,
   // Its addresses, also by their names before Kafka 3.
   /(^|\.)listeners?$|^peer\.listener\.name$|^(advertised\.)?(host\.name|port)$/,
-  // Its directories and files.
-  /\.(dirs?|location|path)$|^migration\.source\.config$/,
+  // Its directories and files, and their formats.
+  /\.(dirs?|location|path)$|\.(key|trust)store\.type$|^migration\.source\.config$/,
   // Throttles that tools set on individual brokers during a reassignment.
   /\.throttled\.rate$|^replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second$/,
 ]

@@ -131,6 +131,8 @@ describe('the checks of a cluster', () => {
     'metadata.log.dir',
     'ssl.keystore.location',
     'listener.name.clients.ssl.keystore.location',
+    'ssl.keystore.type',
+    'listener.name.clients.ssl.truststore.type',
     'leader.replication.throttled.rate',
   ])('let %s differ between brokers', (name) => {
     const configs = new Map(['', 'a'].map((value, id) => [id, [{ name, value }] as unknown as readonly ConfigEntry[]]))
