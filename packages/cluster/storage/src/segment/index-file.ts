@@ -19,6 +19,8 @@ export class IndexFile {
   private exists: boolean
   /** The file may have more bytes than the valid entries. */
   private untrimmed: boolean
+  /** A failed write left the file with an invalid size. It must be written again, even if the entries of that write are truncated. */
+  private torn = false
 
   /** `bytes` is the size of the file, or null if it is missing. A missing file, or one of an invalid size, is rebuilt from the log. */
   constructor(path: string, width: number, bytes: number | null) {
@@ -33,7 +35,7 @@ export class IndexFile {
 
   /** The file is missing, lacks entries, or has too many. Kafka's tools need the file even if it has no entries. */
   get isOutdated(): boolean {
-    return !this.exists || this.untrimmed || this.tail.count > 0
+    return !this.exists || this.untrimmed || this.torn || this.tail.count > 0
   }
 
   /** The file has entries of records that were truncated. */
@@ -52,7 +54,7 @@ export class IndexFile {
 
   /** The size of the file; null if it is missing, or has bytes that are not entries. */
   get fileBytes(): number | null {
-    return this.exists && !this.untrimmed ? this.fileCount * this.width : null
+    return this.exists && !this.untrimmed && !this.torn ? this.fileCount * this.width : null
   }
 
   /** The number of leading entries whose key at `at` is at most `key`; null if the file must be loaded first. */
@@ -86,9 +88,10 @@ export class IndexFile {
       if (this.tail.count > 0) this.append(file, bytes)
     })
     // A new file without entries needs no sync of its own; its name is synced with the directory.
-    this.dirty ||= this.untrimmed || this.tail.count > 0
+    this.dirty ||= this.untrimmed || this.torn || this.tail.count > 0
     this.exists = true
     this.untrimmed = false
+    this.torn = false
     if (this.fileCount === 0) this.loaded = new IndexTable(this.width)
     if (this.tail.count === 0) return made
     this.fileCount += this.tail.count
@@ -102,6 +105,7 @@ export class IndexFile {
     try {
       file.appendNow([this.tail.content])
     } catch (error) {
+      this.torn = true
       attempted(() => file.truncateNow(bytes + 1))
       throw error
     }
@@ -172,6 +176,7 @@ export class IndexFile {
   published(): void {
     this.exists = true
     this.untrimmed = false
+    this.torn = false
     this.fileCount = this.tail.count
     this.loaded = new IndexTable(this.width, detachedBytes(this.tail.content))
     this.tail = new IndexTable(this.width)

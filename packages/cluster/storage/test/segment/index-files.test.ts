@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { IndexFile } from '../../src/segment/index-file.ts'
+import { OFFSET_ENTRY_BYTES, pushOffsetEntry } from '../../src/segment/index-table.ts'
 import type { PartitionLog, TimestampHit } from '../../src/index.ts'
 import { complaintsAbout } from '../index-check.ts'
 import { batchAt, createLog, type Opened, openDirectory, SMALL } from '../log-fixture.ts'
@@ -128,4 +130,17 @@ describe('the index files of a segment', () => {
       expect(complaintsAbout(opened.world.disk, DIR)).toEqual([])
     }
   })
+})
+
+it('an index file gets a valid size again if the entries of a failed write are truncated', () => {
+  const { disk } = new SimWorld(1)
+  const index = new IndexFile('/0.index', OFFSET_ENTRY_BYTES, null)
+  index.spill(disk)
+  pushOffsetEntry(index.tail, 4, 600)
+  disk.fault = (operation) => (operation === 'append' ? 'ENOSPC' : undefined)
+  expect(() => index.spill(disk)).toThrow('ENOSPC')
+  disk.fault = () => undefined
+  index.keep(0)
+  index.spill(disk)
+  expect([disk.file('/0.index').size, index.dirty]).toEqual([0, true])
 })
