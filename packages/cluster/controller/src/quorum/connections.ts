@@ -38,7 +38,7 @@ export class Connections {
   readonly #absentNodes: AbsentNodes
   /** The nodes to which this one connects. */
   #targets: ReadonlyMap<number, VoterAddress> = new Map()
-  /** The controllers that other nodes have named without this one. */
+  /** The controllers that other nodes have named without this one, or while it had no log. */
   readonly #named = new Map<number, VoterAddress>()
   /** The addresses of the controllers as reported by other nodes, the newest first. */
   readonly #hints = new Map<number, readonly Address[]>()
@@ -59,10 +59,10 @@ export class Connections {
     this.#search = new ControllerSearch(world, config.bootstrap ?? [], {
       shouldContinue: () => this.all.length === 0,
       hello: () => hooks.hello(),
-      found: ({ nodeId, controllers }, address) => {
-        this.#named.set(nodeId, { id: nodeId, address })
+      found: (hello, address) => {
+        this.#named.set(hello.nodeId, { id: hello.nodeId, address })
         this.follow()
-        this.learn(controllers)
+        this.#learnFrom(hello)
       },
     })
   }
@@ -125,6 +125,16 @@ export class Connections {
     for (const { id, address } of nestedAddresses(controllers)) if (this.#targets.has(id)) this.#hint(id, address)
     if (controllers.some(({ id }) => id === this.#config.nodeId)) this.follow()
     else this.introduce(controllers)
+  }
+
+  /**
+   * A node without a log connects to all controllers that a member names. Its configuration may lack the leader, and the leader cannot
+   * connect to it if it has a new address.
+   */
+  #learnFrom({ controllers, voters }: Hello): void {
+    if (voters.length > 0 && this.#hooks.hello().voters.length === 0)
+      this.#name(nestedAddresses(controllers).filter(({ id }) => !this.#targets.has(id)))
+    this.learn(controllers)
   }
 
   /**
@@ -227,7 +237,7 @@ export class Connections {
       rejectionReason: (hello) => this.#hooks.rejectionReason(hello, id),
       up: (link) => {
         this.#nodeIds.connected(id)
-        this.learn((link.hello as Hello).controllers)
+        this.#learnFrom(link.hello as Hello)
         this.#hooks.up(link)
       },
       frame: (link, frame) => this.#hooks.frame(link, frame),

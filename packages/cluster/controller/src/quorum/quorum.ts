@@ -117,7 +117,7 @@ class QuorumNode implements Quorum {
   }
 
   addressOf(id: number): Address | null {
-    return this.#wanted.find((one) => one.id === id)?.address ?? this.#announcedBy(id)
+    return this.#announcedBy(id) ?? this.#wanted.find((one) => one.id === id)?.address ?? null
   }
 
   controllersOlderThan(version: number): readonly number[] {

@@ -105,7 +105,7 @@ export interface Quorum {
   readonly controllers: readonly VoterAddress[]
   /** These, or else those of the configuration, with the addresses at which they are now as far as this node knows. */
   readonly currentControllers: readonly VoterAddress[]
-  /** The address of a controller: from the log, or its advertised address if it is an observer. */
+  /** The address that a controller advertises. While it is not connected, the one in the log or in the configuration, which may be stale. */
   addressOf(id: number): Address | null
   /** The connected controllers that run an older version of the inter-node protocol than this. */
   controllersOlderThan(version: number): readonly number[]

@@ -149,7 +149,10 @@ it('controllers that all have moved to other addresses find each other by their 
   await group.commit('after')
   // Then the log has the new addresses.
   await group.until(
-    () => group.ids.every((id) => group.member(3).quorum.addressOf(id)?.port === 9100 + id),
+    () =>
+      group.ids.every((id) =>
+        group.member(3).quorum.controllers.some((one) => one.id === id && one.address.port === 9100 + id),
+      ),
     'the addresses',
   )
 })

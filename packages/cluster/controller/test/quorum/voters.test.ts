@@ -14,6 +14,13 @@ function voterIds(member: TestMember): readonly number[] {
   return member.quorum.status.voters.map(({ id }) => id).toSorted((a, b) => a - b)
 }
 
+/** Whether the log of every running node has this port for a voter. */
+function isRecorded(id: number, port: number): boolean {
+  return [...group.members.values()].every(({ quorum }) =>
+    quorum.controllers.some((one) => one.id === id && one.address.port === port),
+  )
+}
+
 const identity = (id: number) => ({ id, directoryId: group.machine(id).directoryId })
 const add = (id: number, timeoutMs?: number): Promise<ChangeOutcome> => group.add(id, timeoutMs)
 const remove = (id: number): Promise<ChangeOutcome> =>
@@ -159,8 +166,60 @@ describe('a group of three', () => {
     group.kill(4)
     group.move(4, 9104)
     group.start(4)
-    const moved = (): boolean =>
-      [...group.members.values()].every((member) => member.quorum.addressOf(4)?.port === 9104)
-    await group.until(moved, 'the new address')
+    await group.until(() => isRecorded(4, 9104), 'the new address')
+  })
+})
+
+it.each(['controller.quorum.voters', 'controller.quorum.bootstrap.servers'])(
+  'a voter that is replaced at a new address finds a leader that %s does not list',
+  async (setting) => {
+    let file = { voters: [1, 2, 3], bootstrap: [] as number[] }
+    cluster({ nodes: 4, configured: () => file.voters, bootstrap: () => file.bootstrap })
+    group.start()
+    await group.commit('before')
+    expect(await add(4)).toBe('done')
+    const leader = await group.leads()
+    const listed = group.ids.filter((id) => id !== leader.id)
+    const [contact, id] = listed as [number, number]
+    group.kill(id)
+    group.wipe(id)
+    group.move(id, 9100)
+    file = setting.endsWith('voters') ? { voters: listed, bootstrap: [] } : { voters: [], bootstrap: [contact] }
+    group.start(id)
+    await group.commit('after')
+    await group.until(() => isRecorded(id, 9100), 'the new address')
+  },
+)
+
+describe.each(['the configuration', 'the log'])('a voter of %s that is replaced at a new address', (source) => {
+  /** The files of the other nodes keep the old address. */
+  async function replace(id: number): Promise<void> {
+    cluster({ nodes: source === 'the log' ? 4 : 3 })
+    group.start()
+    await group.commit('before')
+    if (source === 'the log') await add(4)
+    expect((await group.leads()).quorum.controllers.length).toBe(source === 'the log' ? 4 : 0)
+    group.kill(id)
+    group.wipe(id)
+    group.move(id, 9100)
+    group.start(id)
+    const isVoter = (): boolean =>
+      group.leader?.quorum.status.voters.some(({ directoryId }) => directoryId === identity(id).directoryId) === true
+    await group.until(isVoter, 'the new identity')
+    await group.commit('replaced')
+  }
+
+  it('is described with that address', async () => {
+    await replace(3)
+    expect((await group.leads()).quorum.addressOf(3)?.port).toBe(9100)
+    if (source === 'the log') await group.until(() => isRecorded(3, 9100), 'the new address in the log')
+  })
+
+  it.each([1, 3])('completes a majority after all nodes have restarted, as node %i', async (id) => {
+    await replace(id)
+    for (const one of group.ids) group.kill(one)
+    group.start(...group.ids.filter((one) => one !== 2))
+    await group.commit('after')
+    expect(group.member(id).applied).toEqual(['before', 'replaced', 'after'])
   })
 })
