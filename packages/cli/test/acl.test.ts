@@ -17,7 +17,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.close())
 
 describe('millrace acl', () => {
-  it('adds rules, lists those that apply to a resource, and removes them', async () => {
+  it('adds ACLs, lists those that apply to a resource, and removes them', async () => {
     const rule = ['--topic', 'ord', '--prefixed', '--user', 'ann', '--allow', 'read,write']
     expect(await acl('add', ...rule)).toEqual({ code: 0, stdout: '2 ACLs were added.\n', stderr: '' })
     await acl('add', '--cluster', '--user', '*', '--deny', 'alter', '--host', '10.0.0.1')
@@ -33,7 +33,7 @@ describe('millrace acl', () => {
     expect(await acl(...none, '--json')).toEqual({ code: 0, stdout: '', stderr: '' })
   })
 
-  it('says what is missing or wrong in a rule', async () => {
+  it('says what is missing or wrong in an ACL', async () => {
     expect(await acl('add', '--user', 'ann', '--allow', 'read')).toMatchObject({ code: 2 })
     expect((await acl('add', '--topic', 't', '--allow', 'read')).stderr).toContain('--user ann')
     expect((await acl('add', '--topic', 't', '--user', 'ann')).stderr).toContain('--allow read,write')

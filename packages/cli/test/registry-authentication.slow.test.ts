@@ -66,7 +66,7 @@ async function register(url: string, subject: string, login: string | null): Pro
   return (await fetch(`${url}/subjects/${subject}/versions`, { method: 'POST', headers, body })).status
 }
 
-it('lets the users of the cluster do what its rules allow, and its super users everything', async () => {
+it('lets the users of the cluster do what its ACLs allow, and its super users everything', async () => {
   await using registry = new Running('registry', ...argumentsOf('registry'))
   const url = await registry.url()
   expect(await register(url, 'orders-value', null)).toBe(401)
@@ -85,7 +85,7 @@ it('says what the user of the registry needs', async () => {
   })
 })
 
-it('new rules count within seconds, also when the time was set back', async () => {
+it('new ACLs count within seconds, also when the time was set back', async () => {
   const { client, bootstrap, authority } = cluster
   const sasl = { mechanism: 'PLAIN', username: 'registry', password: USERS.registry } as const
   const connection = { bootstrap, sasl, tls: { ca: authority ?? '' } }

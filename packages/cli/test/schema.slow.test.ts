@@ -372,7 +372,7 @@ describe('the registry', () => {
     expect([...new Set(shown)]).toEqual(['ada:se@cret', 'ada:a:b', 'ada:c', undefined, 'ada:d', 'Bearer token'])
   })
 
-  it('can have a certificate of an own authority', async () => {
+  it('can have a certificate from a private CA', async () => {
     const authority = createCa({ name: 'authority' })
     const { certificate: cert, key } = authority.issue({ name: 'registry', hosts: ['127.0.0.1'] })
     const server = createSecureServer({ cert, key }, (_, response) => void response.end('[]'))

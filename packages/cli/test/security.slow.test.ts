@@ -255,7 +255,7 @@ describe('millrace security init', () => {
     expect(files).toEqual([1, 2, 3, 4].map((id) => `node-${id}.properties`))
   })
 
-  it('lets everybody trust a new authority, if the former one is lost', async () => {
+  it('lets everybody trust a new CA, if the former one is lost', async () => {
     const made = mkdtempSync(join(folder, 'lost-'))
     const trusted = (name: string): readonly string[] =>
       parseProperties(readFileSync(join(made, name), 'utf8'))

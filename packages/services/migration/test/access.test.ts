@@ -3,7 +3,7 @@ import { type Client, KafkaError, type QuotaChange } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { copyAccess, type SeenAccess } from '../src/follow/access.ts'
 
-/** A cluster that has rules, and a rate for each user. It refuses one for `nobody`. */
+/** A cluster that has ACLs, and a rate for each user. It refuses one for `nobody`. */
 class Site {
   rules: readonly string[] = []
   readonly rates = new Map<string, number>()
@@ -48,7 +48,7 @@ async function corrected(looks: string, steps: readonly ((site: Site) => void)[]
 const IN_TURN = ['', 'a', 'b', 'ab', 'ba', 'aba', 'bab', 'abab', 'baba']
 
 test.for([...IN_TURN, 'bb'])(
-  'a rule that is granted, and revoked after the looks "%s", stays revoked',
+  'an ACL that is granted, and revoked after the looks "%s", stays revoked',
   async (looks) => {
     const steps = [[], ['rule'], []].map((rules) => (site: Site) => void (site.rules = rules))
     expect((await corrected(looks, steps)).map(({ rules }) => rules)).toEqual([[], []])
@@ -72,7 +72,7 @@ test.for([
   },
 )
 
-test('the first look copies everything, and later a rule comes with the second look that sees it', async () => {
+test('the first look copies everything, and later an ACL comes with the second look that sees it', async () => {
   const [source, target] = [new Site(), new Site()]
   const seen: (readonly string[])[] = []
   for (const rules of [['old'], ['new'], ['new']]) {
@@ -83,7 +83,7 @@ test('the first look copies everything, and later a rule comes with the second l
   expect(seen).toEqual([['old'], [], ['new']])
 })
 
-test('quotas are copied from a source that does not show its rules', async () => {
+test('quotas are copied from a source that does not show its ACLs', async () => {
   const [source, target] = [new Site(), new Site()]
   source.admin.acls.list = () => Promise.reject(new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, 'ACLs'))
   source.set('alice', 5)

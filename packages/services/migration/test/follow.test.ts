@@ -133,7 +133,7 @@ test('a copy does not follow another topic that has got the name of its source',
   expect(await stillAtSource(source.client, copies)).toEqual(new Map([['a', ['a', 'old.a']]]))
 })
 
-test('a rule that is refused here keeps neither a revoked rule alive nor quotas from being copied', async () => {
+test('an ACL that is refused here keeps neither a revoked ACL alive nor quotas from being copied', async () => {
   const done: unknown[] = []
   const quota = { entity: { user: 'alice' }, quotas: { producer_byte_rate: 1_000 } }
   const cluster = (acls: readonly string[], quotas: readonly unknown[]): Client => {
@@ -154,7 +154,7 @@ test('a rule that is refused here keeps neither a revoked rule alive nor quotas 
   expect(done).toEqual([['revoked'], [quota]])
 })
 
-test('a revoked rule is removed also by a node that does not follow groups, because the one that does may be new', async () => {
+test('a revoked ACL is removed also by a node that does not follow groups, because the one that does may be new', async () => {
   const deleted: unknown[] = []
   const cluster = (rules: readonly string[]): Client => {
     const acls = { list: async () => [...rules], delete: async (all: unknown) => void deleted.push(all) }
@@ -200,7 +200,7 @@ test('what is revoked or changed at one of two sites that copy each other reache
   await acls.create([rule])
   await quotas.alter([{ entity, quotas: { producer_byte_rate: 1_000, consumer_byte_rate: 1_000 } }])
   await look()
-  // East has not seen the copy of its rule yet.
+  // East has not seen the copy of its ACL yet.
   await acls.delete([rule])
   await quotas.alter([{ entity, quotas: { producer_byte_rate: 2_000, consumer_byte_rate: null } }])
   for (let looks = 0; looks < 3; looks++) await look()

@@ -29,7 +29,7 @@ function aclOf([resourceType, operation]: Right): Acl {
   }
 }
 
-test('a source with TLS, a login and access rules needs to give only the rights that the manual names', async () => {
+test('a source with TLS, SASL and ACLs needs to grant only the permissions that the manual names', async () => {
   await using source = await createTestCluster({
     users: { mover: 'secret' },
     properties: { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' },
