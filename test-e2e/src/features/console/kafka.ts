@@ -12,7 +12,7 @@ const RECORDS = 1_000
 /** Until the console has read the cluster again. */
 const READ_AGAIN_MS = 60_000
 /** As the console says of a cluster without an authorizer. */
-const NO_RULES = 'This cluster has no authorizer'
+const NO_AUTHORIZER = 'This cluster has no authorizer'
 
 interface Place {
   readonly pageClient: PageClient
@@ -151,7 +151,7 @@ async function rewind({ pageClient, client, group }: Place): Promise<void> {
 }
 
 async function changeRules({ pageClient, topic }: Place): Promise<string | void> {
-  if ((await pageClient.open('/access')).text.includes(NO_RULES)) return NO_RULES
+  if ((await pageClient.open('/access')).text.includes(NO_AUTHORIZER)) return NO_AUTHORIZER
   const user = `${topic}-user`
   await pageClient.press(`/access?change=add&user=${user}&op-read=1&type=topic&name=${topic}`, 'Create ACL')
   const html = await pageWith(pageClient, `/access?user=${user}`, /1 ACL applies to/)
