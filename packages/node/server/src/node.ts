@@ -255,8 +255,8 @@ class RunningNode implements Node {
     if (http === null) return
     const protection = httpProtection(this.config)
     const security = await openProtection(protection, this.protectionParts())
-    const authenticator = new HttpAuthenticator(security, protection.needsCertificate)
-    const access = new HttpAccess(authenticator, this.mayDescribeCluster())
+    const httpAuthenticator = new HttpAuthenticator(security, protection.needsCertificate)
+    const access = new HttpAccess(httpAuthenticator, this.mayDescribeCluster())
     const endpoint = new HttpEndpoint(
       world,
       security.streams,

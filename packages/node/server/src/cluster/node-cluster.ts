@@ -25,7 +25,7 @@ export class NodeCluster {
   readonly protection: HttpProtection
   readonly security: ListenerSecurity
   /** Authenticates HTTP requests by passwords, tokens and certificates as on the Kafka listener. */
-  readonly authenticator: HttpAuthenticator
+  readonly httpAuthenticator: HttpAuthenticator
   private readonly world: World
 
   constructor({ world, broker, protection, security }: NodeClusterParts) {
@@ -33,7 +33,7 @@ export class NodeCluster {
     this.broker = broker
     this.protection = protection
     this.security = security
-    this.authenticator = new HttpAuthenticator(security, protection.needsCertificate)
+    this.httpAuthenticator = new HttpAuthenticator(security, protection.needsCertificate)
   }
 
   /** A client with the privileges of a node: authorized for all operations, without quotas. */

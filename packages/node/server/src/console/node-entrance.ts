@@ -31,7 +31,7 @@ export function clusterFor(inside: NodeCluster): ConsoleCluster {
 }
 
 function entranceOf(inside: NodeCluster): Entrance {
-  const { security, protection, authenticator } = inside
+  const { security, protection, httpAuthenticator } = inside
   const { authenticator } = security
   if (authenticator === null && !protection.needsCertificate) return { kind: 'open', mayChange: false }
   if (authenticator === null || authenticator.settings.mechanisms.every((one) => one === 'OAUTHBEARER'))
@@ -46,7 +46,7 @@ function entranceOf(inside: NodeCluster): Entrance {
     kind: 'login',
     enter: async ({ user, password, host, certificateSubject }) => {
       const authorization = `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
-      const caller = await authenticator.callerOf({ host, certificateSubject, headers: { authorization } })
+      const caller = await httpAuthenticator.callerOf({ host, certificateSubject, headers: { authorization } })
       if (typeof caller === 'string') return { refusal: REFUSALS[caller] }
       return { user: caller.principal.name, client: inside.clientAs(caller, CLIENT) }
     },

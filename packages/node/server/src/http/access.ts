@@ -93,19 +93,19 @@ export class HttpAuthenticator {
 
 /** Authorizes access to the HTTP endpoint for anyone who could see the same on the Kafka listener with the same credentials. */
 export class HttpAccess {
-  private readonly authenticator: HttpAuthenticator
+  private readonly httpAuthenticator: HttpAuthenticator
   private readonly mayRead: (caller: Caller) => boolean
 
   /** `mayRead` authorizes authenticated clients. */
-  constructor(authenticator: HttpAuthenticator, mayRead: (caller: Caller) => boolean) {
-    this.authenticator = authenticator
+  constructor(httpAuthenticator: HttpAuthenticator, mayRead: (caller: Caller) => boolean) {
+    this.httpAuthenticator = httpAuthenticator
     this.mayRead = mayRead
   }
 
   /** The response to a rejected request; null if the request is allowed. */
   async refusalOf(path: string, request: HttpCaller): Promise<HttpResponse | null> {
     if (isProbe(path)) return null
-    const caller = await this.authenticator.callerOf(request)
+    const caller = await this.httpAuthenticator.callerOf(request)
     if (typeof caller === 'string') return REFUSALS[caller]
     if (this.mayRead(caller)) return null
     return problem(

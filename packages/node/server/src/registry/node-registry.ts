@@ -128,13 +128,13 @@ export class NodeRegistry implements NodeService {
 
 /** Null if neither authentication nor authorization is required. */
 function accessOf(
-  { broker, protection, security, authenticator }: NodeCluster,
+  { broker, protection, security, httpAuthenticator }: NodeCluster,
   changes: RegistryChanges | null,
 ): RegistryAccess | null {
   const { config, image } = broker.context
   const authorizer = createAuthorizer(config.properties, aclsForSubjects(image.acls))
   const isOpen = authorizer === null && security.authenticator === null && !protection.needsCertificate
-  return isOpen ? null : registryAccess(authenticator, authorizer, (user) => changes?.loggedIn(user))
+  return isOpen ? null : registryAccess(httpAuthenticator, authorizer, (user) => changes?.loggedIn(user))
 }
 
 interface Noted {

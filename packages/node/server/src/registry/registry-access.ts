@@ -13,13 +13,13 @@ const REFUSALS: Readonly<Record<AuthenticationProblem, readonly [status: number,
 
 /** Opens the registry to the users of the Kafka listener; without an authorizer they are unrestricted. `entered` receives the authenticated name. */
 export function registryAccess(
-  authenticator: HttpAuthenticator,
+  httpAuthenticator: HttpAuthenticator,
   authorizer: Authorizer | null,
   entered: (user: string) => void,
 ): RegistryAccess {
   return {
     enter: async (source) => {
-      const caller = await authenticator.callerOf(source)
+      const caller = await httpAuthenticator.callerOf(source)
       if (typeof caller === 'string') {
         const [status, message] = REFUSALS[caller]
         throw new RegistryRefusal(status, status, message)
