@@ -58,11 +58,11 @@ test('a node acts with the quotas of its user, and without them for itself', asy
   await Promise.all([alice, node].map((client) => client.close({ timeoutMs: 0 })))
 })
 
-test('on a cluster without logins a node acts for anybody', async () => {
+test('on a cluster without authentication a node acts for anybody', async () => {
   await using cluster = await createTestCluster({ nodes: 3, topics: { orders: {} } })
   const inside = await cluster.node(2).openCluster()
   const request = { host: '192.0.2.7', certificateSubject: undefined, headers: {} }
-  const caller = await inside.logins.callerOf(request)
+  const caller = await inside.httpAuthenticator.callerOf(request)
   expect(caller).toStrictEqual({ principal: ANONYMOUS, host: '192.0.2.7' })
   const client = inside.clientAs(caller as Caller)
   await client.admin.createTopic({ name: 'payments' })
@@ -86,14 +86,14 @@ test('a node reads the HTTP endpoints of all nodes without a login, also if they
   await expect(inside.get(3, '/')).rejects.toMatchObject({ code: 'UNREACHABLE', retriable: true })
 })
 
-test('the logins of a node are those of its Kafka listener', async () => {
+test('a node authenticates HTTP requests with the users of its Kafka listener', async () => {
   await using cluster = await createTestCluster(SECURED)
-  const { logins } = await cluster.node(1).openCluster()
+  const { httpAuthenticator } = await cluster.node(1).openCluster()
   const withLogin = (login: string) => ({
     host: '192.0.2.7',
     certificateSubject: undefined,
     headers: { authorization: `Basic ${Buffer.from(login).toString('base64')}` },
   })
-  expect(await logins.callerOf(withLogin('alice:pass'))).toStrictEqual(ALICE)
-  expect(await logins.callerOf(withLogin('alice:wrong'))).toBe('needs login')
+  expect(await httpAuthenticator.callerOf(withLogin('alice:pass'))).toStrictEqual(ALICE)
+  expect(await httpAuthenticator.callerOf(withLogin('alice:wrong'))).toBe('needs login')
 })

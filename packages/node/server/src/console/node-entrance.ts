@@ -10,7 +10,7 @@ export const ANYBODY: Caller = { principal: ANONYMOUS, host: '0.0.0.0' }
 
 const REFUSALS: Readonly<Record<AuthenticationProblem, string>> = {
   'needs certificate': 'The browser needs a client certificate, as clients of the Kafka listener do.',
-  'needs login': 'The cluster does not accept this name with this password.',
+  'needs login': 'Invalid user name or password.',
   'too many failures': 'Too many failed authentication attempts from this address. Try again in a second.',
 }
 
