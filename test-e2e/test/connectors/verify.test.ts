@@ -267,7 +267,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       await producer.sendAll(again.slice(0, 1))
       const report = await verified(sink)
       await producer.sendAll(again.slice(1))
-      expect(findings(report)).toEqual([expect.stringContaining('repeating')])
+      expect(findings(report)).toEqual([expect.stringContaining('replaying earlier changes')])
       await isEqual()
     })
 
