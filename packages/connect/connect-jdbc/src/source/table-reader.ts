@@ -8,7 +8,7 @@ import { type Markers, markersOf } from './markers.ts'
 import { BEGINNING, offsetOf, partitionOf, type Position, type Start } from './position.ts'
 import { type RowSchema, momentOf, rowSchema } from './row-schema.ts'
 import { readsTimes, type SourceConfig } from './source-config.ts'
-import { checkTable, currentLandmarks, landmarksAfter, type RowFinder } from './table-check.ts'
+import { checkTable, currentLandmarks, landmarksAfter, type RowFinder, type Verdict } from './table-check.ts'
 
 /** A row with what its position depends on, as the database has written it. */
 interface Row {
@@ -72,10 +72,8 @@ export class TableReader {
     const moved = await this.check(database, version)
     const sql = await this.sql(database, version)
     const pages = database.read({ sql, columns, pageRows: this.config['batch.max.rows'] })
-    return this.records(pages, rowSchema(isTable(selection) ? selection.name : null, columns, this.config), {
-      ...version,
-      moved,
-    })
+    const dataOf = rowSchema(isTable(selection) ? selection.name : null, columns, this.config)
+    return this.records(pages, dataOf, { ...version, moved, database })
   }
 
   /** Whether the table was dropped or replaced since the last query began. */
@@ -122,7 +120,27 @@ export class TableReader {
     if (!hasLandmarks) return []
     const before = this.offset
     const isCounted = markers.times.length === 0
-    const { goOn, landmarks } = await checkTable(this.landmarks, { identity, isCounted, rows, current })
+    this.follow(await checkTable(this.landmarks, { identity, isCounted, rows, current }), markers)
+    return isDeepStrictEqual(before, this.offset) ? [] : [this.start]
+  }
+
+  /**
+   * The table may be replaced between the check and the query, and the rows of the query are then landmarks of the new table.
+   * So the landmarks from before the query decide. Returns whether the position was moved back.
+   */
+  private async recheck(database: Database, version: Version, checked: Landmarks): Promise<boolean> {
+    if (!this.hasLandmarks || !isTable(this.selection)) return false
+    const identity = await database.identity(this.selection)
+    if (identity === checked.identity) return false
+    const { markers } = version
+    const rows = this.finder(database, version)
+    const verdict = await checkTable(checked, { identity, isCounted: markers.times.length === 0, rows, current: null })
+    if (verdict.goOn === 'position') return false
+    this.follow(verdict, markers)
+    return true
+  }
+
+  private follow({ goOn, landmarks }: Verdict, markers: Markers): void {
     this.mark(landmarks)
     if (goOn === 'landmark') this.position = positionAt(landmarks.last as Landmark, zoneOf(markers, this.config))
     if (goOn === 'beginning') {
@@ -130,7 +148,6 @@ export class TableReader {
       this.position = ms === -1 ? BEGINNING : { number: null, time: { ms, nanos: 0 } }
       this.log.warn({ table: this.name }, 'table was replaced or emptied, and is read from its beginning')
     }
-    return isDeepStrictEqual(before, this.offset) ? [] : [this.start]
   }
 
   /** Without an index this reads the whole table several times, so it is then done less often. */
@@ -191,9 +208,10 @@ export class TableReader {
   private async *records(
     pages: AsyncIterable<readonly (readonly ReadValue[])[]>,
     dataOf: RowSchema,
-    { columns, markers, moved }: Version & { readonly moved: readonly SourcePosition[] },
+    { columns, markers, moved, database }: Version & { readonly moved: readonly SourcePosition[]; database: Database },
   ): AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> {
     if (moved.length > 0) yield moved
+    const checked = this.landmarks
     const zone = zoneOf(markers, this.config)
     /** Only the next row shows whether a row is the last one with its timestamp. */
     let held: Row | null = null
@@ -215,7 +233,8 @@ export class TableReader {
     }
     for await (const page of pages)
       yield page.flatMap((values, at) => released(rowOf(values, columns.length, markers), at))
-    yield released(null)
+    const isMovedBack = held !== null && (await this.recheck(database, { columns, markers }, checked))
+    yield isMovedBack ? [this.start] : released(null)
   }
 
   private record(dataOf: RowSchema, { values }: Row): SourceRecord {

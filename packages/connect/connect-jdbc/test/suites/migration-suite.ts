@@ -1,6 +1,7 @@
 import { DECIMAL, runSink, runSource, type Schema, type SourceRun, TIMESTAMP } from '@millrace/connect'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { jdbcSink, jdbcSource } from '../../src/index.ts'
+import { TableReader } from '../../src/source/table-reader.ts'
 import { keyed, type Place, struct, TEXT } from './place.ts'
 
 type Settings = Readonly<Record<string, string>>
@@ -296,6 +297,21 @@ export function describeMigrations(open: () => Promise<Place>): void {
       await ask(`TRUNCATE reloaded; INSERT INTO reloaded VALUES (2, 'new2', '2024-02-12 10:00:02'), (5, 'new5', '2024-02-12 10:00:05');
         DO $$ BEGIN WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) LOOP PERFORM pg_sleep(0.02); END LOOP; END $$`)
       expect(await reading).toEqual(['new2'])
+    })
+
+    it('reads all of a table that is replaced between its check and the query', async () => {
+      await create('raced', 'old', [1, 4])
+      await create('racing', 'new', [2, 5])
+      await using run = await runSource(jdbcSource, settings('raced', 'timestamp'))
+      await run.take(2)
+      const read = vi.spyOn(TableReader.prototype, 'read')
+      read.mockImplementation(async function (this: TableReader, database) {
+        read.mockRestore()
+        const pages = await this.read(database)
+        await ask('ALTER TABLE raced RENAME TO outraced', 'ALTER TABLE racing RENAME TO raced')
+        return pages
+      })
+      expect(await names(run, 2)).toEqual(['new2', 'new5'])
     })
 
     it('notices that a partitioned table was truncated', async (test) => {
