@@ -110,7 +110,7 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
     await begin('young', 1)
     await forget('young')
     const args = ['transaction', 'abort', '--topic', `${TOPIC}:1`, '-b', cluster.bootstrap.join(',')]
-    await expect(execute(process.execPath, [CLI, ...args])).rejects.toThrow(/too recent.*\n.*15m/)
+    await expect(execute(process.execPath, [CLI, ...args])).rejects.toThrow(/too recent.*\n.*15 min/)
     expect(await tool('describe-producers', '--topic', TOPIC, '--partition', '1')).toMatch(/\s\d+\s*$/m)
   })
 })

@@ -70,7 +70,7 @@ it.skipIf(!HAS_SERVERS)('the status says which tables of the lists are not there
     )
   const other = await read({ ...lists, 'publication.autocreate.mode': 'filtered', 'slot.name': 'other' })
   await expect(other.take(1)).rejects.toThrow(
-    /no table that passes the include and exclude lists .* \(the nearest name is public.orders\)/,
+    /no table that passes the include and exclude lists; .* \(the nearest name is public.orders\)/,
   )
   await other.stop().catch(() => undefined)
   await sql.query('CREATE SCHEMA pubic; CREATE TABLE "order" (id integer PRIMARY KEY)')

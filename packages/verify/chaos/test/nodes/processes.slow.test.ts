@@ -73,7 +73,7 @@ describe('a node that is a plain process', () => {
     expect(environment.cannot('cut-one-way')).toMatch(/127\.0\.0\.1/)
     await environment.links({})
     await expect(environment.links({ loss: 10 })).rejects.toThrow('The network cannot be changed')
-    await expect(node.cutPower()).rejects.toThrow('impossible')
+    await expect(node.cutPower()).rejects.toThrow('its disk cannot lose writes')
   })
 
   it('refuses a folder with the nodes of an earlier run', async () => {
