@@ -5,6 +5,7 @@ import { CLOSE_OPTIONS, closeOnAbort, type CloseOptions } from './closing.ts'
 import { Cluster, type ClusterOptions } from './cluster/cluster.ts'
 import { Consumer } from './consumer/consumer.ts'
 import type { ConsumerOptions } from './consumer/options.ts'
+import { DeadLetters } from './dead-letters/dead-letters.ts'
 import { GroupConsumer } from './group/group-consumer.ts'
 import type { GroupConsumerOptions } from './group/options.ts'
 import type { WorkGroupOptions } from './group/work-group-options.ts'
@@ -83,6 +84,8 @@ const CLIENT_OPTIONS = objectOf<ClientOptions>(
 export class Client implements AsyncDisposable {
   /** Describes and changes topics and consumer groups. */
   readonly admin: Admin
+  /** Lists dead letters and sends them back. */
+  readonly deadLetters: DeadLetters
   private readonly cluster: Cluster
   private readonly forgetSignal: () => void
   private readonly producers = new Set<Pick<Producer, 'close' | 'flush' | 'stats'>>()
@@ -94,6 +97,7 @@ export class Client implements AsyncDisposable {
       throw new MillraceError('CONFIG_INVALID', 'Do not create this class with "new": use createClient({ bootstrap }).')
     this.cluster = new Cluster(options)
     this.admin = new Admin(this.cluster)
+    this.deadLetters = new DeadLetters()
     this.forgetSignal = closeOnAbort(signal, () => void this.close())
   }
 

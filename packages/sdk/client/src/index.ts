@@ -53,6 +53,21 @@ export { Consumer } from './consumer/consumer.ts'
 export type { ConsumerPosition } from './consumer/consumer.ts'
 export type { Assignment, ConsumerOptions } from './consumer/options.ts'
 export type { StartPosition } from './cluster/list-offsets.ts'
+export type { DeadLetters } from './dead-letters/dead-letters.ts'
+export type {
+  DeadLetter,
+  DeadLetterCause,
+  DeadLetterCounts,
+  DeadLetterFailure,
+  DeadLetterFilter,
+  DeadLetterList,
+  DeadLetterOptions,
+  DeadLetterPosition,
+  DeadLetterProgress,
+  DeadLetterState,
+  SendBackOptions,
+  SendBackResult,
+} from './dead-letters/types.ts'
 export {
   AbortError,
   BatchError,

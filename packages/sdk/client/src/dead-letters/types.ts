@@ -1,0 +1,138 @@
+import type { ConsumedRecord, RecordHeader } from '../records/record.ts'
+
+/** The position of a dead letter in its dead letter topic. */
+export interface DeadLetterPosition {
+  readonly partition: number
+  readonly offset: number
+}
+
+/** The newest failure of a record, as its headers describe it. What they do not say is null. */
+export interface DeadLetterFailure {
+  /** The kind of program that wrote the dead letter. `connector` includes Kafka Connect. */
+  readonly writer: 'consumer' | 'connector' | 'stream' | 'share-group' | 'spring' | null
+  /** The consumer group, share group, connector or stream step that failed. */
+  readonly failedIn: string | null
+  /** The topic from which the record was read. */
+  readonly origin: string | null
+  readonly originPartition: number | null
+  readonly originOffset: number | null
+  /** The class of the error, such as `TypeError`. */
+  readonly error: string | null
+  readonly message: string | null
+  readonly stack: string | null
+  readonly attempts: number | null
+}
+
+/**
+ * `waiting`: it can be sent back. `sent`: it was sent back. `no-origin`: its headers name no topic. `no-payload`: its writer did not copy the key and
+ * the value.
+ */
+export type DeadLetterState = 'waiting' | 'sent' | 'no-origin' | 'no-payload'
+
+/** A record of a dead letter topic. Its bytes are views of the fetched data: copy them if they are kept for long. */
+export interface DeadLetter extends ConsumedRecord, DeadLetterFailure {
+  /** The headers of the original record, without those that describe this failure. */
+  readonly headers: readonly RecordHeader[]
+  /** The id of its cause. */
+  readonly cause: string
+  readonly state: DeadLetterState
+  /** How many times the record had been sent back before this failure. */
+  readonly timesSentBack: number
+}
+
+/** Selects dead letters. A dead letter must match all properties that are set. */
+export interface DeadLetterFilter {
+  /** The id of a cause, or text that the error class or the message contains, in any case. */
+  readonly cause?: string | undefined
+  /** The topic from which the records were read. */
+  readonly origin?: string | undefined
+  /** The earliest timestamp, inclusive, in milliseconds since the Unix epoch. */
+  readonly since?: number | undefined
+  /** The latest timestamp, exclusive. */
+  readonly until?: number | undefined
+  /** Only this dead letter. */
+  readonly at?: DeadLetterPosition | undefined
+  /** Not these dead letters. */
+  readonly except?: readonly DeadLetterPosition[] | undefined
+}
+
+/** How far a call is. `read` and `total` count offsets, so they include transaction markers. */
+export interface DeadLetterProgress {
+  readonly read: number
+  readonly total: number
+  /** The records that were sent back so far. */
+  readonly sent: number
+}
+
+/** Options of `deadLetters.list` and `deadLetters.read`. */
+export interface DeadLetterOptions extends DeadLetterFilter {
+  /** Reads only this many offsets at the end of each partition. Default: all. */
+  readonly last?: number | undefined
+  /** Called after each batch. */
+  readonly onProgress?: ((progress: DeadLetterProgress) => void) | undefined
+  /** The call rejects with `AbortError` when it is aborted. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Numbers of dead letters: all, and by `DeadLetterState`. */
+export interface DeadLetterCounts {
+  readonly total: number
+  readonly waiting: number
+  readonly sent: number
+  readonly noOrigin: number
+  readonly noPayload: number
+}
+
+/** Dead letters with the same writer, origin and error class, whose messages differ only in numbers and ids. `message` is that of the newest. */
+export interface DeadLetterCause
+  extends DeadLetterCounts, Pick<DeadLetterFailure, 'writer' | 'failedIn' | 'origin' | 'error' | 'message'> {
+  /** Eight hexadecimal digits, the same in every call. */
+  readonly id: string
+  readonly firstTimestamp: number
+  readonly lastTimestamp: number
+  readonly newest: DeadLetterPosition
+}
+
+/** The dead letters of a topic that match a filter. */
+export interface DeadLetterList extends DeadLetterCounts {
+  readonly topic: string
+  /** The first 1,000 causes that were found, the most frequent first. */
+  readonly causes: readonly DeadLetterCause[]
+  /** Dead letters of further causes. The counts include them. */
+  readonly ungrouped: number
+  /** Offsets that were not read because of `last`. */
+  readonly unread: number
+}
+
+/** Options of `deadLetters.sendBack`. */
+export interface SendBackOptions extends Omit<DeadLetterOptions, 'last'> {
+  /** The topic that gets its records back. It is required because anyone who can write a dead letter can name any topic in its headers. */
+  readonly origin: string
+  /** Changes nothing, and returns what a real run would do. */
+  readonly dryRun?: boolean | undefined
+  /** The maximum number of records per second. Default: no limit. */
+  readonly rate?: number | undefined
+}
+
+/** What `deadLetters.sendBack` did, or would do. */
+export interface SendBackResult {
+  readonly topic: string
+  readonly origin: string
+  readonly dryRun: boolean
+  readonly sent: number
+  /** The dead letters that match the filter but were not sent. `otherOrigin` counts those that match it except for `origin`. */
+  readonly skipped: {
+    readonly alreadySent: number
+    readonly noPayload: number
+    readonly noOrigin: number
+    readonly otherOrigin: number
+  }
+  /** The dead letter that the origin rejected, at which the run stopped; null if the run is complete. */
+  readonly rejected: (DeadLetterPosition & { readonly message: string; readonly fix: string }) | null
+  /** Whether the origin is compacted: there a record replaces a newer value of its key. Null without permission to describe its configuration. */
+  readonly compacted: boolean | null
+  /** The groups that read the origin, among those that the caller may describe. Each of them receives the records. */
+  readonly groups: readonly string[]
+  /** The number of groups that could not be checked. */
+  readonly uncheckedGroups: number
+}
