@@ -17,6 +17,7 @@ import {
 } from './command-line/nodes.ts'
 import { addTopic, addProduce, addConsume } from './command-line/topics.ts'
 import { Program } from './command-line/program.ts'
+import { addDeadLetters } from './command-line/dead-letters.ts'
 import { addQuery } from './command-line/query.ts'
 import { addGroup, addTransaction, addQuota, addAcl, addUser, addStreams } from './command-line/clients.ts'
 import { addCluster, addQuorum, addHealth, addDoctor, addChanges } from './command-line/cluster.ts'
@@ -52,6 +53,7 @@ export function createProgram(): Command {
   addConsume(program)
   addQuery(program)
   addGroup(program)
+  addDeadLetters(program)
   addTransaction(program)
   addQuota(program)
   addCluster(program)

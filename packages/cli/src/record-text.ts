@@ -14,7 +14,7 @@ function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-function jsonData(bytes: Uint8Array | null): JsonData {
+export function jsonData(bytes: Uint8Array | null): JsonData {
   if (bytes === null) return null
   const buffer = asBuffer(bytes)
   return isUtf8(buffer) ? buffer.toString('utf8') : { base64: buffer.toString('base64') }

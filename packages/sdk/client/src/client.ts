@@ -97,7 +97,7 @@ export class Client implements AsyncDisposable {
       throw new MillraceError('CONFIG_INVALID', 'Do not create this class with "new": use createClient({ bootstrap }).')
     this.cluster = new Cluster(options)
     this.admin = new Admin(this.cluster)
-    this.deadLetters = new DeadLetters()
+    this.deadLetters = new DeadLetters(this, this.cluster)
     this.forgetSignal = closeOnAbort(signal, () => void this.close())
   }
 

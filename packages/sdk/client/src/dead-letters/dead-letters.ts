@@ -1,19 +1,125 @@
-import type { DeadLetter, DeadLetterList, DeadLetterOptions, SendBackOptions, SendBackResult } from './types.ts'
+import { argument, ErrorCode, MillraceError } from '@millrace/base'
+import type { Cluster } from '../cluster/cluster.ts'
+import { KafkaError } from '../errors.ts'
+import { abortSignal, callback, check, nonEmpty, topicName } from '../options.ts'
+import { Causes } from './causes.ts'
+import { Selection } from './selection.ts'
+import { sendBack } from './send-back.ts'
+import { SentOffsets } from './sent-offsets.ts'
+import type { Call, ClientParts } from './topic-scan.ts'
+import type {
+  DeadLetter,
+  DeadLetterList,
+  DeadLetterOptions,
+  DeadLetterPosition,
+  SendBackOptions,
+  SendBackResult,
+} from './types.ts'
 
-/** Reads dead letter topics and sends their records back. */
+const { flag, listOf, numberFrom, objectOf, optional, wholeFrom } = argument
+
+const POSITION = objectOf<DeadLetterPosition>(
+  'an object such as { partition: 0, offset: 7 }',
+  { partition: wholeFrom(0), offset: wholeFrom(0) },
+  { open: true },
+)
+const COMMON = {
+  cause: optional(nonEmpty),
+  since: optional(numberFrom(0)),
+  until: optional(numberFrom(0)),
+  at: optional(POSITION),
+  except: optional(listOf(POSITION, 'a list of positions')),
+  onProgress: optional(callback),
+  signal: optional(abortSignal),
+}
+const READ = objectOf<{ topic: string; options: unknown }>('arguments', {
+  topic: topicName,
+  options: objectOf<DeadLetterOptions>('an options object', {
+    ...COMMON,
+    origin: optional(topicName),
+    last: optional(wholeFrom(1)),
+  }),
+})
+const SEND_BACK = objectOf<{ topic: string; options: unknown }>('arguments', {
+  topic: topicName,
+  options: objectOf<SendBackOptions>("options, such as { origin: 'orders' }", {
+    ...COMMON,
+    origin: topicName,
+    dryRun: optional(flag),
+    rate: optional(numberFrom(0.001)),
+  }),
+})
+
+/**
+ * Reads dead letter topics and sends their records back. It understands the dead letters of group consumers, connectors, streams, Kafka Connect, Spring
+ * for Apache Kafka and share groups. Every call reads committed records, up to the end offsets at its start.
+ */
 export class DeadLetters {
+  private readonly client: ClientParts
+  private readonly cluster: Cluster
+
+  constructor(client: ClientParts, cluster: Cluster) {
+    this.client = client
+    this.cluster = cluster
+  }
+
   /** Counts the dead letters of a topic by cause. */
-  list(_topic: string, _options: DeadLetterOptions = {}): Promise<DeadLetterList> {
-    throw new Error('not implemented')
+  async list(topic: string, options: DeadLetterOptions = {}): Promise<DeadLetterList> {
+    check('deadLetters.list', READ, { topic, options })
+    const { batches, unread, sentUnknown } = await this.open(topic, options)
+    const causes = new Causes()
+    for await (const letters of batches) for (const letter of letters) causes.add(letter)
+    return { topic, ...causes.summary(), unread, sentUnknown }
   }
 
-  /** The dead letters of a topic, in offset order within each partition, up to the end offsets at the start. */
-  read(_topic: string, _options: DeadLetterOptions = {}): AsyncGenerator<DeadLetter, void, undefined> {
-    throw new Error('not implemented')
+  /** The dead letters of a topic, in offset order within each partition. */
+  async *read(topic: string, options: DeadLetterOptions = {}): AsyncGenerator<DeadLetter, void, undefined> {
+    check('deadLetters.read', READ, { topic, options })
+    for await (const letters of (await this.open(topic, options)).batches) yield* letters
   }
 
-  /** Sends dead letters back to their origin, each exactly once. */
-  sendBack(_topic: string, _options: SendBackOptions): Promise<SendBackResult> {
-    throw new Error('not implemented')
+  /**
+   * Sends dead letters back to their origin, each exactly once for `read_committed` consumers, with their key, value and headers. It can be repeated after
+   * any error and with any filter: the topic `TOPIC.sent-back` records what was sent. If the origin rejects a record, the call stops and resolves with
+   * `rejected`. Rejects with `MillraceError` if the origin is internal or does not exist, if the progress was lost, or if another run takes over.
+   */
+  async sendBack(topic: string, options: SendBackOptions): Promise<SendBackResult> {
+    check('deadLetters.sendBack', SEND_BACK, { topic, options })
+    return sendBack(this.callWith(options), topic, options)
   }
+
+  private async open(
+    topic: string,
+    options: DeadLetterOptions,
+  ): Promise<{ batches: AsyncIterable<readonly DeadLetter[]> } & Pick<DeadLetterList, 'unread' | 'sentUnknown'>> {
+    const call = this.callWith(options)
+    const source = await this.client.admin.describeTopic(topic, call.options)
+    const selection = await Selection.of(call, source, options)
+    const sent = new SentOffsets(call, source)
+    const sentUnknown = await sent.load().then(() => null, whyUnreadable)
+    async function* batches(): AsyncGenerator<readonly DeadLetter[], void, undefined> {
+      for await (const letters of selection.batches(sent)) {
+        yield letters
+        options.onProgress?.({ read: selection.read, total: selection.total, sent: 0 })
+      }
+    }
+    return { batches: batches(), unread: selection.unread, sentUnknown }
+  }
+
+  private callWith({ signal }: Pick<DeadLetterOptions, 'signal'>): Call {
+    return { client: this.client, cluster: this.cluster, options: signal === undefined ? {} : { signal } }
+  }
+}
+
+const UNREADABLE: ReadonlySet<unknown> = new Set([
+  ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  ErrorCode.INVALID_TOPIC_EXCEPTION,
+  'STORE_DAMAGED',
+])
+
+/** Dead letters can be inspected without their progress. */
+function whyUnreadable(error: unknown): string {
+  if ((error instanceof KafkaError || error instanceof MillraceError) && UNREADABLE.has(error.code))
+    return error.message
+  throw error
 }

@@ -83,7 +83,7 @@ export interface DeadLetterCounts {
   readonly noPayload: number
 }
 
-/** Dead letters with the same writer, origin and error class, whose messages differ only in numbers and ids. `message` is that of the newest. */
+/** Dead letters with the same `writer`, `failedIn`, `origin` and `error`, whose messages differ only in numbers and ids. `message` is that of the newest. */
 export interface DeadLetterCause
   extends DeadLetterCounts, Pick<DeadLetterFailure, 'writer' | 'failedIn' | 'origin' | 'error' | 'message'> {
   /** Eight hexadecimal digits, the same in every call. */
@@ -102,6 +102,8 @@ export interface DeadLetterList extends DeadLetterCounts {
   readonly ungrouped: number
   /** Offsets that were not read because of `last`. */
   readonly unread: number
+  /** Why the progress could not be read, in which case sent dead letters count as waiting; normally null. */
+  readonly sentUnknown: string | null
 }
 
 /** Options of `deadLetters.sendBack`. */

@@ -25,7 +25,7 @@ export interface DeadLetterTarget {
 }
 
 /** Writes records that could not be handled to another topic, with their key, value and headers, and the error context. */
-export class DeadLetters {
+export class DeadLetterWriter {
   private readonly place: DeadLetterTarget
   private readonly producer: Producer
 

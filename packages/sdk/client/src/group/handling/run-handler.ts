@@ -8,7 +8,7 @@ import { DecodingError } from '../../records/formats.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
 import { backoff } from '../../retry.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
-import { DeadLetters } from './dead-letters.ts'
+import { DeadLetterWriter } from './dead-letters.ts'
 import type { HandlerContext, RecordHandler, RunOptions } from './options.ts'
 
 /** What a run shares with its consumer. */
@@ -36,7 +36,7 @@ export async function runHandler<K, V>(
   const { world } = cluster
   const { counts } = cluster.options.telemetry
   const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
-  const deadLetters = topic === undefined ? null : new DeadLetters({ cluster, group, topic, signal })
+  const deadLetters = topic === undefined ? null : new DeadLetterWriter({ cluster, group, topic, signal })
   const observed = observedHandler(place, handler)
   let running = 0
 

@@ -1,0 +1,217 @@
+import { commandText, countOf, durationIn, MillraceError, terminalText } from '@millrace/base'
+import type {
+  DeadLetter,
+  DeadLetterCause,
+  DeadLetterFilter,
+  DeadLetterList,
+  DeadLetterProgress,
+  SendBackResult,
+} from '@millrace/client'
+import { type ClusterOptions, withClient } from '../connect.ts'
+import { partlyDone, UsageError } from '../failure.ts'
+import { note, print, printJson, printTable, shown, writeOut } from '../output.ts'
+import { jsonData } from '../record-text.ts'
+import { onEndSignal } from '../signals.ts'
+import { givenTime } from '../times.ts'
+
+interface FilterOptions extends ClusterOptions, Omit<DeadLetterFilter, 'since' | 'until'> {
+  readonly since?: string
+  readonly until?: string
+}
+
+interface SendOptions extends FilterOptions {
+  readonly origin: string
+  readonly dryRun?: boolean
+  readonly rate?: number
+}
+
+export async function listDeadLetters(topic: string, options: FilterOptions): Promise<void> {
+  const filter = { ...filterOf(options), onProgress: progressLines() }
+  const list = await withClient(options, ({ deadLetters }) => deadLetters.list(topic, filter))
+  if (options.json === true) printJson(list)
+  else if (list.total === 0) note('No dead letters were found.')
+  else printCauses(list)
+}
+
+function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList): void {
+  printTable(
+    ['CAUSE', 'RECORDS', 'WAITING', 'ORIGIN', 'FAILED-IN', 'LAST', 'ERROR'],
+    causes.map((one) => [
+      one.id,
+      one.total,
+      one.waiting,
+      oneLine(one.origin),
+      oneLine(one.failedIn),
+      timeText(one.lastTimestamp),
+      oneLine(errorText(one)),
+    ]),
+  )
+  const others = counted([
+    [list.sent, 'sent back'],
+    [list.noOrigin, 'without an origin'],
+    [list.noPayload, 'without a payload'],
+  ])
+  note(`${countOf(total, 'dead letter')}: ${[`${waiting} waiting`, ...others].join(', ')}.`)
+  if (list.ungrouped > 0)
+    note(`The table omits further causes with ${countOf(list.ungrouped, 'dead letter')}. Use a filter to see them.`)
+  if (list.sentUnknown !== null) note(`Dead letters that were sent back count as waiting: ${shown(list.sentUnknown)}`)
+  const next = causes.find((one) => one.waiting > 0)
+  if (next !== undefined)
+    note(
+      `Next: millrace dead-letters send-back ${topic} --origin ${commandText(oneLine(next.origin))} --cause ${next.id} --dry-run`,
+    )
+}
+
+export async function showDeadLetters(
+  topic: string,
+  options: FilterOptions & { readonly limit: number },
+): Promise<void> {
+  const filter = { ...filterOf(options), onProgress: progressLines() }
+  await withClient(options, async ({ deadLetters }) => {
+    let count = 0
+    for await (const letter of deadLetters.read(topic, filter)) {
+      if (count === options.limit && count > 0) return note('There are more dead letters. --limit 0 prints all.')
+      await writeOut(options.json === true ? letterJson(letter) : `${count === 0 ? '' : '\n'}${letterText(letter)}`)
+      count++
+    }
+    if (count === 0) note('No dead letters were found.')
+  })
+}
+
+function letterJson({ key, value, headers, ...facts }: DeadLetter): string {
+  const shownHeaders = headers.map((header) => ({ key: header.key, value: jsonData(header.value) }))
+  return `${JSON.stringify({ ...facts, key: jsonData(key), value: jsonData(value), headers: shownHeaders })}\n`
+}
+
+const STATES = {
+  waiting: 'waiting',
+  sent: 'sent back',
+  'no-origin': 'cannot be sent back: its headers name no topic',
+  'no-payload': 'cannot be sent back: its writer did not copy the record',
+}
+
+function letterText(letter: DeadLetter): string {
+  const { origin, originPartition, originOffset, writer, timesSentBack } = letter
+  const rows: (readonly [string, string | number | null])[] = [
+    ['Dead letter', `${letter.partition}:${letter.offset} (${STATES[letter.state]})`],
+    ['Time', timeText(letter.timestamp)],
+    [
+      'Origin',
+      origin === null ? null : `${origin}, partition ${originPartition ?? '-'}, offset ${originOffset ?? '-'}`,
+    ],
+    ['Failed in', writer === null ? null : `${letter.failedIn ?? '-'} (${writer})`],
+    ['Attempts', letter.attempts],
+    ['Sent back', timesSentBack === 0 ? null : `${countOf(timesSentBack, 'time')} before`],
+    ['Cause', letter.cause],
+    ['Error', errorText(letter)],
+    ['Key', dataText(letter.key)],
+    ['Value', dataText(letter.value)],
+    ...letter.headers.map(({ key, value }) => ['Header', `${key}=${dataText(value)}`] as const),
+    ...((letter.stack || null)?.split('\n').map((line, at) => [at === 0 ? 'Stack' : '', line] as const) ?? []),
+  ]
+  return rows
+    .map(([name, text]) => (text === null ? '' : `${name.padEnd(13)}${terminalText(`${text}`, '\t')}\n`))
+    .join('')
+}
+
+export async function sendDeadLettersBack(topic: string, options: SendOptions): Promise<void> {
+  const { origin, dryRun, rate } = options
+  const stopping = new AbortController()
+  const report = progressLines()
+  let sent = 0
+  const onProgress = (progress: DeadLetterProgress): void => {
+    sent = progress.sent
+    report(progress)
+  }
+  const rules = { ...filterOf(options), origin, dryRun, rate, onProgress, signal: stopping.signal }
+  // Aborts the open transaction, which would otherwise block the consumers of the origin until its timeout.
+  onEndSignal(() => stopping.abort())
+  const result = await withClient(options, ({ deadLetters }) => deadLetters.sendBack(topic, rules)).catch(
+    (thrown: unknown) => {
+      const error = stopping.signal.aborted ? interrupted() : thrown
+      throw sent === 0 || dryRun === true ? error : partlyDone(`Sent at least ${countOf(sent, 'record')} back.`, error)
+    },
+  )
+  if (options.json === true) printJson(result)
+  else printResult(result)
+  if (result.rejected === null) return
+  const { partition, offset, message, fix } = result.rejected
+  const problem = `${dryRun === true ? 'Would stop' : 'Stopped'} at dead letter ${partition}:${offset}: ${shown(message)}`
+  throw new MillraceError('REQUEST_REFUSED', problem, {
+    fix: `${fix} To exclude it, add --except ${partition}:${offset}.`,
+  })
+}
+
+function interrupted(): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', 'The command was interrupted.', {
+    fix: 'Run it again to continue. No record is sent twice.',
+  })
+}
+
+function printResult({ dryRun, sent, origin, skipped, groups, uncheckedGroups, compacted }: SendBackResult): void {
+  print(`${dryRun ? 'Would send' : 'Sent'} ${countOf(sent, 'record')} back to ${origin}.\n`)
+  const left = counted([
+    [skipped.alreadySent, 'already sent back'],
+    [skipped.otherOrigin, 'from other topics'],
+    [skipped.noOrigin, 'without an origin'],
+    [skipped.noPayload, 'without a payload'],
+  ])
+  if (left.length > 0) print(`Skipped: ${left.join(', ')}.\n`)
+  if (sent === 0) return
+  const unchecked = uncheckedGroups === 0 ? '' : ` (${countOf(uncheckedGroups, 'group')} could not be checked)`
+  print(`Groups that receive the records: ${groups.map(shown).join(', ') || 'none found'}${unchecked}.\n`)
+  if (compacted === true) print(`Topic ${origin} is compacted: each record replaces any newer value of its key.\n`)
+}
+
+function filterOf({ cause, origin, at, except, since, until }: FilterOptions): DeadLetterFilter {
+  // An unset shell variable must not select everything.
+  for (const [name, text] of Object.entries({ cause, origin }))
+    if (text === '') throw new UsageError(`--${name} is empty`, 'Use a value that millrace dead-letters list shows.')
+  return { cause, origin, at, except, since: timeOf('--since', since), until: timeOf('--until', until) }
+}
+
+function timeOf(option: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined
+  const agoMs = /^\d+$/.test(text) ? Number.NaN : durationIn(text)
+  const time = Number.isNaN(agoMs) ? givenTime(text) : Date.now() - agoMs
+  if (Number.isNaN(time))
+    throw new UsageError(
+      `${option}: "${text}" is not a time`,
+      'Use a time such as 2026-01-31T12:00:00Z, or a duration such as 2h.',
+    )
+  return Math.max(0, time)
+}
+
+const PROGRESS_MS = 5_000
+
+/** Prints a line on standard error every few seconds of a long call. */
+function progressLines(): (progress: DeadLetterProgress) => void {
+  let shownAt = performance.now()
+  return ({ read, total, sent }) => {
+    if (performance.now() - shownAt < PROGRESS_MS) return
+    shownAt = performance.now()
+    note(`Read ${read} of ${total} offsets${sent === 0 ? '' : `, ${countOf(sent, 'record')} so far`}.`)
+  }
+}
+
+function counted(counts: readonly (readonly [number, string])[]): string[] {
+  return counts.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`)
+}
+
+function errorText({ error, message }: Pick<DeadLetterCause, 'error' | 'message'>): string | null {
+  return [error, message].filter((part) => part !== null).join(': ') || null
+}
+
+function oneLine(text: string | null): string {
+  return text?.replaceAll(/\s+/g, ' ') ?? '-'
+}
+
+function timeText(timestamp: number): string {
+  const date = new Date(timestamp)
+  return timestamp < 0 || Number.isNaN(date.getTime()) ? '-' : date.toISOString().replace(/\.\d+/, '')
+}
+
+function dataText(bytes: Uint8Array | null): string {
+  const data = jsonData(bytes)
+  return data === null ? '(null)' : typeof data === 'string' ? data : `(base64) ${data.base64}`
+}

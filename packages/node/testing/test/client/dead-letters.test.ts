@@ -1,0 +1,269 @@
+import { createHash, randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  type ClientWorld,
+  type ConsumedRecord,
+  createClient,
+  createClientIn,
+  type ProducerRecord,
+  type SendBackOptions,
+} from '@millrace/client'
+import { expect, test } from 'vitest'
+import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
+import { connectTarget } from './target.ts'
+
+const { bootstrap, client, newName, newTopic } = await connectTarget()
+const { admin, deadLetters } = client
+
+function letter(topic: string, origin: string, value: string | Uint8Array, message = 'failed'): ProducerRecord {
+  const headers = { '__connect.errors.topic': origin, '__connect.errors.exception.message': message }
+  return { topic, key: 'k', value, headers }
+}
+
+async function recordsOf(topic: string): Promise<ConsumedRecord[]> {
+  // The markers of a committed transaction are written asynchronously.
+  const places = (await admin.describeTopic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
+  const ends = await admin.partitionOffsets(places, 'latest')
+  const isStable = async (): Promise<boolean> =>
+    (await admin.partitionOffsets(places, 'last-stable')).every((offset, at) => (offset ?? -1) >= (ends[at] ?? 0))
+  await expect.poll(isStable, { timeout: 60_000 }).toBe(true)
+  const records: ConsumedRecord[] = []
+  for await (const record of client.consumer({ assign: [{ topic }], until: 'end', maxWaitMs: 20 })) records.push(record)
+  return records
+}
+
+const valuesOf = async (topic: string): Promise<string[]> =>
+  (await recordsOf(topic)).map(({ value }) => Buffer.from(value ?? []).toString())
+
+/** A topic, and a dead letter topic with these values from it. */
+async function failed(values: readonly string[], configs = {}): Promise<{ origin: string; dead: string }> {
+  const [origin, dead] = [await newTopic(1, configs), await newTopic()]
+  await client.producer().sendAll(values.map((value) => letter(dead, origin, value)))
+  return { origin, dead }
+}
+
+test("a consumer's dead letter returns to its partition with its bytes, once, and a dry run changes nothing", async () => {
+  const [origin, dead] = [await newTopic(2), await newTopic()]
+  const headers = [Uint8Array.of(0xc3, 0x28), new Uint8Array(), null].map((value) => ({ key: 'same', value }))
+  await client.producer().send({ topic: origin, partition: 1, key: new Uint8Array(), value: null, headers })
+  const group = newName()
+  const consumer = client.consumer({ group, topics: [origin] })
+  const running = consumer.run({ deadLetter: dead }, () => Promise.reject(new RangeError('no customer 17')))
+  await expect.poll(async () => (await deadLetters.list(dead)).total, { timeout: 60_000 }).toBe(1)
+  await consumer.close()
+  await running
+  expect((await deadLetters.list(dead)).causes).toMatchObject([
+    { writer: 'consumer', failedIn: group, origin, error: 'RangeError' },
+  ])
+
+  const planned = await deadLetters.sendBack(dead, { origin, dryRun: true })
+  expect(planned).toMatchObject({ sent: 1, groups: [group], compacted: false })
+  await expect(admin.describeTopic(`${dead}.sent-back`)).rejects.toThrow('does not exist')
+  expect(await deadLetters.sendBack(dead, { origin })).toEqual({ ...planned, dryRun: false })
+  expect(await deadLetters.sendBack(dead, { origin })).toMatchObject({ sent: 0, skipped: { alreadySent: 1 } })
+
+  const hex = (bytes: Uint8Array | null): string | null => (bytes === null ? null : Buffer.from(bytes).toString('hex'))
+  const own = ['same=c328', 'same=', 'same=null']
+  const found = (await recordsOf(origin)).map((one) => [
+    one.partition,
+    hex(one.key),
+    hex(one.value),
+    one.headers.map(({ key, value }) => `${key}=${hex(value)}`),
+  ])
+  expect(found).toEqual([
+    [1, '', null, own],
+    [1, '', null, [...own, 'millrace-sent-back=31']],
+  ])
+})
+
+test('a run stops exactly at a rejected record, as its dry run predicts, and continues without it', async () => {
+  const { origin, dead } = await failed(['a', 'b', 'c'], { 'max.message.bytes': '2000' })
+  await client.producer().sendAll([letter(dead, origin, randomBytes(4_000)), letter(dead, origin, 'd')])
+  const at = { partition: 0, offset: 3 }
+  const stopped = { sent: 3, rejected: { ...at, fix: expect.stringContaining('max.message.bytes') } }
+  expect(await deadLetters.sendBack(dead, { origin, dryRun: true })).toMatchObject(stopped)
+  expect(await deadLetters.sendBack(dead, { origin })).toMatchObject(stopped)
+  expect(await deadLetters.sendBack(dead, { origin, except: [at] })).toMatchObject({ sent: 1, rejected: null })
+  expect(await valuesOf(origin)).toEqual(['a', 'b', 'c', 'd'])
+})
+
+test('a compacted origin rejects a record without a key', async () => {
+  const { origin, dead } = await failed(['a'], { 'cleanup.policy': 'compact' })
+  await client.producer().send({ ...letter(dead, origin, 'b'), key: null })
+  for (const dryRun of [true, false])
+    expect(await deadLetters.sendBack(dead, { origin, dryRun })).toMatchObject({
+      sent: 1,
+      compacted: true,
+      rejected: { offset: 1 },
+    })
+})
+
+test('nothing is sent to an internal topic, to a missing one, or to one that only a header names', async () => {
+  const { origin, dead } = await failed(['a'])
+  const other = await newTopic()
+  await client.producer().sendAll([letter(dead, other, 'b'), { topic: dead, value: 'c' }])
+  for (const name of ['__consumer_offsets', '_schemas', 'app-counts-changelog', `${dead}.sent-back`, dead, newName()])
+    await expect(deadLetters.sendBack(dead, { origin: name })).rejects.toThrow('cannot be sent back')
+  expect(await deadLetters.sendBack(dead, { origin })).toMatchObject({
+    sent: 1,
+    skipped: { otherOrigin: 1, noOrigin: 1 },
+  })
+  expect(await valuesOf(other)).toEqual([])
+})
+
+test('aborted dead letters, and those that arrive during a run, are not sent', async () => {
+  const { origin, dead } = await failed(['a', 'b'])
+  const aborting = client.producer({ transactionalId: newName() }).transaction(async (transaction) => {
+    await transaction.send(letter(dead, origin, 'aborted'))
+    throw new Error('abort')
+  })
+  await expect(aborting).rejects.toThrow('abort')
+  let late: Promise<unknown> | undefined
+  const onProgress = (): void => void (late ??= client.producer().send(letter(dead, origin, 'late')))
+  await deadLetters.sendBack(dead, { origin, rate: 4, onProgress })
+  await late
+  expect(await valuesOf(origin)).toEqual(['a', 'b'])
+})
+
+test('a recreated dead letter topic starts afresh, unless it may be a copy of the old one', async () => {
+  const { origin, dead } = await failed(['old'])
+  await deadLetters.sendBack(dead, { origin })
+  const recreate = async (timestamp: number): Promise<void> => {
+    await admin.deleteTopic(dead)
+    await admin.createTopic({ name: dead, partitions: 1 })
+    await client.producer().send({ ...letter(dead, origin, 'new'), timestamp })
+  }
+  await recreate(Date.now() - 600_000)
+  await expect(deadLetters.sendBack(dead, { origin })).rejects.toThrow('recreated or copied')
+  await recreate(Date.now())
+  await deadLetters.sendBack(dead, { origin })
+  expect(await valuesOf(origin)).toEqual(['old', 'new'])
+})
+
+test('progress that can expire, has lost records or was deleted stops a run, but not a list', async () => {
+  const { origin, dead } = await failed(['a'])
+  const progress = `${dead}.sent-back`
+  const run = (): Promise<unknown> => deadLetters.sendBack(dead, { origin }).catch((error: Error) => error.message)
+  await run()
+  await recordsOf(progress)
+  await admin.alterTopicConfigs(progress, { 'cleanup.policy': 'delete' })
+  await expect.poll(run, { timeout: 60_000 }).toMatch('its records expire')
+  await expect.poll(() => admin.deleteRecords(progress, 0, -1), { timeout: 60_000 }).toBeGreaterThan(0)
+  expect(await run()).toMatch('has lost records')
+  expect(await deadLetters.list(dead)).toMatchObject({ total: 1, sentUnknown: expect.stringContaining('lost') })
+  await admin.deleteTopic(progress)
+  await expect.poll(run, { timeout: 60_000 }).toMatch('was deleted')
+  expect(await valuesOf(origin)).toEqual(['a'])
+})
+
+test('a list says what it has not read, and fails if its client is closed', async () => {
+  const { dead } = await failed(['a', 'b', 'c'])
+  expect(await deadLetters.list(dead, { last: 2 })).toMatchObject({ total: 2, unread: 1 })
+  expect(await deadLetters.list(dead, { since: Date.now() + 1 })).toMatchObject({ total: 0 })
+  await expect(deadLetters.list(dead, { signal: AbortSignal.abort() })).rejects.toThrow('aborted')
+  const closing = createClient({ bootstrap })
+  const listing = closing.deadLetters.list(dead)
+  await closing.close()
+  await expect(listing).rejects.toThrow('closed')
+})
+
+/** Sends back with a client whose connections are gone for good after this many requests, as if its process was killed. */
+async function sendBackUntilKilled(requests: number, dead: string, options: SendBackOptions): Promise<unknown> {
+  const killed = Promise.withResolvers<void>()
+  let left = requests
+  const connect: ClientWorld['connect'] = (to, tls, handler) => {
+    const socket = PROCESS.connect(to, tls, {
+      room: () => handler.room(),
+      opened: () => handler.opened(),
+      failed: (error) => handler.failed(error),
+      closed: () => handler.closed(),
+      take: (chunk) => (left > 0 ? handler.take(chunk) : undefined),
+    })
+    const write: typeof socket.write = (parts, written) => {
+      if (left-- > 0) socket.write(parts, written)
+      if (left <= 0) killed.resolve()
+    }
+    return { write, destroy: () => socket.destroy() }
+  }
+  const mortal = createClientIn({ ...PROCESS, connect }, { bootstrap })
+  try {
+    return await Promise.race([mortal.deadLetters.sendBack(dead, options), killed.promise])
+  } finally {
+    void mortal.close({ timeoutMs: 0 })
+  }
+}
+
+const HEADERS_OF_WRITERS = [
+  ['__connect.errors.topic', '__connect.errors.exception.message'],
+  ['__dlq.errors.topic', '__dlq.errors.message'],
+  ['kafka_dlt-original-topic', 'kafka_dlt-exception-message'],
+  ['millrace-topic', 'millrace-error'],
+] as const
+
+test.for([1, 2, 3])(
+  'filters, kills, repeats and concurrent runs send each dead letter once (seed %i)',
+  async (seed) => {
+    let draws = 0
+    const below = (limit: number): number =>
+      createHash('sha256').update(`${seed}/${draws++}`).digest().readUInt32BE() % limit
+    const pick = <T>(from: readonly T[]): T => from[below(from.length)] as T
+    const [origins, dead] = [[await newTopic(), await newTopic()], await newTopic(2)]
+    const causes = ['timeout', 'invalid', 'missing']
+    const producer = client.producer()
+    const written: { value: string; origin: string; cause: string }[] = []
+    /** The model: dead letters that a complete run has selected, and those that any run has. */
+    const [due, allowed] = [new Set<string>(), new Set<string>()]
+
+    const write = (): Promise<unknown> => {
+      const one = { value: `${written.length}`, origin: pick(origins), cause: pick(causes) }
+      const [originHeader, messageHeader] = pick(HEADERS_OF_WRITERS)
+      written.push(one)
+      return producer.send({
+        topic: dead,
+        partition: below(2),
+        value: one.value,
+        headers: { [originHeader]: one.origin, [messageHeader]: one.cause },
+      })
+    }
+    const run = async (): Promise<void> => {
+      const options = { origin: pick(origins), cause: pick([...causes, undefined]), rate: pick([20, 1_000, undefined]) }
+      const selected = written.filter(
+        ({ origin, cause }) => origin === options.origin && cause === (options.cause ?? cause),
+      )
+      for (const { value } of selected) allowed.add(value)
+      const result = await sendBackUntilKilled(
+        pick([Number.POSITIVE_INFINITY, 25 + below(40), 25 + below(40)]),
+        dead,
+        options,
+      ).catch((error: Error) => void expect(error.message).toMatch('Another run has started'))
+      if (result !== undefined) for (const { value } of selected) due.add(value)
+    }
+    const delivered = async (): Promise<string[]> => (await Promise.all(origins.map(valuesOf))).flat()
+
+    const transactionalId = `${dead}.sent-back.${(await admin.describeTopic(dead)).topicId}`
+    // Stands in for the timeout of a transaction that a killed run has left open.
+    const expire = (): Promise<unknown> => admin.transactions.fenceProducers([transactionalId])
+    for (let round = 0; round < 8; round++) {
+      await Promise.all(Array.from({ length: 5 + below(20) }, write))
+      const runs = Promise.all(Array.from({ length: 1 + below(3) }, run))
+      while ((await Promise.race([runs, sleep(5_000, 'stuck', { ref: false })])) === 'stuck')
+        if (
+          (await admin.transactions.list({ states: ['Ongoing'] })).some(
+            (one) => one.transactionalId === transactionalId,
+          )
+        )
+          await expire()
+    }
+    await expire()
+    const sent = await delivered()
+    expect([...due].filter((value) => !sent.includes(value))).toEqual([])
+    expect(sent.filter((value) => !allowed.has(value))).toEqual([])
+
+    for (const origin of origins) {
+      await deadLetters.sendBack(dead, { origin })
+      const expected = written.filter((one) => one.origin === origin).map(({ value }) => value)
+      expect((await valuesOf(origin)).toSorted()).toEqual(expected.toSorted())
+    }
+    expect(await deadLetters.list(dead)).toMatchObject({ sent: written.length, waiting: 0 })
+  },
+)

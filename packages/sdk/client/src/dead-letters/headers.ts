@@ -1,0 +1,179 @@
+// Reads the headers that the writers of dead letters add to a record.
+import { createHash } from 'node:crypto'
+import type { ConsumedRecord, RecordHeader } from '../records/record.ts'
+import type { DeadLetter, DeadLetterFailure } from './types.ts'
+
+/** Counts how many times a record was sent back. */
+const SENT_BACK = 'millrace-sent-back'
+
+/** The headers of one failure, by their names without the prefix. */
+type Fields = ReadonlyMap<string, Uint8Array | null>
+
+interface Writer {
+  readonly prefix: string
+  /** For a prefix that other headers have, too: the names that belong to the writer. */
+  readonly names?: RegExp
+  /** The header that is written first. Those before it belong to an earlier failure. */
+  readonly first: RegExp
+  /** Headers that apply even if they precede `first`. */
+  readonly anywhere?: RegExp
+  failure(fields: Fields): Partial<DeadLetterFailure>
+}
+
+const WRITERS: readonly Writer[] = [
+  {
+    prefix: '__connect.errors.',
+    first: /^topic$/,
+    failure: (fields) => ({
+      ...originIn(fields),
+      writer: fields.has('consumer.group') ? 'consumer' : 'connector',
+      failedIn: text(fields, 'consumer.group') ?? text(fields, 'connector.name'),
+      error: text(fields, 'exception.class.name'),
+      message: text(fields, 'exception.message'),
+      stack: text(fields, 'exception.stacktrace'),
+      attempts: decimal(fields, 'attempts'),
+    }),
+  },
+  {
+    prefix: '__dlq.errors.',
+    first: /^topic$/,
+    failure: (fields) => ({
+      ...originIn(fields),
+      writer: 'share-group',
+      failedIn: text(fields, 'group'),
+      message: text(fields, 'message'),
+      attempts: decimal(fields, 'delivery.count'),
+    }),
+  },
+  {
+    prefix: 'millrace-',
+    names: /^(step|error|topic|partition|offset|timestamp|missing)$/,
+    first: /^step$/,
+    failure: (fields) => ({
+      ...originIn(fields),
+      writer: 'stream',
+      failedIn: text(fields, 'step'),
+      message: text(fields, 'error'),
+    }),
+  },
+  {
+    prefix: 'kafka_dlt-',
+    first: /^(key-)?exception-fqcn$/,
+    // Spring can be configured to write these at the first failure only.
+    anywhere: /^original-/,
+    failure: (fields) => {
+      const exception = (name: string): string | null =>
+        text(fields, `exception-${name}`) ?? text(fields, `key-exception-${name}`)
+      return {
+        writer: 'spring',
+        failedIn: text(fields, 'original-consumer-group'),
+        origin: text(fields, 'original-topic'),
+        originPartition: binary(fields, 'original-partition'),
+        originOffset: binary(fields, 'original-offset'),
+        // Spring wraps every error of a listener in the same class.
+        error: exception('cause-fqcn') ?? exception('fqcn'),
+        message: exception('message'),
+        stack: exception('stacktrace'),
+      }
+    },
+  },
+]
+
+const UNKNOWN: DeadLetterFailure = {
+  writer: null,
+  failedIn: null,
+  origin: null,
+  originPartition: null,
+  originOffset: null,
+  error: null,
+  message: null,
+  stack: null,
+  attempts: null,
+}
+
+/** Reads the newest failure of a record. Its state is never `sent`, which the headers cannot tell. */
+export function deadLetterOf(record: ConsumedRecord): DeadLetter {
+  const { topic, partition, offset, timestamp, value } = record
+  // Every writer appends its headers, so the last one identifies the newest.
+  const writer = record.headers.map(writerOf).findLast((one) => one !== undefined)
+  const { fields, headers } = split(record.headers, writer)
+  const failure = { ...UNKNOWN, ...writer?.failure(fields) }
+  const key = hasSubstituteKey(record, failure) ? null : record.key
+  const isBare = failure.writer === 'share-group' ? key === null && value === null : fields.has('missing')
+  const state = !failure.origin ? 'no-origin' : isBare ? 'no-payload' : 'waiting'
+  const facts = { cause: causeOf(failure), state, timesSentBack: timesSentBack(headers) } as const
+  return { topic, partition, offset, timestamp, key, value, headers, ...failure, ...facts }
+}
+
+/** The headers with which a dead letter is sent back. */
+export function headersToSend({ headers, timesSentBack }: DeadLetter): readonly RecordHeader[] {
+  const count = { key: SENT_BACK, value: Buffer.from(`${timesSentBack + 1}`) }
+  return [...headers.filter(({ key }) => key !== SENT_BACK), count]
+}
+
+function writerOf({ key }: RecordHeader): Writer | undefined {
+  return WRITERS.find(({ prefix, names }) => key.startsWith(prefix) && (names?.test(key.slice(prefix.length)) ?? true))
+}
+
+/** Separates the headers of the newest failure from those that the record had before it. */
+function split(all: readonly RecordHeader[], writer: Writer | undefined): { fields: Fields; headers: RecordHeader[] } {
+  const fields = new Map<string, Uint8Array | null>()
+  if (writer === undefined) return { fields, headers: [...all] }
+  const headers: RecordHeader[] = []
+  let isEarlier = false
+  for (const header of all.toReversed()) {
+    const name = header.key.slice(writer.prefix.length)
+    const isOwn = writerOf(header) === writer && !fields.has(name)
+    if (isOwn && (!isEarlier || writer.anywhere?.test(name) === true)) fields.set(name, header.value)
+    else headers.push(header)
+    if (isOwn && writer.first.test(name)) isEarlier = true
+  }
+  return { fields, headers: headers.toReversed() }
+}
+
+/** In a compacted dead letter topic, a stream uses the position of a record as the key if it has none. */
+function hasSubstituteKey({ key }: ConsumedRecord, failure: DeadLetterFailure): boolean {
+  const { writer, origin, originPartition, originOffset } = failure
+  return writer === 'stream' && key !== null && Buffer.from(`${origin}-${originPartition}-${originOffset}`).equals(key)
+}
+
+/** Words with a digit, and UUIDs, usually identify the record and not the problem. */
+const VARIABLE = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\b\w*\d\w*/gi
+const CAUSE_LENGTH = 300
+
+function causeOf({ writer, failedIn, origin, error, message }: DeadLetterFailure): string {
+  const pattern = (message ?? '').slice(0, 2_000).replaceAll(VARIABLE, '#').slice(0, CAUSE_LENGTH)
+  const identity = JSON.stringify([writer, failedIn, origin, error, pattern])
+  return createHash('sha256').update(identity).digest('hex').slice(0, 8)
+}
+
+function timesSentBack(headers: readonly RecordHeader[]): number {
+  return decimal(new Map(headers.map(({ key, value }) => [key, value])), SENT_BACK) ?? 0
+}
+
+function originIn(fields: Fields): Partial<DeadLetterFailure> {
+  return {
+    origin: text(fields, 'topic'),
+    originPartition: decimal(fields, 'partition'),
+    originOffset: decimal(fields, 'offset'),
+  }
+}
+
+const utf8 = new TextDecoder()
+
+function text(fields: Fields, name: string): string | null {
+  const bytes = fields.get(name) ?? null
+  return bytes === null ? null : utf8.decode(bytes)
+}
+
+function decimal(fields: Fields, name: string): number | null {
+  const digits = text(fields, name) ?? ''
+  return /^\d{1,15}$/.test(digits) ? Number(digits) : null
+}
+
+/** A big-endian integer of 4 or 8 bytes. */
+function binary(fields: Fields, name: string): number | null {
+  const bytes = Buffer.from(fields.get(name) ?? [])
+  const value = bytes.length === 4 ? bytes.readInt32BE() : bytes.length === 8 ? Number(bytes.readBigInt64BE()) : -1
+  return value >= 0 && Number.isSafeInteger(value) ? value : null
+}

@@ -1,0 +1,102 @@
+// The topic to which dead letters are sent back: whether it may get them, which records it accepts, and who reads it.
+import { gzipSync } from 'node:zlib'
+import { ErrorCode, MillraceError } from '@millrace/base'
+import { BatchError, KafkaError } from '../errors.ts'
+import type { ConsumedRecord } from '../records/record.ts'
+import { PROGRESS_SUFFIX } from './sent-offsets.ts'
+import { type Call, configOf, unless } from './topic-scan.ts'
+import type { SendBackResult } from './types.ts'
+
+export interface Origin {
+  readonly name: string
+  readonly partitions: number
+  readonly compacted: boolean | null
+  readonly maxBytes: number
+}
+
+export type Payload = Pick<ConsumedRecord, 'key' | 'value' | 'headers'>
+
+/** The topics of brokers, of the schema registry and of stream applications. Only their owners can write them consistently. */
+const INTERNAL = /^__|^_schemas$|-changelog$|-repartition$/
+
+/** Rejects if dead letters of `source` must not be sent to this topic. */
+export async function originOf(call: Call, name: string, source: string): Promise<Origin> {
+  const refusal = (why: string, fix: string): MillraceError =>
+    new MillraceError('REQUEST_REFUSED', `Dead letters cannot be sent back to topic ${name}: ${why}.`, { fix })
+  if (name === source)
+    throw refusal('it is the dead letter topic', 'Specify the topic from which the records were read.')
+  if (INTERNAL.test(name) || name.endsWith(PROGRESS_SUFFIX))
+    throw refusal('it is an internal topic', 'Write the records to the input topic of the application instead.')
+  const { client, options } = call
+  const topic = await unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.describeTopic(name, options))
+  if (topic === null) throw refusal('it does not exist', 'Check the name, or create the topic first.')
+  const config = await configOf(call, name)
+  return {
+    name,
+    partitions: topic.partitions.length,
+    compacted: config?.get('cleanup.policy')?.includes('compact') ?? null,
+    maxBytes: Number(config?.get('max.message.bytes') ?? Number.POSITIVE_INFINITY),
+  }
+}
+
+/** The header of a batch, and the least that a record adds to its content. */
+const OVERHEAD_BYTES = 68
+
+/** The error that the topic's configuration predicts for a record, for a dry run. The size is an estimate, within a few bytes. */
+export function expectedRejection({ name, compacted, maxBytes }: Origin, payload: Payload): KafkaError | null {
+  const what = `topic ${name}`
+  if (compacted === true && payload.key === null)
+    return new KafkaError(ErrorCode.INVALID_RECORD, what, 'it is compacted, and the record has no key')
+  const parts = partsOf(payload)
+  // Compression adds a little to data that it cannot shrink.
+  if (bytesOf(payload) * 1.01 + 2 * OVERHEAD_BYTES <= maxBytes) return null
+  if (gzipSync(Buffer.concat(parts)).length + OVERHEAD_BYTES <= maxBytes) return null
+  return new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, what, `the record is larger than max.message.bytes (${maxBytes})`)
+}
+
+export function bytesOf(payload: Payload): number {
+  return partsOf(payload).reduce((sum, { length }) => sum + length, 0)
+}
+
+function partsOf({ key, value, headers }: Payload): Uint8Array[] {
+  const ofHeaders = headers.flatMap((header) => [Buffer.from(header.key), header.value])
+  return [key, value, ...ofHeaders].filter((part) => part !== null)
+}
+
+const MAX_GROUPS = 2_000
+const GROUPS_PER_REQUEST = 100
+
+/** The groups that have committed offsets for the topic, or a member that is assigned to it. */
+export async function readersOf(
+  call: Call,
+  topic: string,
+): Promise<Pick<SendBackResult, 'groups' | 'uncheckedGroups'>> {
+  const { groups: admin } = call.client.admin
+  const all = await admin.list(call.options)
+  // The client cannot describe share groups.
+  const ids = all.flatMap(({ groupId, type }) => (type.toLowerCase() === 'share' ? [] : [groupId])).slice(0, MAX_GROUPS)
+  const groups: string[] = []
+  let uncheckedGroups = all.length - ids.length
+  for (let first = 0; first < ids.length; first += GROUPS_PER_REQUEST) {
+    const page = ids.slice(first, first + GROUPS_PER_REQUEST)
+    const offsets = await each(admin.offsetsOfAll(page, call.options))
+    const described = await each(admin.describe(page, call.options))
+    for (const [at, id] of page.entries()) {
+      const assigned = described[at]?.members.flatMap(({ assignment }) => assignment)
+      if ([offsets[at], assigned].some((places) => places?.some((place) => place.topic === topic))) groups.push(id)
+      else if (offsets[at] === undefined || assigned === undefined) uncheckedGroups++
+    }
+  }
+  return { groups, uncheckedGroups }
+}
+
+/** The results of a call with several items; undefined for those that failed. */
+async function each<T>(request: Promise<readonly T[]>): Promise<readonly (T | undefined)[]> {
+  try {
+    return await request
+  } catch (error) {
+    if (error instanceof BatchError) return error.outcomes.map((one) => (one instanceof Error ? undefined : (one as T)))
+    if (error instanceof KafkaError) return []
+    throw error
+  }
+}

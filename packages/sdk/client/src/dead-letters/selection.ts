@@ -1,0 +1,68 @@
+import type { TopicMetadata } from '../cluster/known-topics.ts'
+import { deadLetterOf } from './headers.ts'
+import type { SentOffsets } from './sent-offsets.ts'
+import { type Call, type Range, rangesOf, scan, sizeOf } from './topic-scan.ts'
+import type { DeadLetter, DeadLetterFilter, DeadLetterOptions } from './types.ts'
+
+/** The dead letters that match a filter, up to the end offsets at the time it was created. */
+export class Selection {
+  /** The offsets that are read. */
+  readonly total: number
+  /** The offsets that `last` leaves out. */
+  readonly unread: number
+  /** The offsets that were read so far. */
+  read = 0
+  private readonly call: Call
+  private readonly topic: TopicMetadata
+  private readonly ranges: readonly Range[]
+  private readonly filter: DeadLetterFilter
+
+  static async of(call: Call, topic: TopicMetadata, options: DeadLetterOptions): Promise<Selection> {
+    return new Selection(call, topic, { ...options, ranges: await rangesOf(call, topic) })
+  }
+
+  private constructor(call: Call, topic: TopicMetadata, options: DeadLetterOptions & { ranges: readonly Range[] }) {
+    const { at, last = Number.POSITIVE_INFINITY, ranges } = options
+    const wanted = at === undefined ? ranges : ranges.flatMap((range) => only(range, at.partition, at.offset))
+    this.call = call
+    this.topic = topic
+    this.filter = options
+    this.ranges = wanted.map((range) => ({ ...range, start: Math.max(range.start, range.end - last) }))
+    this.total = sizeOf(this.ranges)
+    this.unread = sizeOf(wanted) - this.total
+  }
+
+  /** Batches can be empty, so that the caller can report progress. The last one is. */
+  async *batches(sent: SentOffsets): AsyncGenerator<readonly DeadLetter[], void, undefined> {
+    const next = new Map(this.ranges.map(({ partition, start }) => [partition, start]))
+    const matches = matcherOf(this.filter)
+    for await (const records of scan(this.call, this.topic, this.ranges)) {
+      for (const { partition, offset } of records.slice(-1)) {
+        this.read += offset + 1 - (next.get(partition) ?? 0)
+        next.set(partition, offset + 1)
+      }
+      const letters = records.map(deadLetterOf).filter(matches)
+      yield letters.map((letter) => (sent.has(letter) ? { ...letter, state: 'sent' } : letter))
+    }
+    this.read = this.total
+    yield []
+  }
+}
+
+function only(range: Range, partition: number, offset: number): Range[] {
+  const isInside = range.partition === partition && offset >= range.start && offset < range.end
+  return isInside ? [{ partition, start: offset, end: offset + 1 }] : []
+}
+
+function matcherOf({ cause, origin, since, until, except = [] }: DeadLetterFilter): (letter: DeadLetter) => boolean {
+  const excluded = new Set(except.map(({ partition, offset }) => `${partition}:${offset}`))
+  const words = cause?.toLowerCase()
+  return (letter) =>
+    (origin === undefined || letter.origin === origin) &&
+    (since === undefined || letter.timestamp >= since) &&
+    (until === undefined || letter.timestamp < until) &&
+    !excluded.has(`${letter.partition}:${letter.offset}`) &&
+    (words === undefined ||
+      letter.cause === words ||
+      `${letter.error ?? ''}: ${letter.message ?? ''}`.toLowerCase().includes(words))
+}

@@ -1,0 +1,226 @@
+// Sends dead letters back exactly once. Each transaction holds records and the marks that they were sent. All runs on a topic share a transactional id,
+// and a run reads the marks again after it has fenced the others, so nobody can commit a mark that it does not know.
+import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
+import { AbortError, KafkaError } from '../errors.ts'
+import type { Producer } from '../producer/producer.ts'
+import type { SentRecord } from '../records/record.ts'
+import { sleep } from '../world.ts'
+import { headersToSend } from './headers.ts'
+import { bytesOf, expectedRejection, type Origin, originOf, type Payload, readersOf } from './origin.ts'
+import { Selection } from './selection.ts'
+import { SentOffsets } from './sent-offsets.ts'
+import type { Call } from './topic-scan.ts'
+import type { DeadLetter, DeadLetterPosition, SendBackOptions, SendBackResult } from './types.ts'
+
+const TRANSACTION_RECORDS = 1_000
+const TRANSACTION_BYTES = 4 << 20
+const BATCH_BYTES = 64 << 10
+/** With a rate, the records of a second are spread over this many transactions. */
+const TRANSACTIONS_PER_SECOND = 4
+/** The limit of the topic decides which records are too large, and not that of the producer. */
+const MAX_RECORD_BYTES = 128 << 20
+
+/** The errors that are about a single record. */
+const REJECTIONS: ReadonlySet<number> = new Set([
+  ErrorCode.MESSAGE_TOO_LARGE,
+  ErrorCode.RECORD_LIST_TOO_LARGE,
+  ErrorCode.INVALID_RECORD,
+  ErrorCode.INVALID_TIMESTAMP,
+  ErrorCode.POLICY_VIOLATION,
+])
+
+/** The errors that can hide the rejection of a record in a batch with others. */
+const AFTER_REJECTION: ReadonlySet<number> = new Set([
+  ErrorCode.TRANSACTION_ABORTABLE,
+  ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+])
+
+interface Outgoing extends DeadLetterPosition {
+  readonly record: Payload & { readonly topic: string; readonly partition?: number }
+}
+
+export async function sendBack(call: Call, topic: string, options: SendBackOptions): Promise<SendBackResult> {
+  const source = await call.client.admin.describeTopic(topic, call.options)
+  const origin = await originOf(call, options.origin, topic)
+  // Dead letters of other origins are counted, so that the result says what it left out.
+  const selection = await Selection.of(call, source, { ...options, origin: undefined, last: undefined })
+  const marks = new SentOffsets(call, source)
+  await marks.loadVerified()
+  const readers = await readersOf(call, origin.name)
+  const outcome = await new Run(call, { origin, selection, marks }, options).complete()
+  const { dryRun = false } = options
+  return { topic, origin: origin.name, dryRun, ...outcome, compacted: origin.compacted, ...readers }
+}
+
+interface RunParts {
+  readonly origin: Origin
+  readonly selection: Selection
+  readonly marks: SentOffsets
+}
+
+class Run {
+  private readonly call: Call
+  private readonly parts: RunParts
+  private readonly options: SendBackOptions
+  private readonly skipped = { alreadySent: 0, noPayload: 0, noOrigin: 0, otherOrigin: 0 }
+  private sent = 0
+  private rejected: SendBackResult['rejected'] = null
+  private producer: Producer | null = null
+  /** The offset of the last committed mark. */
+  private markOffset = -1
+  /** When the rate allows the next transaction. */
+  private nextAtMs = 0
+
+  constructor(call: Call, parts: RunParts, options: SendBackOptions) {
+    this.call = call
+    this.parts = parts
+    this.options = options
+  }
+
+  async complete(): Promise<Pick<SendBackResult, 'sent' | 'skipped' | 'rejected'>> {
+    try {
+      for await (const batch of this.batches()) {
+        if (this.options.dryRun === true) this.predict(batch)
+        else await this.send(batch)
+        this.report()
+        if (this.rejected !== null) break
+      }
+    } catch (error) {
+      throw error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED ? superseded(error) : error
+    } finally {
+      await this.producer?.close()
+    }
+    if (this.sent > 0 && this.producer !== null) await this.parts.marks.awaitVisible(this.markOffset)
+    return { sent: this.sent, skipped: this.skipped, rejected: this.rejected }
+  }
+
+  /** The records to send, a transaction at a time. */
+  private async *batches(): AsyncGenerator<readonly Outgoing[], void, undefined> {
+    const { selection, marks, origin } = this.parts
+    const { rate = Number.POSITIVE_INFINITY } = this.options
+    const maxRecords = Math.min(TRANSACTION_RECORDS, Math.ceil(rate / TRANSACTIONS_PER_SECOND))
+    let batch: Outgoing[] = []
+    let bytes = 0
+    for await (const letters of selection.batches(marks)) {
+      for (const letter of letters) {
+        if (this.skip(letter)) continue
+        batch.push(outgoing(letter, origin))
+        bytes += bytesOf(letter)
+        if (batch.length < maxRecords && bytes < TRANSACTION_BYTES) continue
+        yield batch
+        batch = []
+        bytes = 0
+      }
+      this.report()
+    }
+    if (batch.length > 0) yield batch
+  }
+
+  /** Counts a dead letter that is not to be sent, and returns whether it is one. */
+  private skip({ state, origin }: DeadLetter): boolean {
+    if (state === 'no-origin') this.skipped.noOrigin++
+    else if (origin !== this.parts.origin.name) this.skipped.otherOrigin++
+    else if (state === 'no-payload') this.skipped.noPayload++
+    else if (state === 'sent') this.skipped.alreadySent++
+    else return false
+    return true
+  }
+
+  private predict(batch: readonly Outgoing[]): void {
+    for (const one of batch) {
+      const error = expectedRejection(this.parts.origin, one.record)
+      if (error !== null) return this.reject(one, error)
+      this.sent++
+    }
+  }
+
+  private async send(batch: readonly Outgoing[]): Promise<void> {
+    const producer = this.producer ?? (await this.takeOver())
+    const unsent = batch.filter((one) => !this.parts.marks.has(one))
+    this.skipped.alreadySent += batch.length - unsent.length
+    if (unsent.length === 0) return
+    await this.pace(unsent.length)
+    await this.commit(producer, unsent)
+  }
+
+  /** Deferred until there is a record to send, so that a run without any changes nothing. */
+  private async takeOver(): Promise<Producer> {
+    const { marks, origin } = this.parts
+    await marks.create()
+    // A record may have fitted into its topic only with compression. Every client can read gzip.
+    const limits = { compression: 'gzip', maxBatchBytes: MAX_RECORD_BYTES, bufferBytes: MAX_RECORD_BYTES } as const
+    const batchBytes = Math.max(1, Math.min(BATCH_BYTES, Math.floor(origin.maxBytes / 2)))
+    this.producer = this.call.client.producer({ transactionalId: marks.transactionalId, batchBytes, ...limits })
+    // A transaction begins only when the previous producer is fenced and its transaction has ended.
+    await this.producer.transaction(() => undefined, this.call.options)
+    await marks.loadFinal()
+    return this.producer
+  }
+
+  private async pace(records: number): Promise<void> {
+    const { rate, signal } = this.options
+    if (rate === undefined) return
+    const { world } = this.call.cluster
+    if (this.nextAtMs > world.now()) await sleep(world, timerMs(this.nextAtMs - world.now()), this.stopped())
+    if (signal?.aborted === true) throw new AbortError('sending dead letters back', signal)
+    this.nextAtMs = world.now() + (records * 1_000) / rate
+  }
+
+  private stopped(): AbortSignal {
+    const { cluster, options } = this.call
+    return options.signal === undefined ? cluster.signal : AbortSignal.any([cluster.signal, options.signal])
+  }
+
+  /** If a record is rejected, it bisects the batch to commit exactly the records before it. */
+  private async commit(producer: Producer, batch: readonly Outgoing[]): Promise<void> {
+    const { records, committed } = this.parts.marks.mark(batch)
+    try {
+      let marks: Promise<SentRecord>[] = []
+      // The function awaits no record, so that the transaction fails with the first error and not with one that follows from it.
+      await producer.transaction((transaction) => {
+        for (const { record } of batch) void transaction.send(record)
+        marks = records.map((record) => transaction.send(record))
+      }, this.call.options)
+      this.markOffset = (await marks.at(-1))?.offset ?? -1
+    } catch (error) {
+      if (!(error instanceof KafkaError) || 'maybeCommitted' in error) throw error
+      const isRejection = REJECTIONS.has(error.code)
+      if (isRejection && batch.length === 1) return this.reject(batch[0] as Outgoing, error)
+      if (batch.length === 1 || !(isRejection || AFTER_REJECTION.has(error.code))) throw error
+      const half = batch.length >> 1
+      await this.commit(producer, batch.slice(0, half))
+      if (this.rejected === null) await this.commit(producer, batch.slice(half))
+      return
+    }
+    committed()
+    this.sent += batch.length
+  }
+
+  private reject({ partition, offset }: Outgoing, { code, message }: KafkaError): void {
+    const isTooLarge = code === ErrorCode.MESSAGE_TOO_LARGE
+    const change = isTooLarge ? 'Raise max.message.bytes' : 'Change the configuration'
+    const fix = `${change} of topic ${this.parts.origin.name}, or exclude dead letter ${partition}:${offset}. Then run again.`
+    this.rejected = { partition, offset, message, fix }
+  }
+
+  private report(): void {
+    const { read, total } = this.parts.selection
+    this.options.onProgress?.({ read, total, sent: this.sent })
+  }
+}
+
+/** Copies the bytes, so that a batch does not keep the fetched data of all the records that a filter has passed over. */
+function outgoing(letter: DeadLetter, origin: Origin): Outgoing {
+  const copy = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : new Uint8Array(bytes))
+  const { partition, offset, key, value, originPartition } = letter
+  const headers = headersToSend(letter).map((header) => ({ key: header.key, value: copy(header.value) }))
+  const place = originPartition !== null && originPartition < origin.partitions ? { partition: originPartition } : {}
+  return { partition, offset, record: { topic: origin.name, ...place, key: copy(key), value: copy(value), headers } }
+}
+
+function superseded(cause: KafkaError): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', 'Another run has started to send back dead letters of this topic.', {
+    cause,
+    fix: 'Run again when it has finished. No record is sent twice.',
+  })
+}

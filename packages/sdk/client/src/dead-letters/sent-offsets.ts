@@ -1,0 +1,163 @@
+// Which dead letters of a topic were sent back: one bit per offset, in the compacted topic TOPIC.sent-back. Committed group offsets would not do: they
+// expire, and they cannot express the gaps that a filter leaves.
+//
+// A record holds one page of bits. Its key is TOPIC_ID/PARTITION/PAGE. Its value is the number of pages that the topic id has so far, as 4 bytes, and
+// then the bits. The number reveals pages that were deleted.
+import { ErrorCode, MillraceError, ZERO_UUID } from '@millrace/base'
+import type { TopicMetadata } from '../cluster/known-topics.ts'
+import type { ProducerRecord } from '../records/record.ts'
+import { type Call, configOf, rangesOf, scan, unless } from './topic-scan.ts'
+import type { DeadLetterPosition } from './types.ts'
+
+export const PROGRESS_SUFFIX = '.sent-back'
+const PAGE_OFFSETS = 8_192
+const COUNT_BYTES = 4
+const VALUE_BYTES = COUNT_BYTES + PAGE_OFFSETS / 8
+const KEY = /^[^/]+\/\d+\/\d+$/
+
+/** The stored progress of one dead letter topic. */
+export class SentOffsets {
+  readonly name: string
+  /** The same for all runs on a topic, so that a run fences the previous one. */
+  readonly transactionalId: string
+  private readonly call: Call
+  private readonly source: TopicMetadata
+  private pages = new Map<string, Buffer>()
+  private exists = false
+  /** When progress was last stored for another topic with the same name. */
+  private foreignTimestamp = -1
+
+  constructor(call: Call, source: TopicMetadata) {
+    this.call = call
+    this.source = source
+    this.name = source.name + PROGRESS_SUFFIX
+    this.transactionalId = `${this.name}.${source.topicId}`
+  }
+
+  has(position: DeadLetterPosition): boolean {
+    const { key, byte, bit } = this.locate(position)
+    return ((this.pages.get(key)?.[byte] ?? 0) & bit) !== 0
+  }
+
+  /** The records that mark these positions as sent, and a function to call once they are committed. */
+  mark(positions: readonly DeadLetterPosition[]): { records: ProducerRecord[]; committed(): void } {
+    const changed = new Map<string, Buffer>()
+    for (const position of positions) {
+      const { key, byte, bit } = this.locate(position)
+      const page = changed.get(key) ?? Buffer.from(this.pages.get(key) ?? Buffer.alloc(VALUE_BYTES))
+      page.writeUInt8(page.readUInt8(byte) | bit, byte)
+      changed.set(key, page)
+    }
+    const count = this.pages.size + [...changed.keys()].filter((key) => !this.pages.has(key)).length
+    for (const page of changed.values()) page.writeUInt32BE(count)
+    return {
+      records: Array.from(changed, ([key, value]) => ({ topic: this.name, partition: 0, key, value })),
+      committed: () => changed.forEach((page, key) => this.pages.set(key, page)),
+    }
+  }
+
+  /** Reads the committed progress, if there is any. It can lag behind a concurrent run. */
+  async load(): Promise<void> {
+    const { client, options } = this.call
+    const topic = await unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.describeTopic(this.name, options))
+    this.exists = topic !== null
+    if (topic !== null) await this.read(topic, 0)
+  }
+
+  /** Reads all progress. Call it after fencing the other runs. */
+  async loadFinal(): Promise<void> {
+    const { cluster, options } = this.call
+    await this.read(await cluster.topicWith(0, this.name, options.signal), 'latest')
+  }
+
+  /** Waits for the marker that commits the record at this offset. It is written asynchronously, and `load` sees nothing before. */
+  async awaitVisible(offset: number): Promise<void> {
+    const topic = this.call.cluster.known(this.name)
+    // The records are sent, whatever happens here.
+    if (topic !== null) await rangesOf(this.call, topic, offset + 1).catch(() => undefined)
+  }
+
+  /** Like `load`, but rejects if there is a sign that the progress is incomplete, or that it cannot be stored. */
+  async loadVerified(): Promise<void> {
+    if (this.source.topicId === ZERO_UUID)
+      throw refusal(`Topic ${this.source.name} has no topic id.`, 'Use brokers of Apache Kafka 2.8 or later.')
+    // A run creates the topic before it uses the transactional id, so they are looked up in the opposite order.
+    const { client, options } = this.call
+    const absent = [ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION]
+    const used = await unless(absent, client.admin.transactions.describe([this.transactionalId], options))
+    await this.load()
+    if (this.exists) await this.checkRetention()
+    // The controller knows a topic that another run has just created, while a broker may not.
+    else if ((await this.create({ validateOnly: true })) && used !== null) throw this.lost('was deleted')
+    await this.checkNotCopied()
+  }
+
+  /** Resolves with whether the topic was missing. */
+  async create({ validateOnly = false } = {}): Promise<boolean> {
+    if (this.exists) return false
+    const { client, options } = this.call
+    const topic = { name: this.name, partitions: 1, configs: { 'cleanup.policy': 'compact' } }
+    const creating = client.admin.createTopic(topic, { ...options, validateOnly })
+    return (await unless([ErrorCode.TOPIC_ALREADY_EXISTS], creating)) !== null
+  }
+
+  private async read(topic: TopicMetadata, stableTo: 0 | 'latest'): Promise<void> {
+    const ranges = await rangesOf(this.call, topic, stableTo)
+    const pages = new Map<string, Buffer>()
+    let count = 0
+    for await (const batch of scan(this.call, topic, ranges))
+      for (const { key, value, timestamp } of batch) {
+        const name = Buffer.from(key ?? []).toString()
+        if (value?.length !== VALUE_BYTES || !KEY.test(name)) throw this.lost('has records of another program')
+        if (name.startsWith(`${this.source.topicId}/`)) {
+          const page = Buffer.from(value)
+          pages.set(name, page)
+          count = page.readUInt32BE()
+        } else this.foreignTimestamp = Math.max(this.foreignTimestamp, timestamp)
+      }
+    const isEmptied = pages.size === 0 && this.foreignTimestamp < 0 && ranges.some(({ start }) => start > 0)
+    if (isEmptied || pages.size !== count) throw this.lost('has lost records')
+    this.pages = pages
+  }
+
+  private async checkRetention(): Promise<void> {
+    const policy = (await configOf(this.call, this.name))?.get('cleanup.policy') ?? 'compact'
+    if (policy !== 'compact')
+      throw refusal(
+        `Topic ${this.name} records which dead letters were sent back, but with cleanup.policy=${policy} its records expire.`,
+        `Set cleanup.policy=compact for ${this.name}.`,
+      )
+  }
+
+  /** A mirrored or restored topic has a new id, like a recreated one, but it has the old dead letters. */
+  private async checkNotCopied(): Promise<void> {
+    if (this.pages.size > 0 || this.foreignTimestamp < 0) return
+    const { name } = this.source
+    const firsts = await this.call.client.admin.offsetsAt(name, 0, this.call.options)
+    if (firsts.some((first) => first !== null && first.timestamp < this.foreignTimestamp))
+      throw refusal(
+        `Topic ${name} was recreated or copied, and has dead letters from before the last run. They may have been sent back already.`,
+        `To treat all of them as not sent, delete topic ${this.name}.`,
+      )
+  }
+
+  private locate({ partition, offset }: DeadLetterPosition): { key: string; byte: number; bit: number } {
+    const index = offset % PAGE_OFFSETS
+    const key = `${this.source.topicId}/${partition}/${Math.floor(offset / PAGE_OFFSETS)}`
+    return { key, byte: COUNT_BYTES + (index >> 3), bit: 1 << (index & 7) }
+  }
+
+  private lost(what: string): MillraceError {
+    return new MillraceError(
+      'STORE_DAMAGED',
+      `Topic ${this.name}, which records the dead letters that were sent back, ${what}.`,
+      {
+        fix: `To treat all dead letters as not sent, create ${this.name} again, empty and with cleanup.policy=compact.`,
+      },
+    )
+  }
+}
+
+function refusal(message: string, fix: string): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', message, { fix })
+}

@@ -1,0 +1,105 @@
+import { ErrorCode, MillraceError } from '@millrace/base'
+import type { Admin } from '../admin/admin.ts'
+import type { CallOptions } from '../admin/calls.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { TopicMetadata } from '../cluster/known-topics.ts'
+import type { Consumer } from '../consumer/consumer.ts'
+import type { ConsumerOptions } from '../consumer/options.ts'
+import { AbortError, BatchError, ClosedError, KafkaError } from '../errors.ts'
+import type { ProducerOptions } from '../producer/options.ts'
+import type { Producer } from '../producer/producer.ts'
+import type { ConsumedRecord } from '../records/record.ts'
+import { retrying } from '../retry.ts'
+
+/** The parts of a client that dead letters need. */
+export interface ClientParts {
+  readonly admin: Admin
+  consumer(options: ConsumerOptions): Consumer
+  producer(options: ProducerOptions): Producer
+}
+
+/** One call of `client.deadLetters`. */
+export interface Call {
+  readonly client: ClientParts
+  readonly cluster: Cluster
+  readonly options: Pick<CallOptions, 'signal'>
+}
+
+/** The offsets of a partition from `start` up to, but not including, `end`. */
+export interface Range {
+  readonly partition: number
+  readonly start: number
+  readonly end: number
+}
+
+/** The committed records of each partition. Waits until the transactions that are open below `stableTo` have ended. */
+export async function rangesOf(call: Call, topic: TopicMetadata, stableTo: number | 'latest' = 0): Promise<Range[]> {
+  const { client, cluster, options } = call
+  const places = topic.partitions.map(({ partition }) => ({ topic: topic.name, partition }))
+  const offsets = (at: 'earliest' | 'latest' | 'last-stable', least: readonly number[] = []): Promise<number[]> =>
+    retrying(`offsets of topic ${topic.name}`, cluster.retryPolicy(options.signal), async () =>
+      (await client.admin.partitionOffsets(places, at, options)).map((offset, partition) => {
+        const what = `topic ${topic.name} partition ${partition}`
+        if (offset === null) throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, what)
+        if (offset >= (least[partition] ?? 0)) return offset
+        throw new MillraceError('TIMED_OUT', `${what} has an open transaction`, { retriable: true })
+      }),
+    )
+  const ends = await offsets('last-stable', stableTo === 'latest' ? await offsets('latest') : [stableTo])
+  const starts = await offsets('earliest')
+  return ends.map((end, partition) => ({ partition, start: Math.min(end, starts[partition] ?? 0), end }))
+}
+
+/** The number of offsets in the ranges. */
+export function sizeOf(ranges: readonly Range[]): number {
+  return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
+}
+
+/** Reads the ranges with `read_committed`, in batches of one partition. Rejects unless it has read all of them, from the topic with this id. */
+export async function* scan(
+  { client, options }: Call,
+  { name: topic, topicId }: TopicMetadata,
+  ranges: readonly Range[],
+): AsyncGenerator<readonly ConsumedRecord[], void, undefined> {
+  const assign = ranges
+    .filter(({ start, end }) => start < end)
+    .map(({ partition, start, end }) => ({ topic, partition, from: { offset: start }, to: end }))
+  if (assign.length === 0) return
+  const consumer = client.consumer({ assign, until: 'end', maxWaitMs: 50, ...options })
+  let isIdentified = false
+  try {
+    for await (const batch of consumer.batches()) {
+      // The consumer detects a recreation after its start, but not one just before it.
+      isIdentified ||= (await client.admin.describeTopic(topic, options)).topicId === topicId
+      if (!isIdentified)
+        throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`, 'it was deleted and recreated')
+      yield batch
+    }
+  } finally {
+    consumer.close()
+  }
+  // The iteration of a closed consumer ends without an error.
+  if (options.signal?.aborted === true) throw new AbortError(`reading topic ${topic}`, options.signal)
+  const reached = new Map(consumer.position.map(({ partition, offset }) => [partition, offset]))
+  if (assign.some(({ partition, to }) => (reached.get(partition) ?? -1) < to))
+    throw new ClosedError(`reading topic ${topic} stopped before its end`)
+}
+
+/** Resolves with null if the broker returns one of these errors. */
+export async function unless<T>(codes: readonly ErrorCode[], request: Promise<T>): Promise<T | null> {
+  try {
+    return await request
+  } catch (thrown) {
+    const error = thrown instanceof BatchError ? thrown.cause : thrown
+    if (error instanceof KafkaError && codes.includes(error.code)) return null
+    throw error
+  }
+}
+
+/** The configuration of a topic; null without permission to describe it. */
+export async function configOf({ client, options }: Call, topic: string): Promise<Map<string, string | null> | null> {
+  // A broker may not know a new topic yet.
+  const unknown = [ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
+  const entries = await unless(unknown, client.admin.topicConfigs(topic, options))
+  return entries === null ? null : new Map(entries.map(({ name, value }) => [name, value]))
+}
