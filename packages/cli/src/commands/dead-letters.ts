@@ -51,7 +51,7 @@ function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList)
     [list.noOrigin, 'without an origin'],
     [list.noPayload, 'without a payload'],
   ])
-  note(`${countOf(total, 'dead letter')}: ${[`${waiting} waiting`, ...others].join(', ')}.`)
+  note(`${countOf(total, 'dead letter')}: ${[countOf(waiting, 'waiting', 'waiting'), ...others].join(', ')}.`)
   if (list.ungrouped > 0)
     note(`The table omits further causes with ${countOf(list.ungrouped, 'dead letter')}. Use a filter to see them.`)
   if (list.sentUnknown !== null) note(`Dead letters that were sent back count as waiting: ${shown(list.sentUnknown)}`)
@@ -190,12 +190,14 @@ function progressLines(): (progress: DeadLetterProgress) => void {
   return ({ read, total, sent }) => {
     if (performance.now() - shownAt < PROGRESS_MS) return
     shownAt = performance.now()
-    note(`Read ${read} of ${total} offsets${sent === 0 ? '' : `, ${countOf(sent, 'record')} so far`}.`)
+    note(
+      `Read ${Math.floor((100 * read) / Math.max(1, total))}% of the topic${sent === 0 ? '' : `, ${countOf(sent, 'record')} so far`}.`,
+    )
   }
 }
 
 function counted(counts: readonly (readonly [number, string])[]): string[] {
-  return counts.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`)
+  return counts.filter(([count]) => count > 0).map(([count, what]) => countOf(count, what, what))
 }
 
 function errorText({ error, message }: Pick<DeadLetterCause, 'error' | 'message'>): string | null {

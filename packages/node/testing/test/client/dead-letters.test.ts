@@ -5,11 +5,14 @@ import {
   type ConsumedRecord,
   createClient,
   createClientIn,
+  type NewAcl,
   type ProducerRecord,
   type SendBackOptions,
 } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { PROCESS } from '../../../../sdk/client/src/process-world.ts'
+import { createTestCluster } from '../../src/index.ts'
+import { QUICK_COORDINATORS } from '../quick-groups.ts'
 import { connectTarget } from './target.ts'
 
 const { bootstrap, client, newName, newTopic } = await connectTarget()
@@ -165,6 +168,39 @@ test('a list says what it has not read, and fails if its client is closed', asyn
   const listing = closing.deadLetters.list(dead)
   await closing.close()
   await expect(listing).rejects.toThrow('closed')
+})
+
+test('the documented ACLs suffice, and nothing is sent without the permission to write to the origin', async () => {
+  const authorizer = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ada',
+  }
+  await using secured = await createTestCluster({
+    users: { ada: 'p', bob: 'p' },
+    topics: { jobs: {}, dead: {} },
+    properties: { ...QUICK_COORDINATORS, ...authorizer },
+  })
+  const sasl = { mechanism: 'PLAIN', username: 'bob', password: 'p' } as const
+  await using bob = createClient({ bootstrap: secured.bootstrap, tls: { ca: secured.authority ?? '' }, sasl })
+  const allow = (resourceName: string, operation: NewAcl['operation'], more: Partial<NewAcl> = {}): Promise<unknown> =>
+    secured.client.admin.acls.create([
+      { principal: 'User:bob', resourceType: 'topic', resourceName, operation, ...more },
+    ])
+  await secured.client.producer().send(letter('dead', 'jobs', 'a'))
+
+  await allow('dead', 'read')
+  expect(await bob.deadLetters.list('dead')).toMatchObject({
+    waiting: 1,
+    sentUnknown: expect.stringContaining('dead.sent-back'),
+  })
+  for (const operation of ['read', 'write', 'create'] as const) await allow('dead.sent-back', operation)
+  await allow('dead.sent-back.', 'write', { resourceType: 'transactional-id', patternType: 'prefixed' })
+  await allow('jobs', 'describe')
+  await expect(bob.deadLetters.sendBack('dead', { origin: 'jobs' })).rejects.toMatchObject({
+    codeName: 'TOPIC_AUTHORIZATION_FAILED',
+  })
+  await allow('jobs', 'write')
+  expect(await bob.deadLetters.sendBack('dead', { origin: 'jobs' })).toMatchObject({ sent: 1, compacted: null })
 })
 
 /** Sends back with a client whose connections are gone for good after this many requests, as if its process was killed. */

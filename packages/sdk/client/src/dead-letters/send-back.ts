@@ -1,7 +1,7 @@
 // Sends dead letters back exactly once. Each transaction holds records and the marks that they were sent. All runs on a topic share a transactional id,
 // and a run reads the marks again after it has fenced the others, so nobody can commit a mark that it does not know.
 import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
-import { AbortError, KafkaError } from '../errors.ts'
+import { AbortError, KafkaError, TimeoutError } from '../errors.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { SentRecord } from '../records/record.ts'
 import { sleep } from '../world.ts'
@@ -86,7 +86,7 @@ class Run {
         if (this.rejected !== null) break
       }
     } catch (error) {
-      throw error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED ? superseded(error) : error
+      throw explained(error)
     } finally {
       await this.producer?.close()
     }
@@ -218,9 +218,14 @@ function outgoing(letter: DeadLetter, origin: Origin): Outgoing {
   return { partition, offset, record: { topic: origin.name, ...place, key: copy(key), value: copy(value), headers } }
 }
 
-function superseded(cause: KafkaError): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', 'Another run has started to send back dead letters of this topic.', {
-    cause,
-    fix: 'Run again when it has finished. No record is sent twice.',
+function explained(error: unknown): unknown {
+  const isFenced = error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED
+  // Until the new producer has its epoch, the old one cannot tell its fencing from a timeout.
+  const isAborted = error instanceof TimeoutError && error.message.includes('has aborted the transaction')
+  if (!isFenced && !isAborted) return error
+  const message = `Another run has started to send back dead letters of this topic${isAborted ? ', or a transaction timed out' : ''}.`
+  return new MillraceError('REQUEST_REFUSED', message, {
+    cause: error,
+    fix: 'Run again when no other run is active. No record is sent twice.',
   })
 }
