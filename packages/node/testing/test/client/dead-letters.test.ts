@@ -203,6 +203,25 @@ test('the documented ACLs suffice, and nothing is sent without the permission to
   expect(await bob.deadLetters.sendBack('dead', { origin: 'jobs' })).toMatchObject({ sent: 1, compacted: null })
 })
 
+test('a run that another one overtakes after its scan sends nothing twice', async () => {
+  const { origin, dead } = await failed(['a', 'b'])
+  let overtaking: Promise<unknown> | undefined
+  const connect: ClientWorld['connect'] = (to, tls, handler) => {
+    const socket = PROCESS.connect(to, tls, handler)
+    return {
+      write: (parts, written) => void Promise.resolve(overtaking).then(() => socket.write(parts, written)),
+      destroy: () => socket.destroy(),
+    }
+  }
+  await using slow = createClientIn({ ...PROCESS, connect }, { bootstrap })
+  const onProgress = (): void => void (overtaking ??= deadLetters.sendBack(dead, { origin }))
+  expect(await slow.deadLetters.sendBack(dead, { origin, onProgress })).toMatchObject({
+    sent: 0,
+    skipped: { alreadySent: 2 },
+  })
+  expect(await valuesOf(origin)).toEqual(['a', 'b'])
+})
+
 /** Sends back with a client whose connections are gone for good after this many requests, as if its process was killed. */
 async function sendBackUntilKilled(requests: number, dead: string, options: SendBackOptions): Promise<unknown> {
   const killed = Promise.withResolvers<void>()
@@ -271,7 +290,9 @@ test.for([1, 2, 3])(
         pick([Number.POSITIVE_INFINITY, 25 + below(40), 25 + below(40)]),
         dead,
         options,
-      ).catch((error: Error) => void expect(error.message).toMatch('Another run has started'))
+      ).catch((error: Error) => {
+        if (!error.message.startsWith('Another run has started')) throw error
+      })
       if (result !== undefined) for (const { value } of selected) due.add(value)
     }
     const delivered = async (): Promise<string[]> => (await Promise.all(origins.map(valuesOf))).flat()
