@@ -1,6 +1,7 @@
 import type { NodeEndpoints } from '@millrace/diagnostics'
 import { createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { shopLetters } from './dead-letters/letters.ts'
 import { TOPOLOGIES, topologyRecord } from './pipeline/shop-connectors.ts'
 
 const MINUTE_MS = 60_000
@@ -28,6 +29,7 @@ export async function startLiveShop({ partitions = 12, records = 100 } = {}): Pr
           timestamp: nowMs - (records - 1 - Math.floor(at / partitions)) * MINUTE_MS,
         })),
       },
+      'orders.dead': { records: shopLetters(nowMs) },
       payments: { partitions: 1, records: [{ value: { paid: true } }] },
       ...Object.fromEntries(
         Object.entries(TOPOLOGIES).map(([name, topics]) => [

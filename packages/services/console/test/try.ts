@@ -8,7 +8,7 @@ import { startBrowser } from './browser/start-browser.ts'
 import { startLiveShop } from './live-shop.ts'
 import { startDrawnWorker, withPipeline } from './pipeline/shop-connectors.ts'
 import { shop } from './shop.ts'
-import { view } from './snapshot.ts'
+import { partition, topic, view } from './snapshot.ts'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -22,6 +22,9 @@ const { values, positionals } = parseArgs({
 const log = new MemoryLogger()
 // Lists come from the snapshot of the drawn shop. What a page reads by itself comes from a running cluster.
 const live = await startLiveShop()
+const drawn = withPipeline(shop())
+const dead = topic('orders.dead', { partitions: [partition(0, { endOffset: 212 })] })
+const topics = new Map([...drawn.topics, [dead.name, dead]])
 const worker = await startDrawnWorker()
 const console = await startConsole({
   cluster: {
@@ -29,7 +32,7 @@ const console = await startConsole({
     nodes: live.nodes,
     entrance: { kind: 'open', mayChange: true },
   },
-  watch: { ...view(withPipeline(shop())), start: () => undefined, stop: () => undefined },
+  watch: { ...view({ ...drawn, topics }), start: () => undefined, stop: () => undefined },
   connectUrls: [worker.url],
   log,
   host: '127.0.0.1',

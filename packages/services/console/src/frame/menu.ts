@@ -16,6 +16,7 @@ const MAIN: readonly Entry[] = [
   { place: 'topics', address: '/topics', name: 'Topics', key: 'T' },
   { place: 'groups', address: '/groups', name: 'Consumer groups', key: 'G' },
   { place: 'pipeline', address: '/pipeline', name: 'Pipeline', key: 'P' },
+  { place: 'dead-letters', address: '/dead-letters', name: 'Dead letters', key: 'D' },
   { place: 'schemas', address: '/schemas', name: 'Schemas', key: 'S' },
   { place: 'query', address: '/query', name: 'Query', key: 'Q' },
 ]

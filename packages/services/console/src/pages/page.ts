@@ -10,6 +10,7 @@ export type MenuPlace =
   | 'topics'
   | 'groups'
   | 'pipeline'
+  | 'dead-letters'
   | 'schemas'
   | 'query'
   | 'brokers'

@@ -6,6 +6,9 @@ import { BROKER_CHANGES } from './brokers/moves/move-changes.ts'
 import { changesPage } from './changes/changes-page.ts'
 import { clientsPage } from './clients/clients-page.ts'
 import { setQuota } from './clients/quota-panel.ts'
+import { deadLettersPage } from './dead-letters/dead-letters-page.ts'
+import { DEAD_LETTER_CHANGES } from './dead-letters/send-back.ts'
+import { deadLetterTopicsPage } from './dead-letters/topics-page.ts'
 import { findPage } from './find/find-page.ts'
 import { deleteGroup, moveGroup } from './groups/group-changes.ts'
 import { groupPage } from './groups/group-page.ts'
@@ -31,6 +34,8 @@ export const PAGES: readonly Page[] = [
   pipelinePage,
   connectorPage,
   taskPage,
+  deadLetterTopicsPage,
+  deadLettersPage,
   schemasPage,
   subjectPage,
   queryPage,
@@ -51,6 +56,7 @@ export const CHANGES: readonly Change[] = [
   moveGroup,
   deleteGroup,
   changeConnector,
+  ...DEAD_LETTER_CHANGES,
   ...BROKER_CHANGES,
   setQuota,
   ...ACCESS_CHANGES,

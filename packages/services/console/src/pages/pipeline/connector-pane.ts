@@ -147,6 +147,6 @@ function deadLetters({ deadLetters: name }: ConnectorState, { snapshot }: PageRe
   const count = recordCountOf(topic)
   const records = count === null ? 'An unknown number of records' : countOf(count, 'record')
   return html`<p class="foot">
-    <a href="${addressOf(['topics', topic.name])}">${records} in the dead letter queue</a>
+    <a href="${addressOf(['dead-letters', topic.name])}">${records} in the dead letter queue</a>
   </p>`
 }

@@ -157,11 +157,12 @@ function fieldsIn(filter: string): ReadonlySet<string> {
   return new Set(Array.from(filter.matchAll(/\bvalue(?:\.|->>?'(?:\$\.)?)(\w+)/g), ([, name = '']) => name))
 }
 
-function headersPart({ headers }: DecodedRecord): Markup | null {
+/** The headers of a record; null if it has none. */
+export function headersPart({ headers }: Pick<DecodedRecord, 'headers'>): Markup | null {
   if (headers.length === 0) return null
   const rows = headers.slice(0, MAX_HEADERS).map(
     ({ key, value }) =>
-      html`<dt>${key}</dt>
+      html`<dt>${beginning(key, MAX_HEADER_TEXT)}</dt>
         <dd>${value === null ? html`<span class="soft">null</span>` : headerText(value)}</dd>`,
   )
   return html`<h3>Headers <small class="soft">${headers.length}</small></h3>

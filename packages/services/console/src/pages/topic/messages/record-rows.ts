@@ -101,7 +101,8 @@ export function keyText(key: DecodedPart | null): Markup | string {
   return shortText(shownValue(key, MAX_PARSED), MAX_PART_CHARACTERS)
 }
 
-function valueCell({ value, decoded }: DecodedRecord): Markup {
+/** The preview of a value, as a table cell. */
+export function valueCell({ value, decoded }: DecodedRecord): Markup {
   if (decoded.value === null)
     return html`<td class="cut soft">${decoded.key === null ? 'null' : 'null (tombstone)'}</td>`
   const { error } = decoded.value

@@ -1,0 +1,50 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { DeadLetterOptions, DeadLetterProgress } from '@millrace/client'
+import type { Job } from '../jobs/visitor-jobs.ts'
+
+/** A request waits this long for a job, so that a short one needs no second request. */
+const WAIT_MS = 1_000
+
+/** A call of `client.deadLetters`, with the options that connect it to its job. */
+export type Call<T> = (options: Pick<DeadLetterOptions, 'signal' | 'onProgress'>) => Promise<T>
+
+/** Runs a call in the background, and keeps its progress and its outcome. */
+export class DeadLetterJob<T> implements Job {
+  readonly startedMs = Date.now()
+  /** Null while it runs. */
+  endedMs: number | null = null
+  progress: DeadLetterProgress = { read: 0, total: 0, sent: 0 }
+  result: T | null = null
+  /** Why it failed; null if it did not, or if it was stopped. */
+  error: unknown = null
+  readonly ended: Promise<void>
+  private readonly stopping = new AbortController()
+
+  constructor(call: Call<T>) {
+    this.ended = this.run(call)
+  }
+
+  get isRunning(): boolean {
+    return this.endedMs === null
+  }
+
+  stop(): void {
+    this.stopping.abort()
+  }
+
+  /** Resolves when the job has ended, or has turned out to be a long one. */
+  async brieflyAwaited(): Promise<void> {
+    const leftMs = this.startedMs + WAIT_MS - Date.now()
+    if (leftMs > 0) await Promise.race([this.ended, sleep(leftMs, undefined, { ref: false })])
+  }
+
+  private async run(call: Call<T>): Promise<void> {
+    const { signal } = this.stopping
+    try {
+      this.result = await call({ signal, onProgress: (progress) => void (this.progress = progress) })
+    } catch (error) {
+      if (!signal.aborted) this.error = error
+    }
+    this.endedMs = Date.now()
+  }
+}

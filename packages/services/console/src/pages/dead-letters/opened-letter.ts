@@ -1,0 +1,62 @@
+import { countOf, countText, html, isoTime, type Markup, type MarkupPart } from '@millrace/base'
+import type { DeadLetter, DeadLetterPosition } from '@millrace/client'
+import { addressOf, type PageRequest } from '../page.ts'
+import { beginning } from '../topic/messages/json-text.ts'
+import { headersPart } from '../topic/messages/record-pane.ts'
+import { messagesPath } from '../topic/topic-frame.ts'
+import { positionText } from './positions.ts'
+import { MAX_NAME } from './send-back-pane.ts'
+import { errorText, STATES, writerText } from './tables.ts'
+
+const MAX_ERROR = 2_000
+const MAX_STACK = 8_000
+
+/** Null if there is no dead letter at this position. */
+export async function readLetter(
+  { visitor, signal }: PageRequest,
+  topic: string,
+  at: DeadLetterPosition,
+): Promise<DeadLetter | null> {
+  for await (const letter of visitor.client.deadLetters.read(topic, { at, signal })) return letter
+  return null
+}
+
+/** Where a dead letter came from, why it failed, and its original headers. */
+export function letterPart(letter: DeadLetter | null, request: PageRequest): Markup {
+  if (letter === null) return html`<p>There is no dead letter at this offset. It may have been deleted.</p>`
+  const { topic, timestamp, attempts, state, timesSentBack, stack } = letter
+  return html`<dl class="facts">
+      <dt>Origin</dt>
+      <dd>${originOf(letter, request)}</dd>
+      <dt>Failed in</dt>
+      <dd>${writerText(letter)}${attempts !== null && `, after ${countOf(attempts, 'attempt')}`}</dd>
+      <dt>Timestamp</dt>
+      <dd>${isoTime(timestamp) ?? 'unknown'}</dd>
+      <dt>State</dt>
+      <dd>
+        ${STATES[state]}${timesSentBack > 0 && `; failed again after being sent back ${countOf(timesSentBack, 'time')}`}
+      </dd>
+      <dt>Error</dt>
+      <dd>${errorText(letter, MAX_ERROR)}</dd>
+    </dl>
+    ${stack !== null && html`<pre class="box below" tabindex="0" role="region" aria-label="Stack trace">${beginning(stack, MAX_STACK)}</pre>`}
+    ${headersPart(letter)}
+    <p class="below">
+      <a href="${addressOf(messagesPath(topic), { open: positionText(letter) })}">Show the full record</a>
+    </p>`
+}
+
+/** Headers can name anything, so only a topic that the user can see becomes a link. */
+function originOf(
+  { origin, originPartition: partition, originOffset: offset }: DeadLetter,
+  { snapshot }: PageRequest,
+): MarkupPart {
+  if (origin === null) return 'unknown'
+  const isPlaced = partition !== null && offset !== null
+  const to = (): string =>
+    addressOf(messagesPath(origin), { open: isPlaced ? positionText({ partition, offset }) : null })
+  return [
+    snapshot.topics.has(origin) ? html`<a href="${to()}">${origin}</a>` : beginning(origin, MAX_NAME),
+    isPlaced && `, partition ${partition}, offset ${countText(offset)}`,
+  ]
+}

@@ -1,0 +1,147 @@
+import type { Client, DeadLetter, DeadLetterList, DeadLetterOptions, DeadLetterState } from '@millrace/client'
+import { bytesOf, copyOf, type DecodedRecord, RecordDecoder } from '@millrace/query'
+import { type Job, VisitorJobs } from '../jobs/visitor-jobs.ts'
+import { type PageRequest, Refusal } from '../page.ts'
+import { type Call, DeadLetterJob } from './job.ts'
+
+/** The page reads this many offsets of a topic, divided among the ends of its partitions. */
+const MAX_OFFSETS = 100_000
+const MAX_ROWS = 100
+/** Rows stay in memory, so a larger record has no preview. */
+const MAX_ROW_BYTES = 8_192
+const FRESH_MS = 10_000
+/** After a slow scan, the next one waits this many times as long, so that an open tab costs the cluster little. */
+const PAUSE = 10
+
+/** The topic of a page. */
+export interface Source {
+  readonly name: string
+  readonly topicId: string
+  readonly partitions: number
+  /** When the user last finished sending records back. Earlier scans have outdated states. */
+  readonly sentMs: number | null
+}
+
+export interface Row extends DecodedRecord {
+  readonly state: DeadLetterState
+  /** The size of a record whose key and value were not kept; otherwise null. */
+  readonly omittedBytes: number | null
+}
+
+export interface Sample {
+  /** The newest dead letters of one cause, the newest first. */
+  readonly rows: readonly Row[]
+  /** The number of dead letters of all causes, by minute since the Unix epoch. */
+  readonly perMinute: ReadonlyMap<number, number>
+}
+
+/** A cached read. While it is repeated, the previous result stays. */
+export class Scan<T> implements Job {
+  job: DeadLetterJob<T>
+  private previous: DeadLetterJob<T> | null = null
+  private readonly call: Call<T>
+
+  constructor(call: Call<T>) {
+    this.call = call
+    this.job = new DeadLetterJob(call)
+  }
+
+  get isRunning(): boolean {
+    return this.job.isRunning
+  }
+
+  /** The job whose outcome the page shows. */
+  get shown(): DeadLetterJob<T> {
+    return this.isRunning ? (this.previous ?? this.job) : this.job
+  }
+
+  get isStale(): boolean {
+    const { startedMs, endedMs, result } = this.job
+    if (endedMs === null) return false
+    return result === null || Date.now() - endedMs > Math.max(FRESH_MS, PAUSE * (endedMs - startedMs))
+  }
+
+  repeat(): void {
+    this.previous = this.job.result === null && this.job.error === null ? null : this.job
+    this.job = new DeadLetterJob(this.call)
+  }
+
+  stop(): void {
+    this.job.stop()
+  }
+}
+
+const LIMITS = { maxPerVisitor: 8, maxKept: 32, maxRunning: 4, stoppedAfterMs: 60_000, keptMs: 60_000 }
+const lists = new VisitorJobs<Scan<DeadLetterList>>(LIMITS)
+const samples = new VisitorJobs<Scan<Sample>>(LIMITS)
+
+/** Counts the newest dead letters of a topic by cause, with the user's own client. */
+export function scanCauses(request: PageRequest, source: Source): Promise<Scan<DeadLetterList>> {
+  const { deadLetters } = request.visitor.client
+  return cached(lists, request, {
+    key: [source.name, source.topicId, source.sentMs],
+    call: (options) => deadLetters.list(source.name, { ...options, last: lastOf(source) }),
+  })
+}
+
+/** Reads the rows of one cause and the data of the chart. */
+export function scanRecords(request: PageRequest, source: Source, cause: string): Promise<Scan<Sample>> {
+  const { client } = request.visitor
+  const decoder = new RecordDecoder({ registry: request.cluster.schemas })
+  return cached(samples, request, {
+    key: [source.name, source.topicId, source.sentMs, cause],
+    call: (options) => sampleOf(client, source.name, { ...options, last: lastOf(source), cause, decoder }),
+  })
+}
+
+function lastOf({ partitions }: Source): number {
+  return Math.ceil(MAX_OFFSETS / partitions)
+}
+
+async function cached<T>(
+  scans: VisitorJobs<Scan<T>>,
+  { visitor }: PageRequest,
+  { key, call }: { readonly key: readonly unknown[]; readonly call: Call<T> },
+): Promise<Scan<T>> {
+  const name = JSON.stringify(key)
+  let scan = scans.look(visitor, name)
+  if (scan === null) {
+    if (!scans.hasRoomFor(visitor))
+      throw new Refusal(503, 'Too many dead letter topics are being read.', 'Try again in a minute.')
+    scan = new Scan(call)
+    scans.add(visitor, name, scan)
+  } else if (scan.isStale && scans.hasRoomFor(visitor)) scan.repeat()
+  await scan.job.brieflyAwaited()
+  return scan
+}
+
+type KeptRow = Omit<Row, 'decoded'>
+
+async function sampleOf(
+  { deadLetters }: Client,
+  topic: string,
+  { cause, decoder, ...options }: DeadLetterOptions & { readonly decoder: RecordDecoder },
+): Promise<Sample> {
+  const perMinute = new Map<number, number>()
+  let kept: KeptRow[] = []
+  for await (const letter of deadLetters.read(topic, options)) {
+    const minute = Math.floor(letter.timestamp / 60_000)
+    perMinute.set(minute, (perMinute.get(minute) ?? 0) + 1)
+    if (letter.cause === cause) kept.push(rowOf(letter))
+    if (kept.length === 2 * MAX_ROWS) kept = newestOf(kept)
+  }
+  const rows = newestOf(kept)
+  const decoded = await decoder.decodeAll(rows)
+  return { perMinute, rows: rows.map((row, at) => ({ ...row, ...(decoded[at] as DecodedRecord) })) }
+}
+
+function newestOf(rows: readonly KeptRow[]): KeptRow[] {
+  return rows.toSorted((a, b) => b.timestamp - a.timestamp || b.offset - a.offset).slice(0, MAX_ROWS)
+}
+
+function rowOf({ topic, partition, offset, timestamp, key, value, state }: DeadLetter): KeptRow {
+  const record = { topic, partition, offset, timestamp, key, value, headers: [] }
+  const bytes = bytesOf(record)
+  if (bytes <= MAX_ROW_BYTES) return { ...copyOf(record), state, omittedBytes: null }
+  return { ...record, key: null, value: null, state, omittedBytes: bytes }
+}

@@ -1,0 +1,143 @@
+import { randomUUID } from 'node:crypto'
+import { isoTime } from '@millrace/base'
+import type { SendBackOptions, SendBackResult } from '@millrace/client'
+import type { ConsoleCluster } from '../../cluster.ts'
+import type { Visitor } from '../../visitors/visitor.ts'
+import { VisitorJobs } from '../jobs/visitor-jobs.ts'
+import { addressOf, type Change, type ChangeRequest, type PageRequest, Refusal } from '../page.ts'
+import { sameTopic } from '../topic/same-topic.ts'
+import { DeadLetterJob } from './job.ts'
+import { positionIn } from './positions.ts'
+
+/** A dry run can be confirmed for this long, and the outcome of a real run is shown for this long. */
+const VALID_MS = 600_000
+const MAX_RUNNING = 4
+const MAX_ENDED = 100
+
+/** The dead letters that a run is about. */
+export interface Selection extends Pick<SendBackOptions, 'origin' | 'until' | 'at' | 'except'> {
+  readonly cause: string
+}
+
+interface RunOptions extends Pick<SendBackOptions, 'dryRun' | 'rate'> {
+  readonly topic: string
+  readonly topicId: string
+  readonly selection: Selection
+}
+
+/** A dry run or a real run, with the permissions of the user who started it. */
+export class SendBackJob extends DeadLetterJob<SendBackResult> {
+  readonly id = randomUUID()
+  readonly topic: string
+  readonly topicId: string
+  readonly selection: Selection
+  readonly by: string | null
+
+  constructor({ client, name }: Visitor, { topic, topicId, selection, ...options }: RunOptions) {
+    super((control) => client.deadLetters.sendBack(topic, { ...selection, ...options, ...control }))
+    this.topic = topic
+    this.topicId = topicId
+    this.selection = selection
+    this.by = name
+  }
+
+  get isExpired(): boolean {
+    return this.endedMs !== null && Date.now() - this.endedMs > VALID_MS
+  }
+}
+
+const dryRuns = new VisitorJobs<SendBackJob>({
+  maxPerVisitor: 10,
+  maxKept: 200,
+  maxRunning: MAX_RUNNING,
+  stoppedAfterMs: 60_000,
+  keptMs: VALID_MS,
+})
+
+/** Real runs outlive their page and their session, so they belong to the console. */
+const runs = new WeakMap<ConsoleCluster, readonly SendBackJob[]>()
+
+/** The user's dry run on this topic with this id; null if it has expired. */
+export function dryRunOf({ visitor }: PageRequest, topicId: string, id: string): SendBackJob | null {
+  const job = dryRuns.look(visitor, id)
+  return job?.topicId === topicId && !job.isExpired ? job : null
+}
+
+/** The user's current or recent real run on this topic. */
+export function runOf({ cluster, visitor }: PageRequest, topicId: string): SendBackJob | null {
+  const job = runs.get(cluster)?.findLast((one) => one.topicId === topicId && one.by === visitor.name)
+  return job === undefined || job.isExpired ? null : job
+}
+
+const startDryRun: Change = {
+  path: '/dead-letters/:topic/dry-run',
+  changesNothing: true,
+  make: async (request) => {
+    const { visitor, form } = request
+    const selection = selectionIn(form)
+    const { name: topic, id: topicId } = await sameTopic(request)
+    if (!dryRuns.hasRoomFor(visitor)) throw new Refusal(503, 'Too many dry runs are in progress.', 'Try again later.')
+    const job = new SendBackJob(visitor, { topic, topicId, selection, dryRun: true })
+    dryRuns.add(visitor, job.id, job)
+    await job.brieflyAwaited()
+    return {
+      message: null,
+      to: addressOf(['dead-letters', topic], { cause: selection.cause, open: form['at'], run: job.id }),
+    }
+  },
+}
+
+/** Takes the selection from the dry run, so that nothing is sent without a preview. */
+const sendBack: Change = {
+  path: '/dead-letters/:topic/send-back',
+  make: async (request) => {
+    const { cluster, visitor, form } = request
+    const rate = rateIn(form)
+    const { name: topic, id: topicId } = await sameTopic(request)
+    const dryRun = dryRunOf(request, topicId, form['run'] ?? '')
+    if (dryRun === null || dryRun.result === null)
+      throw new Refusal(409, 'The dry run has expired or did not complete.', 'Nothing was sent. Start a new dry run.')
+    const { running = [], ended = [] } = Object.groupBy(runs.get(cluster) ?? [], ({ isRunning }) =>
+      isRunning ? 'running' : 'ended',
+    )
+    if (running.some((one) => one.topicId === topicId))
+      throw new Refusal(409, `Records of ${topic} are already being sent back.`, 'Wait until that run completes.')
+    if (running.length >= MAX_RUNNING) throw new Refusal(503, 'Too many runs are in progress.', 'Try again later.')
+    const job = new SendBackJob(visitor, { topic, topicId, selection: dryRun.selection, rate })
+    runs.set(cluster, [...ended.slice(-MAX_ENDED), ...running, job])
+    void job.ended.then(visitor.keep())
+    await job.brieflyAwaited()
+    return { message: null, to: addressOf(['dead-letters', topic], { cause: job.selection.cause }) }
+  },
+}
+
+const stop: Change = {
+  path: '/dead-letters/:topic/stop',
+  make: async (request) => {
+    const job = runOf(request, request.form['id'] ?? '')
+    if (job === null) throw new Refusal(409, 'You have no run in progress on this topic.')
+    job.stop()
+    return { message: null, to: addressOf(['dead-letters', job.topic], { cause: job.selection.cause }) }
+  },
+}
+
+/** What users can do with dead letters. */
+export const DEAD_LETTER_CHANGES: readonly Change[] = [startDryRun, sendBack, stop]
+
+function selectionIn({ origin = '', cause = '', until = '', at = '', except = '' }: ChangeRequest['form']): Selection {
+  if (origin === '' || !/^[\da-f]{8}$/.test(cause) || isoTime(Number(until)) === null)
+    throw new Refusal(400, 'The form does not select any dead letters.', 'Reload the page.')
+  return {
+    origin,
+    cause,
+    until: until === '' ? undefined : Number(until),
+    at: at === '' ? undefined : positionIn(at),
+    except: except === '' ? undefined : except.split(',').map(positionIn),
+  }
+}
+
+function rateIn({ rate = '' }: ChangeRequest['form']): number | undefined {
+  if (rate === '') return undefined
+  if (/^[1-9]\d{0,8}$/.test(rate)) return Number(rate)
+  throw new Refusal(400, 'The rate must be a positive integer.', 'Enter records per second, or nothing for no limit.')
+}
