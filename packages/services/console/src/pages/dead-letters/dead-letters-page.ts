@@ -86,7 +86,7 @@ function pending(job: DeadLetterJob<unknown>, request: PageRequest): Markup {
 }
 
 function summary(list: DeadLetterList, { nowMs, query }: PageRequest): Markup {
-  const { topic, total, waiting, sent, noOrigin, noPayload, unread, causes } = list
+  const { topic, total, waiting, sent, noOrigin, noPayload, unread, sentUnknown, causes } = list
   const lastMs = Math.max(...causes.map(({ lastTimestamp }) => lastTimestamp))
   const heading = `${countOf(total, 'record')} failed. ${waiting === 0 ? 'None' : countText(waiting)} can be sent back.`
   const isUnknown = query['cause'] !== undefined && !causes.some(({ id }) => id === query['cause'])
@@ -106,6 +106,7 @@ function summary(list: DeadLetterList, { nowMs, query }: PageRequest): Markup {
         <code>millrace dead-letters list ${commandText(topic)}</code>
       </p>`
     }
+    ${sentUnknown !== null && html`<p class="note below">Records that were already sent back are shown as waiting: ${sentUnknown}</p>`}
     ${isUnknown && total > 0 && html`<p class="note below">The cause in the URL was not found. Showing the most frequent one.</p>`}`
 }
 

@@ -33,7 +33,7 @@ export function choices({ name: topic, topicId }: Source, cause: DeadLetterCause
       <code>errors.deadletterqueue.context.headers.enable=true</code>.
     </p>`
   // Leaves out what fails after the user has seen the page.
-  const until = isoTime(lastTimestamp + 1) === null ? undefined : lastTimestamp + 1
+  const until = lastTimestamp < 0 || isoTime(lastTimestamp + 1) === null ? undefined : lastTimestamp + 1
   const form = (selection: Partial<Selection>, text: string): Markup =>
     dryRunForm({ topic, topicId }, { origin, cause: id, ...selection }, text)
   return html`<p>

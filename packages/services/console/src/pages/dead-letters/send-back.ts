@@ -125,7 +125,7 @@ const stop: Change = {
 export const DEAD_LETTER_CHANGES: readonly Change[] = [startDryRun, sendBack, stop]
 
 function selectionIn({ origin = '', cause = '', until = '', at = '', except = '' }: ChangeRequest['form']): Selection {
-  if (origin === '' || !/^[\da-f]{8}$/.test(cause) || isoTime(Number(until)) === null)
+  if (origin === '' || !/^[\da-f]{8}$/.test(cause) || !/^\d*$/.test(until) || isoTime(Number(until)) === null)
     throw new Refusal(400, 'The form does not select any dead letters.', 'Reload the page.')
   return {
     origin,
