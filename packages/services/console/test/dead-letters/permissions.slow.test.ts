@@ -27,6 +27,8 @@ beforeAll(async () => {
   await cluster.client.admin.acls.create([
     { ...acl, principal: 'User:reader', operation: 'read' },
     { ...acl, principal: 'User:viewer', operation: 'describe' },
+    { ...acl, principal: 'User:reader', operation: 'create' },
+    { ...acl, resourceType: 'transactional-id', principal: 'User:reader', operation: 'describe' },
   ])
   const { bootstrap, authority } = cluster
   site = await consoleOf(cluster, {
