@@ -18,6 +18,9 @@ export const COPIED_IDS = 2 ** 52
 /** The internal topic that stores the state of transactions. */
 export const TRANSACTION_STATE_TOPIC = '__transaction_state'
 
+/** The internal topic that stores which records each share group has finished. */
+export const SHARE_STATE_TOPIC = '__share_group_state'
+
 /** The topics in which coordinators keep their state. */
 export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC])
 

@@ -151,7 +151,63 @@ export {
   DescribeTopicPartitionsRequest,
   DescribeTopicPartitionsResponse,
 } from './messages/75-describe-topic-partitions.ts'
+export {
+  ShareGroupHeartbeatApi,
+  ShareGroupHeartbeatRequest,
+  ShareGroupHeartbeatResponse,
+} from './messages/76-share-group-heartbeat.ts'
+export {
+  ShareGroupDescribeApi,
+  ShareGroupDescribeRequest,
+  ShareGroupDescribeResponse,
+} from './messages/77-share-group-describe.ts'
+export { ShareFetchApi, ShareFetchRequest, ShareFetchResponse } from './messages/78-share-fetch.ts'
+export {
+  ShareAcknowledgeApi,
+  ShareAcknowledgeRequest,
+  ShareAcknowledgeResponse,
+} from './messages/79-share-acknowledge.ts'
 export { AddRaftVoterApi, AddRaftVoterRequest, AddRaftVoterResponse } from './messages/80-add-raft-voter.ts'
 export { RemoveRaftVoterApi, RemoveRaftVoterRequest, RemoveRaftVoterResponse } from './messages/81-remove-raft-voter.ts'
+export {
+  InitializeShareGroupStateApi,
+  InitializeShareGroupStateRequest,
+  InitializeShareGroupStateResponse,
+} from './messages/83-initialize-share-group-state.ts'
+export {
+  ReadShareGroupStateApi,
+  ReadShareGroupStateRequest,
+  ReadShareGroupStateResponse,
+} from './messages/84-read-share-group-state.ts'
+export {
+  WriteShareGroupStateApi,
+  WriteShareGroupStateRequest,
+  WriteShareGroupStateResponse,
+} from './messages/85-write-share-group-state.ts'
+export {
+  DeleteShareGroupStateApi,
+  DeleteShareGroupStateRequest,
+  DeleteShareGroupStateResponse,
+} from './messages/86-delete-share-group-state.ts'
+export {
+  ReadShareGroupStateSummaryApi,
+  ReadShareGroupStateSummaryRequest,
+  ReadShareGroupStateSummaryResponse,
+} from './messages/87-read-share-group-state-summary.ts'
+export {
+  DescribeShareGroupOffsetsApi,
+  DescribeShareGroupOffsetsRequest,
+  DescribeShareGroupOffsetsResponse,
+} from './messages/90-describe-share-group-offsets.ts'
+export {
+  AlterShareGroupOffsetsApi,
+  AlterShareGroupOffsetsRequest,
+  AlterShareGroupOffsetsResponse,
+} from './messages/91-alter-share-group-offsets.ts'
+export {
+  DeleteShareGroupOffsetsApi,
+  DeleteShareGroupOffsetsRequest,
+  DeleteShareGroupOffsetsResponse,
+} from './messages/92-delete-share-group-offsets.ts'
 export { NO_LEADER, OPERATIONS_NOT_ASKED } from './messages/shared.ts'
 export { apiByKey, APIS } from './registry.ts'

@@ -54,8 +54,15 @@ import { ConsumerGroupHeartbeatApi } from './messages/68-consumer-group-heartbea
 import { ConsumerGroupDescribeApi } from './messages/69-consumer-group-describe.ts'
 import { ListConfigResourcesApi } from './messages/74-list-config-resources.ts'
 import { DescribeTopicPartitionsApi } from './messages/75-describe-topic-partitions.ts'
+import { ShareGroupHeartbeatApi } from './messages/76-share-group-heartbeat.ts'
+import { ShareGroupDescribeApi } from './messages/77-share-group-describe.ts'
+import { ShareFetchApi } from './messages/78-share-fetch.ts'
+import { ShareAcknowledgeApi } from './messages/79-share-acknowledge.ts'
 import { AddRaftVoterApi } from './messages/80-add-raft-voter.ts'
 import { RemoveRaftVoterApi } from './messages/81-remove-raft-voter.ts'
+import { DescribeShareGroupOffsetsApi } from './messages/90-describe-share-group-offsets.ts'
+import { AlterShareGroupOffsetsApi } from './messages/91-alter-share-group-offsets.ts'
+import { DeleteShareGroupOffsetsApi } from './messages/92-delete-share-group-offsets.ts'
 
 /** All declared APIs, by key. A broker advertises those that it also handles. */
 export const APIS: readonly Api[] = Object.freeze([
@@ -114,8 +121,15 @@ export const APIS: readonly Api[] = Object.freeze([
   ConsumerGroupDescribeApi,
   ListConfigResourcesApi,
   DescribeTopicPartitionsApi,
+  ShareGroupHeartbeatApi,
+  ShareGroupDescribeApi,
+  ShareFetchApi,
+  ShareAcknowledgeApi,
   AddRaftVoterApi,
   RemoveRaftVoterApi,
+  DescribeShareGroupOffsetsApi,
+  AlterShareGroupOffsetsApi,
+  DeleteShareGroupOffsetsApi,
 ])
 
 const BY_KEY: ReadonlyMap<number, Api> = new Map(APIS.map((api) => [api.key, api]))

@@ -66,8 +66,15 @@ test('the advertised versions do not change unnoticed', () => {
     '69 ConsumerGroupDescribe': '0-1',
     '74 ListConfigResources': '0-1',
     '75 DescribeTopicPartitions': '0-0',
+    '76 ShareGroupHeartbeat': '1-1',
+    '77 ShareGroupDescribe': '1-1',
+    '78 ShareFetch': '1-2',
+    '79 ShareAcknowledge': '1-2',
     '80 AddRaftVoter': '0-1',
     '81 RemoveRaftVoter': '0-0',
+    '90 DescribeShareGroupOffsets': '0-1',
+    '91 AlterShareGroupOffsets': '0-0',
+    '92 DeleteShareGroupOffsets': '0-0',
   })
 })
 
