@@ -229,6 +229,9 @@ importers:
       '@millrace/settings':
         specifier: workspace:*
         version: link:../../core/settings
+      '@millrace/share':
+        specifier: workspace:*
+        version: link:../share
       '@millrace/storage':
         specifier: workspace:*
         version: link:../storage
@@ -413,6 +416,15 @@ importers:
       '@millrace/test-servers':
         specifier: workspace:*
         version: link:../../verify/test-servers
+
+  packages/cluster/share:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
 
   packages/cluster/storage:
     dependencies:

@@ -24,7 +24,7 @@ const E2E_INTERNALS =
   /\/(?:sim\/src\/.*|testing\/src\/ports|client\/src\/(?:process-)?world|base\/src\/(?:\w+\/)?limits)\.ts$/
 
 const CORE = ['base', 'settings', 'codec', 'records', 'protocol', 'rpc', 'security']
-const MACHINES = ['raft', 'metadata', 'replication', 'groups', 'transactions']
+const MACHINES = ['raft', 'metadata', 'replication', 'groups', 'transactions', 'share']
 const NODE = [...CORE, ...MACHINES, 'storage', 'runtime', 'controller', 'broker', 'kafka-api']
 
 const MAY_IMPORT: Record<string, readonly string[]> = {
@@ -40,10 +40,11 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   replication: ['base', 'codec'],
   groups: ['base', 'codec'],
   transactions: ['base', 'codec'],
+  share: ['base', 'codec'],
   storage: ['base', 'records', 'rpc'],
   runtime: ['base', 'records', 'rpc', 'certificates'],
   controller: ['base', 'settings', 'codec', 'protocol', 'rpc', 'security', 'raft', 'metadata'],
-  broker: [...CORE, 'metadata', 'replication', 'groups', 'transactions', 'storage'],
+  broker: [...CORE, 'metadata', 'replication', 'groups', 'transactions', 'share', 'storage'],
   'kafka-api': [...CORE, 'metadata', 'groups', 'storage', 'transactions', 'broker'],
   server: [...NODE, 'client', 'registry', 'registry-server', 'diagnostics', 'console', 'migration'],
   certificates: [],

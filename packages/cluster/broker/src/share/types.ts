@@ -1,31 +1,21 @@
-import type { ErrorCode, Uuid } from '@millrace/base'
+import type { ErrorCode } from '@millrace/base'
+import type {
+  Acknowledgement,
+  AcquiredRange,
+  SharePartitionKey,
+  ShareState,
+  UndeliverableRecords,
+} from '@millrace/share'
 import type { ReadMemory } from '@millrace/storage'
 
-/** A partition as one share group consumes it. */
-export interface SharePartitionKey {
-  readonly groupId: string
-  readonly topicId: Uuid
-  readonly partition: number
-}
-
-/** Consecutive records with the same delivery state: 0 available, 2 acknowledged, 3 archiving, 4 archived. */
-export interface StateBatch {
-  readonly firstOffset: number
-  readonly lastOffset: number
-  readonly deliveryState: number
-  readonly deliveryCount: number
-}
-
-/** The durable state of a share partition. Every write replaces all of it. */
-export interface ShareState {
-  /** Identifies this state: it changes when the offsets are reset, and when the state is deleted and created again. */
-  readonly stateEpoch: number
-  /** All records before it are finished. -1 until the partition leader has applied `share.auto.offset.reset`. */
-  readonly startOffset: number
-  /** How many records from the start offset on are finished. */
-  readonly deliveryCompleteCount: number
-  readonly batches: readonly StateBatch[]
-}
+export type {
+  Acknowledgement,
+  AcquiredRange,
+  SharePartitionKey,
+  ShareState,
+  StateBatch,
+  UndeliverableRecords,
+} from '@millrace/share'
 
 export type StateCallback<T = null> = (error: ErrorCode, result: T | null) => void
 
@@ -54,14 +44,6 @@ export interface ShareStates {
   write(key: SharePartitionKey, state: ShareState & { readonly leaderEpoch: number }, done: StateCallback): void
 }
 
-/** Records of a share partition that were rejected, or have used up their deliveries. */
-export interface UndeliverableRecords {
-  readonly firstOffset: number
-  readonly lastOffset: number
-  readonly deliveryCount: number
-  readonly cause: 'rejected' | 'exhausted'
-}
-
 /** Writes the dead letters of share groups (KIP-1191). */
 export interface ShareDeadLetters {
   /** Whether the group has a dead letter topic. Its records then pass through the state "archiving". */
@@ -79,24 +61,11 @@ export interface AcquireLimits {
   readonly memory?: ReadMemory
 }
 
-export interface AcquiredRange {
-  readonly firstOffset: number
-  readonly lastOffset: number
-  readonly deliveryCount: number
-}
-
 export interface Acquired {
   readonly error: ErrorCode
   /** Whole batches of the log, which may hold other records than the acquired ones. */
   readonly records: Uint8Array | null
   readonly ranges: readonly AcquiredRange[]
-}
-
-/** As on the wire: one type for the whole range, or one for each offset. 0 gap, 1 accept, 2 release, 3 reject, 4 renew. */
-export interface Acknowledgement {
-  readonly firstOffset: number
-  readonly lastOffset: number
-  readonly acknowledgeTypes: readonly number[]
 }
 
 /** The use of one share partition by one share session. Callbacks run once, possibly at once, and within a bounded time. */

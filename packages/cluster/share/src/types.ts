@@ -1,0 +1,48 @@
+import type { Uuid } from '@millrace/base'
+
+/** A partition as one share group consumes it. */
+export interface SharePartitionKey {
+  readonly groupId: string
+  readonly topicId: Uuid
+  readonly partition: number
+}
+
+/** Consecutive records with the same delivery state: 0 available, 2 acknowledged, 3 archiving, 4 archived. */
+export interface StateBatch {
+  readonly firstOffset: number
+  readonly lastOffset: number
+  readonly deliveryState: number
+  readonly deliveryCount: number
+}
+
+/** The durable state of a share partition. Every write replaces all of it. */
+export interface ShareState {
+  /** Identifies this state: it changes when the offsets are reset, and when the state is deleted and created again. */
+  readonly stateEpoch: number
+  /** All records before it are finished. -1 until the partition leader has applied `share.auto.offset.reset`. */
+  readonly startOffset: number
+  /** How many records from the start offset on are finished. */
+  readonly deliveryCompleteCount: number
+  readonly batches: readonly StateBatch[]
+}
+
+/** Records of a share partition that were rejected, or have used up their deliveries. */
+export interface UndeliverableRecords {
+  readonly firstOffset: number
+  readonly lastOffset: number
+  readonly deliveryCount: number
+  readonly cause: 'rejected' | 'exhausted'
+}
+
+export interface AcquiredRange {
+  readonly firstOffset: number
+  readonly lastOffset: number
+  readonly deliveryCount: number
+}
+
+/** As on the wire: one type for the whole range, or one for each offset. 0 gap, 1 accept, 2 release, 3 reject, 4 renew. */
+export interface Acknowledgement {
+  readonly firstOffset: number
+  readonly lastOffset: number
+  readonly acknowledgeTypes: readonly number[]
+}
