@@ -21,3 +21,4 @@ import { ImageState } from './state.ts'
 export function createImage(): FollowedImage {
   return new ImageState()
 }
+export { SHARE_FEATURE, shareVersion } from './share-version.ts'

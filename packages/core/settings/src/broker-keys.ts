@@ -2,6 +2,7 @@ import type { ConfigKey } from './config-key.ts'
 import { COORDINATOR_KEYS } from './coordinator-keys.ts'
 import { INERT_BROKER_KEYS } from './inert-keys.ts'
 import { SECURITY_KEYS } from './security-keys.ts'
+import { SHARE_KEYS } from './share-keys.ts'
 import { QUOTA_KEYS } from './quota-keys.ts'
 import { TOPIC_KEYS } from './topic-keys.ts'
 import { boolean, double, except, int, list, listOf, long, oneOf, text } from './value-rules.ts'
@@ -302,7 +303,7 @@ export const BROKER_KEYS: ReadonlyMap<string, ConfigKey> = new Map(
 )
 
 function ownKeys(): readonly ConfigKey[] {
-  return Object.entries({ ...OWN, ...COORDINATOR_KEYS, ...QUOTA_KEYS, ...SECURITY_KEYS }).map(
+  return Object.entries({ ...OWN, ...COORDINATOR_KEYS, ...QUOTA_KEYS, ...SECURITY_KEYS, ...SHARE_KEYS }).map(
     ([name, [rule, fallback, documentation, dynamic]]: [string, Declared]) => ({
       ...brokerKey(name, rule, fallback),
       documentation,

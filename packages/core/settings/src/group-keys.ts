@@ -1,81 +1,89 @@
-import { brokerConfigValue, unknownSetting } from './effective.ts'
-import type { Properties } from './effective.ts'
+import { topicNameProblem } from '@millrace/base'
 import { BROKER_KEYS } from './broker-keys.ts'
-import { int, parseWhole } from './value-rules.ts'
 import type { ConfigKey } from './config-key.ts'
+import { boolean, int, oneOf, type ValueRule } from './value-rules.ts'
 
-const SESSION_TIMEOUT = 'consumer.session.timeout.ms'
-const HEARTBEAT_INTERVAL = 'consumer.heartbeat.interval.ms'
-const ASSIGNMENT_INTERVAL = 'consumer.assignment.interval.ms'
+/** Where a share group starts to read a topic. */
+export type ShareOffsetReset = 'earliest' | 'latest' | { readonly byDurationMs: number }
 
-/** The settings of a group with the new protocol. Each one replaces the broker setting of the same meaning. */
+const BY_DURATION =
+  /^by_duration:P(?=.)(?:(\d{1,9})D)?(?:T(?=.)(?:(\d{1,9})H)?(?:(\d{1,9})M)?(?:(\d{1,12}(?:\.\d{1,9})?)S)?)?$/i
+/** The milliseconds in each unit of {@link BY_DURATION}. */
+const UNITS_MS = [86_400_000, 3_600_000, 60_000, 1000]
+
+/** Parses the value of `share.auto.offset.reset`; returns null if it is invalid. */
+export function parseOffsetReset(value: string): ShareOffsetReset | null {
+  const text = value.trim()
+  if (text === 'earliest' || text === 'latest') return text
+  const parts = BY_DURATION.exec(text)
+  if (parts === null) return null
+  return { byDurationMs: Math.round(UNITS_MS.reduce((sum, unit, i) => sum + unit * Number(parts[i + 1] ?? 0), 0)) }
+}
+
+const offsetReset: ValueRule = {
+  type: 'string',
+  problem: (value) =>
+    parseOffsetReset(value) === null
+      ? 'must be earliest, latest, or by_duration: followed by an ISO 8601 duration, such as by_duration:PT1H'
+      : null,
+}
+
+const deadLetterTopic: ValueRule = {
+  type: 'string',
+  problem(value) {
+    const name = value.trim()
+    if (name.startsWith('__')) return 'must not begin with "__", which is reserved for internal topics'
+    return name === '' ? null : topicNameProblem(name)
+  },
+}
+
+/** All settings of a group, by name, in alphabetical order. */
 export const GROUP_KEYS: ReadonlyMap<string, ConfigKey> = new Map(
-  [ASSIGNMENT_INTERVAL, HEARTBEAT_INTERVAL, SESSION_TIMEOUT].map((name) => [name, groupKey(name)]),
+  [
+    overriding('consumer.assignment.interval.ms', 0),
+    overriding('consumer.heartbeat.interval.ms', 1),
+    overriding('consumer.session.timeout.ms', 1),
+    own(
+      'errors.deadletterqueue.copy.record.enable',
+      boolean,
+      'false',
+      'Whether a dead letter of a share group contains the key and value of the original record. Otherwise it has only the headers that identify that record.',
+    ),
+    own(
+      'errors.deadletterqueue.topic.name',
+      deadLetterTopic,
+      '',
+      'The dead letter topic of a share group, which receives the records that were rejected or reached the delivery count limit. Requires share.version=2, and errors.deadletterqueue.group.enable=true on that topic. Empty means none.',
+    ),
+    overriding('share.assignment.interval.ms', 0),
+    own(
+      'share.auto.offset.reset',
+      offsetReset,
+      'latest',
+      'Where a share group starts in a topic that it has not read before: earliest, latest, or by_duration: followed by an ISO 8601 duration, such as by_duration:PT1H.',
+    ),
+    overriding('share.delivery.count.limit', 2),
+    overriding('share.heartbeat.interval.ms', 1),
+    own(
+      'share.isolation.level',
+      oneOf('read_committed', 'read_uncommitted'),
+      'read_uncommitted',
+      'Whether a share group receives only committed transactional records (read_committed), or also those of open and aborted transactions (read_uncommitted).',
+    ),
+    overriding('share.partition.max.record.locks', 100),
+    overriding('share.record.lock.duration.ms', 1000),
+    own(
+      'share.renew.acknowledge.enable',
+      boolean,
+      'true',
+      'Whether members of a share group may renew the locks on their records.',
+    ),
+    overriding('share.session.timeout.ms', 1),
+  ].map((key) => [key.name, key]),
 )
 
-/** The effective settings of a group with the new protocol, in milliseconds. */
-export interface GroupTimes {
-  readonly sessionTimeoutMs: number
-  readonly heartbeatIntervalMs: number
-  /** The minimum time between two assignments. */
-  readonly assignmentIntervalMs: number
-}
-
-/** The effective settings of a group. If the limits of the broker have changed and do not allow a value any more, the nearest allowed one is used. */
-export function effectiveGroupTimes(overrides: Properties, brokerProperties: Properties): GroupTimes {
-  const whole = (name: string): number => {
-    const set = parseWhole(overrides.get(name) ?? brokerConfigValue(brokerProperties, brokerKeyOf(name)))
-    const [min, max] = boundsOf(name, brokerProperties)
-    return Math.max(min.value, Math.min(max.value, set))
-  }
-  return {
-    sessionTimeoutMs: whole(SESSION_TIMEOUT),
-    heartbeatIntervalMs: whole(HEARTBEAT_INTERVAL),
-    assignmentIntervalMs: whole(ASSIGNMENT_INTERVAL),
-  }
-}
-
-/** What is wrong with the value of a group setting, or with respect to the limits of the broker; null if it is valid. */
-export function groupConfigProblem(name: string, value: string, brokerProperties: Properties): string | null {
-  const key = GROUP_KEYS.get(name)
-  if (key === undefined) return unknownSetting(name, GROUP_KEYS.keys(), 'group')
-  const problem = key.problem(value)
-  if (problem !== null) return `${name}=${value.slice(0, 200)}: ${problem}`
-  const given = parseWhole(value)
-  const [min, max] = boundsOf(name, brokerProperties)
-  if (given < min.value) return `${name}=${value}: must be at least ${min.value} (${min.key} of the broker)`
-  if (given > max.value) return `${name}=${value}: must be at most ${max.value} (${max.key} of the broker)`
-  return null
-}
-
-interface Bound {
-  readonly key: string
-  readonly value: number
-}
-
-/** The minimum and maximum that the broker allows. If a limit is not configured, the broker's own value for all groups is always allowed. */
-function boundsOf(name: string, brokerProperties: Properties): readonly [min: Bound, max: Bound] {
-  const ofAll = brokerKeyOf(name)
-  const bound = (which: 'min' | 'max'): Bound => {
-    const key = ofAll.replace('group.consumer.', `group.consumer.${which}.`)
-    const value = parseWhole(brokerConfigValue(brokerProperties, key))
-    if (brokerProperties.has(key) || !brokerProperties.has(ofAll)) return { key, value }
-    return { key, value: Math[which](value, parseWhole(brokerConfigValue(brokerProperties, ofAll))) }
-  }
-  return [bound('min'), bound('max')]
-}
-
-/** What is wrong with the combination of a group's valid settings; null if nothing is. */
-export function groupConfigsProblem(overrides: Properties, brokerProperties: Properties): string | null {
-  const { sessionTimeoutMs, heartbeatIntervalMs } = effectiveGroupTimes(overrides, brokerProperties)
-  return sessionTimeoutMs > heartbeatIntervalMs
-    ? null
-    : `${SESSION_TIMEOUT} (${sessionTimeoutMs}) must be more than ${HEARTBEAT_INTERVAL} (${heartbeatIntervalMs})`
-}
-
-function groupKey(name: string): ConfigKey {
-  const { default: fallback, documentation } = BROKER_KEYS.get(brokerKeyOf(name)) as ConfigKey
-  const { type, problem } = int({ min: name === ASSIGNMENT_INTERVAL ? 0 : 1 })
+/** A setting that only groups have. */
+function own(name: string, { type, problem }: ValueRule, fallback: string | null, documentation: string): ConfigKey {
   return {
     name,
     type,
@@ -84,11 +92,17 @@ function groupKey(name: string): ConfigKey {
     scope: 'group',
     effect: 'yes',
     dynamic: true,
-    brokerKeys: [{ name: brokerKeyOf(name), factor: 1 }],
+    brokerKeys: [],
     problem,
   }
 }
 
-function brokerKeyOf(name: string): string {
-  return `group.${name}`
+/** A number that replaces the broker setting of the same meaning, within the bounds that the broker sets. */
+function overriding(name: string, min: number): ConfigKey {
+  const ofAll = BROKER_KEYS.get(`group.${name}`) as ConfigKey
+  return {
+    ...own(name, int({ min }), ofAll.default, ofAll.documentation),
+    effect: ofAll.effect,
+    brokerKeys: [{ name: ofAll.name, factor: 1 }],
+  }
 }

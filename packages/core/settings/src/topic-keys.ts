@@ -55,6 +55,11 @@ const DECLARED: Readonly<Record<string, Declared>> = {
     'The retention time of tombstones (delete markers) in a compacted topic. A consumer that starts from the beginning must reach the end of the log within this time to see them.',
     'log.cleaner.delete.retention.ms',
   ],
+  'errors.deadletterqueue.group.enable': [
+    boolean,
+    'false',
+    'Whether share groups may use this topic as their dead letter topic.',
+  ],
   'file.delete.delay.ms': [
     long({ min: 0 }),
     '60000',
@@ -272,9 +277,17 @@ function brokerDefault(synonym: Synonym): BrokerDefault {
 /** The settings that only mirror topics have. */
 export const MIRROR_SETTINGS: readonly string[] = [...TOPIC_KEYS.keys()].filter((name) => name.startsWith('mirror.'))
 
-const KAFKA_TOPIC_KEYS = new Map([...TOPIC_KEYS].filter(([name]) => !MIRROR_SETTINGS.includes(name)))
+/** Sets of settings that Apache Kafka 4.3 does not know. */
+const EXTENSIONS: readonly (readonly string[])[] = [MIRROR_SETTINGS, ['errors.deadletterqueue.group.enable']]
+
+const KAFKA_TOPIC_KEYS = keysWithout(EXTENSIONS.flat())
 
 /** The settings reported to clients for a topic with these overrides. Tools pass them on to Apache Kafka, which rejects unknown ones. */
 export function listedTopicKeys(own: ReadonlyMap<string, string>): ReadonlyMap<string, ConfigKey> {
-  return MIRROR_SETTINGS.some((name) => own.has(name)) ? TOPIC_KEYS : KAFKA_TOPIC_KEYS
+  const unused = EXTENSIONS.filter((names) => !names.some((name) => own.has(name)))
+  return unused.length === EXTENSIONS.length ? KAFKA_TOPIC_KEYS : keysWithout(unused.flat())
+}
+
+function keysWithout(names: readonly string[]): ReadonlyMap<string, ConfigKey> {
+  return new Map([...TOPIC_KEYS].filter(([name]) => !names.includes(name)))
 }

@@ -230,7 +230,7 @@ describe('the settings of a group', () => {
     expect(groupConfigProblem(SESSION, '60001', NONE)).toContain('at most 60000 (group.consumer.max.session')
     expect(groupConfigProblem(SESSION, '1', properties({ 'group.consumer.min.session.timeout.ms': '1' }))).toBeNull()
     expect(groupConfigProblem(SESSION, 'x', NONE)).toContain('an integer')
-    expect(groupConfigProblem('share.session.timeout.ms', '45000', NONE)).toContain('unknown group setting')
+    expect(groupConfigProblem('streams.session.timeout.ms', '45000', NONE)).toContain('unknown group setting')
   })
 
   test('are adjusted to limits that changed after they were set', () => {
