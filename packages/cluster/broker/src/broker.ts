@@ -8,6 +8,9 @@ import type { CollectedChanges } from './controller-link/image-changes.ts'
 import { Membership, type MembershipParts } from './controller-link/membership.ts'
 import { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
 import { GroupCoordinator } from './coordinators/groups/group-coordinator.ts'
+import { BrokerRequests } from './coordinators/runtime/broker-requests.ts'
+import { CoordinatedStates } from './coordinators/share/coordinated-states.ts'
+import { ShareCoordinator } from './coordinators/share/share-coordinator.ts'
 import { DirectoryStamps } from './directories/directory-stamps.ts'
 import { LogDirectories, type LogDirectoriesParts } from './directories/log-directories.ts'
 import { stallProofDisk } from './directories/stall-proof-disk.ts'
@@ -84,7 +87,8 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly disks: DiskParts
   private readonly streams: ReplicationStreams
   private readonly groups: GroupCoordinator
-  private readonly transactions: TransactionServices
+  private readonly requests: BrokerRequests
+  private readonly shareCoordinator: ShareCoordinator
   private readonly replicaSet: ReplicaSet
   private readonly pending: PendingReplicas
   private readonly lifecycle: Lifecycle
@@ -103,6 +107,9 @@ class BrokerNode implements Broker, BrokerInspection {
     const disks = createDiskParts({ ...shared, directories })
     const streams = new ReplicationStreams(shared)
     const broker = { world, config, image, controller: membership, serving: () => membership.serving() }
+    const requests = new BrokerRequests(world, membership, config.nodeId)
+    const shareCoordinator = new ShareCoordinator(broker, requests)
+    const shareStates = new CoordinatedStates(world.timers, requests, shareCoordinator)
     const groups = new GroupCoordinator({
       ...broker,
       rebalanced: (rebalance) => this.lags.rebalanced(rebalance),
@@ -113,7 +120,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const producerIds = new ProducerIdBlocks(membership, () =>
       firstProducerId(image.configs({ kind: 'broker', name: '' })),
     )
-    const transactions = new TransactionServices({ broker, membership, producerIds, groups, replicas: served })
+    const transactions = new TransactionServices({ broker, requests, producerIds, groups, replicas: served })
     const replicaParts = {
       ...shared,
       ...disks,
@@ -128,18 +135,20 @@ class BrokerNode implements Broker, BrokerInspection {
         streams.roleChanged(replica)
         groups.replicaChanged(replica)
         transactions.replicaChanged(replica)
+        shareCoordinator.replicaChanged(replica)
       },
     }
     const replicaSet = new ReplicaSet({ config, slots: replicas, ...disks, services: replicaParts })
     const parts = { ...replicaParts, turn, streams, groups, transactions, lags: this.lags, replicaSet }
-    this.lifecycle = new Lifecycle(parts)
+    this.lifecycle = new Lifecycle({ ...parts, requests, shareCoordinator })
     addStages(parts)
     this.ignoredSettings = new IgnoredSettings(image, world.log, config.properties)
     this.membership = membership
     this.disks = disks
     this.streams = streams
     this.groups = groups
-    this.transactions = transactions
+    this.requests = requests
+    this.shareCoordinator = shareCoordinator
     this.replicaSet = replicaSet
     this.pending = replicaParts.pending
     this.connect()
@@ -151,6 +160,7 @@ class BrokerNode implements Broker, BrokerInspection {
       controller: membership,
       groups,
       transactions: transactions.coordinator,
+      shareStates,
       producerIds,
       failures: membership.failures,
     }
@@ -192,6 +202,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.ignoredSettings.imageChanged(changes)
     this.replicaSet.imageChanged(changes)
     this.groups.imageChanged(changes)
+    this.shareCoordinator.imageChanged(changes)
     this.streams.brokersChanged(changes.all ? image.brokers.keys() : changes.brokers)
     failures.imageChanged(changes)
     this.lifecycle.imageChanged()
@@ -209,7 +220,7 @@ class BrokerNode implements Broker, BrokerInspection {
     if (this.phase === 'stopped') return { refused: 'this broker is shutting down' }
     if (typeof hello.relayTo === 'number')
       return acceptRelay({ world: this.context.world, membership: this.membership }, hello, lane, stream)
-    if (hello.purpose === 'requests') return this.transactions.accept(hello, stream)
+    if (hello.purpose === 'requests') return this.requests.accept(hello, stream)
     if (hello.purpose === 'kafka' || hello.purpose === 'kafkaUser') return this.nodeStreams.accept(hello, stream)
     return hello.purpose === 'offsets' ? this.lags.accept(hello, stream) : this.streams.accept(hello, lane, stream)
   }

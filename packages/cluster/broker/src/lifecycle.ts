@@ -1,6 +1,8 @@
 import type { Done, Timer, World } from '@millrace/base'
 import type { Membership } from './controller-link/membership.ts'
 import type { GroupCoordinator } from './coordinators/groups/group-coordinator.ts'
+import type { BrokerRequests } from './coordinators/runtime/broker-requests.ts'
+import type { ShareCoordinator } from './coordinators/share/share-coordinator.ts'
 import { readBrokerEpoch, writeBrokerEpoch } from './directories/broker-epoch-file.ts'
 import type { DirectoryStamps } from './directories/directory-stamps.ts'
 import type { LogDirectories } from './directories/log-directories.ts'
@@ -40,6 +42,8 @@ export interface LifecycleParts {
   readonly streams: ReplicationStreams
   readonly groups: GroupCoordinator
   readonly transactions: TransactionServices
+  readonly shareCoordinator: ShareCoordinator
+  readonly requests: BrokerRequests
   readonly lags: LagService
 }
 
@@ -193,6 +197,8 @@ export class Lifecycle {
     streams.flush()
     groups.end()
     this.parts.transactions.end()
+    this.parts.shareCoordinator.end()
+    this.parts.requests.end()
     replicaSet.end()
     streams.end('this broker is shutting down')
     membership.end()

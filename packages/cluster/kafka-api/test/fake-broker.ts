@@ -66,6 +66,8 @@ export class FakeBroker implements BrokerContext {
   readonly image = new FakeImage()
   readonly controller: FakeController
   groups: Groups = NO_GROUPS
+  /** Tests of share groups set this. */
+  shareStates!: BrokerContext['shareStates']
   readonly transactions = new FakeTransactions()
   readonly producerIds: ProducerIdBlocks
   /** Returned buffers are overwritten, so that a late access makes a test fail. */

@@ -1,4 +1,4 @@
-import { ErrorCode, INTERNAL_TOPICS, OFFSETS_TOPIC } from '@millrace/base'
+import { ErrorCode, INTERNAL_TOPICS, OFFSETS_TOPIC, SHARE_STATE_TOPIC } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import { Rejected } from './outcome.ts'
 
@@ -7,6 +7,7 @@ const COMPACT = 'compact'
 
 /** What the brokers store in an internal topic, for messages. */
 function contentOf(topic: string): string {
+  if (topic === SHARE_STATE_TOPIC) return 'the state of share groups'
   return topic === OFFSETS_TOPIC ? 'consumer groups and their offsets' : 'the state of transactions'
 }
 

@@ -14,12 +14,14 @@ import {
 } from './proto-message.ts'
 
 /** The version of the protocol between nodes. Both sides use the lower one. */
-export const PROTOCOL_VERSION = 3
+export const PROTOCOL_VERSION = 4
 export const OLDEST_PROTOCOL_VERSION = 1
 /** Since this version nodes discover the controllers from each other, so that these can change while the cluster runs. */
 export const CONTROLLERS_LEARNED_SINCE = 2
 /** Since this version nodes can read ACLs, SCRAM credentials and client quotas in the metadata log. */
 export const SECURITY_RECORDS_SINCE = 3
+/** Since this version brokers can coordinate share groups and store their state. */
+export const SHARE_GROUPS_SINCE = 4
 
 /** The purpose of a connection between nodes. */
 export const Purpose = choice('Purpose', [

@@ -1,1 +1,7 @@
 export type * from './types.ts'
+export { coordinatorKey, statePartition } from './state/coordinator-key.ts'
+export { NO_STATE, StateAction, stateOperations, stateResults } from './state/operations.ts'
+export type { StateOperation, StateResult } from './state/operations.ts'
+export { decodeSnapshotRecord } from './state/snapshot-record.ts'
+export type { ShareSnapshot, SnapshotRecord } from './state/snapshot-record.ts'
+export { type StateRequest, StateShard } from './state/state-shard.ts'

@@ -22,7 +22,7 @@ export const TRANSACTION_STATE_TOPIC = '__transaction_state'
 export const SHARE_STATE_TOPIC = '__share_group_state'
 
 /** The topics in which coordinators keep their state. */
-export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC])
+export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, SHARE_STATE_TOPIC])
 
 /** The audit log topic, in which the nodes record who changed what. */
 export const CHANGES_TOPIC = '__changes'

@@ -1,4 +1,4 @@
-export type { Api } from './api.ts'
+export { type Api, api } from './api.ts'
 export {
   decodeRequest,
   decodeResponse,

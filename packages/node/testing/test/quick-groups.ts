@@ -2,7 +2,11 @@ import { type Client, type ClientOptions, createClientIn } from '@millrace/clien
 import { PROCESS } from '../../../sdk/client/src/process-world.ts'
 
 /** A partition of an internal topic costs as much as any other, and the default is 50. With three, each of three nodes is a coordinator. */
-export const FEW_PARTITIONS = { 'offsets.topic.num.partitions': '3', 'transaction.state.log.num.partitions': '3' }
+export const FEW_PARTITIONS = {
+  'offsets.topic.num.partitions': '3',
+  'transaction.state.log.num.partitions': '3',
+  'share.coordinator.state.topic.num.partitions': '3',
+}
 
 /** Group coordinators that act within a tenth of a second. Sessions keep their length, so that none expires on a busy machine. */
 export const QUICK_COORDINATORS = {

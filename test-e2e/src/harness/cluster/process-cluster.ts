@@ -12,7 +12,11 @@ import { KillableProcess } from './killable-process.ts'
 import { MILLRACE, type NodeProgram } from './node-program.ts'
 
 /** Settings for tests of groups and transactions. With the default of 50, each node creates and opens 50 logs for each of the two topics. */
-export const FEW_INTERNAL_PARTITIONS = ['offsets.topic.num.partitions=3', 'transaction.state.log.num.partitions=3']
+export const FEW_INTERNAL_PARTITIONS = [
+  'offsets.topic.num.partitions=3',
+  'transaction.state.log.num.partitions=3',
+  'share.coordinator.state.topic.num.partitions=3',
+]
 
 /** A log line of a node. Nodes write one JSON object per line to standard output. */
 export interface LogLine {

@@ -3,7 +3,7 @@ import type { ClusterImage, PartitionImage } from '@millrace/metadata'
 import { WriteTxnMarkersApi, type WriteTxnMarkersRequest, type WriteTxnMarkersResponse } from '@millrace/protocol'
 import type { TransactionMarkers } from '@millrace/transactions'
 import type { MetadataRefresh } from '../controller-link/metadata-refresh.ts'
-import type { BrokerRequests } from './broker-requests.ts'
+import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
 
 /** The markers that a coordinator wants for one transaction. */
 export interface WantedMarkers extends TransactionMarkers {

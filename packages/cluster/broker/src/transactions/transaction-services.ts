@@ -1,7 +1,4 @@
-import type { Accepted, PeerStream, Refusal } from '@millrace/base'
 import { AddPartitionsToTxnApi, WriteTxnMarkersApi } from '@millrace/protocol'
-import type { Hello } from '@millrace/rpc'
-import type { Membership } from '../controller-link/membership.ts'
 import { MetadataRefresh } from '../controller-link/metadata-refresh.ts'
 import type { ProducerIdBlocks } from '../controller-link/producer-id-blocks.ts'
 import type { GroupCoordinator } from '../coordinators/groups/group-coordinator.ts'
@@ -9,7 +6,7 @@ import type { CoordinatedReplica } from '../coordinators/runtime/coordinated-rep
 import type { CoordinatorBroker } from '../coordinators/runtime/coordinator.ts'
 import { TransactionCoordinator } from '../coordinators/transactions/transaction-coordinator.ts'
 import type { Replicas } from '../types.ts'
-import { BrokerRequests } from './broker-requests.ts'
+import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
 import { writeMarkers } from './marker-requests.ts'
 import { MarkerWriter } from './marker-writer.ts'
 import { type Verification, TransactionVerifier } from './transaction-verifier.ts'
@@ -18,7 +15,7 @@ import type { Transactions } from './types.ts'
 
 export interface TransactionServicesParts {
   readonly broker: CoordinatorBroker
-  readonly membership: Membership
+  readonly requests: BrokerRequests
   readonly producerIds: ProducerIdBlocks
   readonly groups: GroupCoordinator
   readonly replicas: Replicas
@@ -27,12 +24,10 @@ export interface TransactionServicesParts {
 /** Both sides of transactions on this broker: their coordinator, and what partition leaders and coordinators ask of each other. */
 export class TransactionServices {
   readonly coordinator: TransactionCoordinator
-  private readonly requests: BrokerRequests
   private readonly verifier: TransactionVerifier
 
-  constructor({ broker, membership, producerIds, groups, replicas }: TransactionServicesParts) {
-    const { world, image, config } = broker
-    const requests = new BrokerRequests(world, membership, config.nodeId)
+  constructor({ broker, requests, producerIds, groups, replicas }: TransactionServicesParts) {
+    const { world, image } = broker
     const endTransactions: Transactions['writeMarkers'] = (request, respond) =>
       writeMarkers({ replicas, groups }, request, respond)
     const markers = new MarkerWriter(world, image, requests, new MetadataRefresh(broker))
@@ -40,16 +35,11 @@ export class TransactionServices {
     requests.serve(AddPartitionsToTxnApi, (request, respond) => addPartitions(coordinator, request, respond))
     requests.serve(WriteTxnMarkersApi, endTransactions)
     this.coordinator = coordinator
-    this.requests = requests
     this.verifier = new TransactionVerifier(world, requests, (transactionalId) => coordinator.homeOf(transactionalId))
   }
 
   ask(verification: Verification): void {
     this.verifier.ask(verification)
-  }
-
-  accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
-    return this.requests.accept(hello, stream)
   }
 
   replicaChanged(replica: CoordinatedReplica): void {
@@ -58,6 +48,5 @@ export class TransactionServices {
 
   end(): void {
     this.coordinator.end()
-    this.requests.end()
   }
 }

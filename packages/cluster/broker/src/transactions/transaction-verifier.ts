@@ -5,7 +5,7 @@ import {
   type AddPartitionsToTxnRequest,
   type AddPartitionsToTxnResponse,
 } from '@millrace/protocol'
-import type { BrokerRequests } from './broker-requests.ts'
+import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
 import type { ProducedTransaction } from './types.ts'
 
 /** A partition leader's request to the coordinator, before it writes the first batch of a transaction. */

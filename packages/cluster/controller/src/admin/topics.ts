@@ -1,7 +1,7 @@
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, SHARE_STATE_TOPIC, ZERO_UUID } from '@millrace/base'
 import { brokerConfigValue, layered, listedTopicKeys, topicConfigValue } from '@millrace/settings'
 import type { Properties } from '@millrace/settings'
-import type { NewTopic, NewTopicResult } from '@millrace/metadata'
+import type { NewTopic, NewTopicResult, Outcome } from '@millrace/metadata'
 import type {
   CreatePartitionsRequest,
   CreatePartitionsResponse,
@@ -12,6 +12,7 @@ import type {
 } from '@millrace/protocol'
 import type { AdminHandler, AdminParts } from './admin.ts'
 import { OVER_QUOTA } from './mutation-quota.ts'
+import { shareUpgradeProblem } from './outdated-nodes.ts'
 
 /** The first versions whose clients understand THROTTLING_QUOTA_EXCEEDED (KIP-599). */
 const STRICT_QUOTA_SINCE = { createTopics: 6, deleteTopics: 5, createPartitions: 3 }
@@ -26,7 +27,9 @@ export const createTopics: AdminHandler<CreateTopicsRequest, CreateTopicsRespons
 ) => {
   const { mutationQuota } = parts
   const usual = Number(brokerConfigValue(parts.properties, 'num.partitions'))
-  const { allowed, refused, settle } = mutationQuota.share(requested, {
+  const tooEarly = requested.some(({ name }) => name === SHARE_STATE_TOPIC) ? shareUpgradeProblem(parts) : null
+  const possible = requested.filter(({ name }) => tooEarly === null || name !== SHARE_STATE_TOPIC)
+  const { allowed, refused, settle } = mutationQuota.share(possible, {
     partitionsOf: ({ assignments, numPartitions }) =>
       assignments.length > 0 ? assignments.length : numPartitions > 0 ? numPartitions : usual,
     isStrict: version >= STRICT_QUOTA_SINCE.createTopics,
@@ -35,7 +38,9 @@ export const createTopics: AdminHandler<CreateTopicsRequest, CreateTopicsRespons
     if (results === null) return reply(null, index)
     settle(results)
     const withSettings = results.length <= MAX_WITH_SETTINGS
-    const topics = [...results, ...refused.map(notCreated)].map((result) => created(parts, result, withSettings))
+    const failed = refused.map(({ name }) => notCreated(name, OVER_QUOTA))
+    if (tooEarly !== null) failed.push(notCreated(SHARE_STATE_TOPIC, tooEarly))
+    const topics = [...results, ...failed].map((result) => created(parts, result, withSettings))
     reply({ throttleTimeMs: mutationQuota.throttleTimeMs, topics }, index)
   })
 }
@@ -53,8 +58,8 @@ function newTopic({ name, numPartitions, replicationFactor, assignments, configs
   }
 }
 
-function notCreated({ name }: RequestedTopic): NewTopicResult {
-  return { ...OVER_QUOTA, name, topicId: ZERO_UUID, partitions: -1, replicationFactor: -1, configs: new Map() }
+function notCreated(name: string, problem: Outcome): NewTopicResult {
+  return { ...problem, name, topicId: ZERO_UUID, partitions: -1, replicationFactor: -1, configs: new Map() }
 }
 
 /** The response has the settings of each topic only up to this number of topics, because with thousands of topics they would not fit. */

@@ -5,9 +5,9 @@ import { BrokerRequest, Hello } from '@millrace/rpc'
 import { encodeToBytes } from '@millrace/codec'
 import { testWorld } from '@millrace/sim-world'
 import { expect, it } from 'vitest'
-import type { Membership } from '../../src/controller-link/membership.ts'
-import { BrokerRequests } from '../../src/transactions/broker-requests.ts'
-import { helloOf } from '../../../rpc/test/hello-of.ts'
+import type { Membership } from '../../../src/controller-link/membership.ts'
+import { BrokerRequests } from '../../../src/coordinators/runtime/broker-requests.ts'
+import { helloOf } from '../../../../rpc/test/hello-of.ts'
 
 it('a request fails if the other broker sends a response that cannot be decoded', async () => {
   const network = new DirectNetwork()

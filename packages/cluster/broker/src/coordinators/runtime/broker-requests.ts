@@ -2,10 +2,10 @@ import { addressText, type Accepted, type PeerHandler, type PeerStream, type Ref
 import type { Api } from '@millrace/protocol'
 import { BrokerRequest, BrokerResponse, Hello, RpcDecodeError } from '@millrace/rpc'
 import { decode, DecodeError, encodeToBytes } from '@millrace/codec'
-import { peerAddressOf } from '../controller-link/listener-names.ts'
-import type { Membership } from '../controller-link/membership.ts'
-import { TimeoutQueue, WaitingIn } from '../coordinators/runtime/timeout-queue.ts'
-import { RoutedStream } from '../relay/routed-stream.ts'
+import { peerAddressOf } from '../../controller-link/listener-names.ts'
+import type { Membership } from '../../controller-link/membership.ts'
+import { TimeoutQueue, WaitingIn } from './timeout-queue.ts'
+import { RoutedStream } from '../../relay/routed-stream.ts'
 
 const TIMEOUT_MS = 10_000
 

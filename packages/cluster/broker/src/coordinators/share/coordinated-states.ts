@@ -1,0 +1,99 @@
+import { ErrorCode, SHARE_STATE_TOPIC, type Timers } from '@millrace/base'
+import type { PartitionImage } from '@millrace/metadata'
+import {
+  coordinatorKey,
+  NO_STATE,
+  type SharePartitionKey,
+  type ShareState,
+  StateAction,
+  type StateOperation,
+  type StateResult,
+} from '@millrace/share'
+import type { ShareStates, StateCallback } from '../../share/types.ts'
+import type { BrokerRequests } from '../runtime/broker-requests.ts'
+import type { ShareCoordinator } from './share-coordinator.ts'
+import { ShareStateApi } from './state-api.ts'
+
+/** Limits the size of a request and of its response, because a state can have thousands of batches. */
+const MAX_OPERATIONS = 32
+
+type State = Omit<StateResult, 'error'>
+
+interface Call {
+  readonly operation: StateOperation
+  readonly done: StateCallback<State>
+}
+
+/** Sends the operations of one turn to their coordinators, in order, with one request for each partition of `__share_group_state`. */
+export class CoordinatedStates implements ShareStates {
+  private readonly timers: Timers
+  private readonly requests: Pick<BrokerRequests, 'send'>
+  private readonly coordinator: Pick<ShareCoordinator, 'homeOf'>
+  private calls: Call[] = []
+
+  constructor(timers: Timers, requests: Pick<BrokerRequests, 'send'>, coordinator: Pick<ShareCoordinator, 'homeOf'>) {
+    this.timers = timers
+    this.requests = requests
+    this.coordinator = coordinator
+  }
+
+  isAvailable(): boolean {
+    return this.coordinator.homeOf('') !== null
+  }
+
+  create(key: SharePartitionKey, startOffset: number, done: StateCallback): void {
+    this.add(operationOf(StateAction.create, key, { startOffset }), (error) => done(error, null))
+  }
+
+  reset(key: SharePartitionKey, startOffset: number, done: StateCallback): void {
+    this.add(operationOf(StateAction.reset, key, { startOffset }), (error) => done(error, null))
+  }
+
+  delete(key: SharePartitionKey, done: StateCallback): void {
+    this.add(operationOf(StateAction.delete, key), (error) => done(error, null))
+  }
+
+  summary(key: SharePartitionKey, done: StateCallback<Omit<State, 'batches'>>): void {
+    this.add(operationOf(StateAction.summary, key), done)
+  }
+
+  read(key: SharePartitionKey, leaderEpoch: number, done: StateCallback<ShareState>): void {
+    this.add(operationOf(StateAction.read, key, { leaderEpoch }), done)
+  }
+
+  write(key: SharePartitionKey, state: State, done: StateCallback): void {
+    this.add(operationOf(StateAction.write, key, state), (error) => done(error, null))
+  }
+
+  private add(operation: StateOperation, done: Call['done']): void {
+    if (this.calls.length === 0) this.timers.endOfTurn(() => this.flush())
+    this.calls.push({ operation, done })
+  }
+
+  private flush(): void {
+    const byHome = Map.groupBy(this.calls, ({ operation }) => this.coordinator.homeOf(coordinatorKey(operation)))
+    this.calls = []
+    for (const [home, calls] of byHome)
+      for (let at = 0; at < calls.length; at += MAX_OPERATIONS) this.send(home, calls.slice(at, at + MAX_OPERATIONS))
+  }
+
+  private send(home: PartitionImage | null, calls: readonly Call[]): void {
+    if (home === null || home.leader < 0) return void this.timers.after(0, () => complete(calls, []))
+    const { leader, partition, leaderEpoch } = home
+    const request = { partition, coordinatorEpoch: leaderEpoch, operations: calls.map(({ operation }) => operation) }
+    this.requests.send(leader, ShareStateApi, request, (response) => complete(calls, response?.results ?? []), [
+      SHARE_STATE_TOPIC,
+    ])
+  }
+}
+
+function operationOf(action: number, key: SharePartitionKey, state: Partial<State> = {}): StateOperation {
+  return { ...NO_STATE, ...state, action, groupId: key.groupId, topicId: key.topicId, partition: key.partition }
+}
+
+function complete(calls: readonly Call[], results: readonly StateResult[]): void {
+  for (const [at, { done }] of calls.entries()) {
+    const { error, ...state } = results[at] ?? { ...NO_STATE, error: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+    done(error as ErrorCode, error === ErrorCode.NONE ? state : null)
+  }
+}

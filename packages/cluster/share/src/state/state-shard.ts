@@ -1,0 +1,155 @@
+import {
+  type CoordinatorMachine,
+  type Decision,
+  DecisionBuilder,
+  ErrorCode,
+  type Reply,
+  type Uuid,
+} from '@millrace/base'
+import type { SharePartitionKey } from '../types.ts'
+import { coordinatorKey } from './coordinator-key.ts'
+import { NO_STATE, StateAction, type StateOperation, type StateResult } from './operations.ts'
+import {
+  decodeSnapshotRecord,
+  encodeSnapshotRecord,
+  type ShareSnapshot,
+  type SnapshotRecord,
+} from './snapshot-record.ts'
+
+/** Operations that are applied in order. The reply has a result for each. */
+export interface StateRequest {
+  /** The reply waits for all earlier records with this ID. */
+  readonly id: string
+  readonly operations: readonly StateOperation[]
+  readonly reply: Reply<readonly StateResult[]>
+}
+
+/** What a state shard needs from its broker. */
+export interface StateShardHost {
+  /** A random integer from 0 to `limit` - 1. */
+  randomBelow(limit: number): number
+  hasTopic(topicId: Uuid): boolean
+}
+
+/** Epochs are non-negative int32 values that wrap around. */
+const EPOCHS = 2 ** 31
+const NOTHING: Decision = { records: [], responses: [] }
+
+type Records = DecisionBuilder<SnapshotRecord>
+
+/** The states of the share partitions in one partition of `__share_group_state`. Every record is a whole state, so compaction keeps the log short. */
+export class StateShard implements CoordinatorMachine<StateRequest> {
+  readonly nextDueMs = Infinity
+  private readonly host: StateShardHost
+  private readonly states = new Map<string, SnapshotRecord>()
+
+  constructor(host: StateShardHost) {
+    this.host = host
+  }
+
+  replay(key: Uint8Array, value: Uint8Array | null): void {
+    const record = decodeSnapshotRecord(key, value)
+    if (record !== null) this.apply(record)
+  }
+
+  loaded(): Decision {
+    return this.removeDeletedTopics()
+  }
+
+  tick(): Decision {
+    return NOTHING
+  }
+
+  isReadOnly({ operations }: StateRequest): boolean {
+    return operations.every(({ action }) => action === StateAction.summary)
+  }
+
+  handle({ id, operations, reply }: StateRequest, nowMs: number, wallMs = nowMs): Decision {
+    const records = this.newRecords()
+    const results = operations.map((operation) => this.execute(operation, records, Math.floor(wallMs)))
+    records.answer(id, reply, results)
+    return records
+  }
+
+  /** Removes the states of topics that no longer exist. */
+  removeDeletedTopics(): Decision {
+    const records = this.newRecords()
+    for (const { key } of this.states.values())
+      if (!this.host.hasTopic(key.topicId)) records.record({ key, snapshot: null })
+    return records
+  }
+
+  private execute(operation: StateOperation, records: Records, wallMs: number): StateResult {
+    const { action, groupId, topicId, partition } = operation
+    const key: SharePartitionKey = { groupId, topicId, partition }
+    const before = this.states.get(coordinatorKey(key))?.snapshot ?? null
+    const after = this.next(operation, before, wallMs)
+    if (typeof after === 'number') return { error: after, ...NO_STATE }
+    if (after !== before) records.record({ key, snapshot: after })
+    const error = ErrorCode.NONE
+    if (after === null || (action !== StateAction.read && action !== StateAction.summary)) return { error, ...NO_STATE }
+    const { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount } = after
+    const batches = action === StateAction.read ? after.batches : []
+    return { error, stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, batches }
+  }
+
+  /** The state after an operation, or why it is rejected. */
+  private next(
+    operation: StateOperation,
+    before: ShareSnapshot | null,
+    wallMs: number,
+  ): ShareSnapshot | null | ErrorCode {
+    switch (operation.action) {
+      case StateAction.create:
+        return before ?? this.created(operation, wallMs)
+      case StateAction.reset:
+        return before === null ? this.created(operation, wallMs) : reset(before, operation, wallMs)
+      case StateAction.delete:
+        return null
+      case StateAction.summary:
+        return before ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      case StateAction.read:
+      case StateAction.write:
+        return before === null ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : usedByLeader(before, operation, wallMs)
+      default:
+        return ErrorCode.INVALID_REQUEST
+    }
+  }
+
+  /** The state epoch is random, so that a leader that remembers a deleted state cannot write to its successor. */
+  private created({ topicId, startOffset }: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
+    // This broker may not know a new topic yet, and would remove its state again.
+    if (!this.host.hasTopic(topicId)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    const stateEpoch = this.host.randomBelow(EPOCHS)
+    return { ...NO_STATE, stateEpoch, startOffset, snapshotEpoch: 0, createTimestamp: wallMs, writeTimestamp: wallMs }
+  }
+
+  private newRecords(): Records {
+    return new DecisionBuilder(encodeSnapshotRecord, (record) => this.apply(record))
+  }
+
+  private apply(record: SnapshotRecord): void {
+    const key = coordinatorKey(record.key)
+    if (record.snapshot === null) this.states.delete(key)
+    else this.states.set(key, record)
+  }
+}
+
+/** The new start offset does not come from a leader, so the state has no leader epoch. The state epoch fences earlier writes. */
+function reset(before: ShareSnapshot, { startOffset }: StateOperation, wallMs: number): ShareSnapshot {
+  const stateEpoch = (before.stateEpoch + 1) % EPOCHS
+  return { ...successor(before, wallMs), ...NO_STATE, stateEpoch, startOffset }
+}
+
+/** A read writes a record even in the same leader epoch: its commit proves that no other coordinator has a newer state. */
+function usedByLeader(before: ShareSnapshot, operation: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
+  const { action, leaderEpoch, stateEpoch, startOffset, deliveryCompleteCount, batches } = operation
+  if (leaderEpoch < before.leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH
+  if (action === StateAction.read) return { ...successor(before, wallMs), leaderEpoch }
+  if (stateEpoch !== before.stateEpoch) return ErrorCode.FENCED_STATE_EPOCH
+  return { ...successor(before, wallMs), leaderEpoch, startOffset, deliveryCompleteCount, batches }
+}
+
+function successor(before: ShareSnapshot, wallMs: number): ShareSnapshot {
+  return { ...before, snapshotEpoch: (before.snapshotEpoch + 1) % EPOCHS, writeTimestamp: wallMs }
+}
