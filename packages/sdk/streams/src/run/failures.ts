@@ -1,4 +1,5 @@
 import { MillraceError, isRetriable } from '@millrace/base'
+import type { ConsumedRecord } from '@millrace/client'
 import type { Part } from '../graph/topology.ts'
 import type { StepError } from '../task/step-error.ts'
 import type { OutputRecord } from '../task/task-options.ts'
@@ -19,6 +20,8 @@ export class Failures {
   private readonly parts: FailureParts
   /** Whether a record was dropped or changed since the last commit because of the limits of a topic. */
   private dependsOnLimits = false
+  /** A record can fail several times, as after `flatMap`. With a dead letter for each error, it would be sent back as many times. */
+  private readonly deadLettered = new WeakSet<ConsumedRecord>()
 
   constructor(parts: FailureParts) {
     this.parts = parts
@@ -28,18 +31,19 @@ export class Failures {
   handle(error: StepError): void {
     const { settings, part, written, send } = this.parts
     const { onError, log } = settings
-    const { cause, step } = error
+    const { cause, step, input } = error
     // It is not the record's fault if the state cannot be read, or if the registry with the schema of a result does not respond.
     if (cause instanceof MillraceError && cause.code === 'IO_FAILED') throw cause
     if (isRetriable(cause) && part.sinks.some(({ name }) => name === step)) throw cause
     if (onError === 'fail') throw error
     log.warn({ error }, 'record skipped')
     if (cause instanceof RefusedError) this.dependsOnLimits = true
-    if (onError === 'skip') return
+    if (onError === 'skip' || (input !== null && this.deadLettered.has(input))) return
     const { deadLetter: topic } = onError
     const { record, isChanged } = deadLetter(error, { topic, limits: written.limits(topic), now: Date.now() })
     if (isChanged) this.dependsOnLimits = true
     send({ ...record, topic })
+    if (input !== null) this.deadLettered.add(input)
   }
 
   /** Called before a commit. If a limit was raised in the meantime, this rejects and the records are reprocessed, so that none is lost. */

@@ -248,6 +248,27 @@ it('writes records that fail to a dead letter topic, and stops without one', asy
   expect(await cluster.records(onError.deadLetter, { count: 1 })).toMatchObject([{ key: 'k', value: 'no JSON' }])
 })
 
+it('a record that fails several times is one dead letter, so sending it back yields each result once', async () => {
+  const records = [{ value: '[1,2,3]' }, { value: '[4]' }]
+  await using cluster = await startCluster({ topics: { orders: { records }, failed: {} } })
+  let hasPrices = false
+  const app = streams('items')
+  app
+    .stream('orders', { value: json<number[]>() })
+    .flatMap((items) => items)
+    .map((item) => {
+      if (!hasPrices) throw new Error('no price')
+      return item
+    })
+    .to('priced')
+  await using _ = await startWorker(cluster, app, { stateDir: await stateFolder(), onError: { deadLetter: 'failed' } })
+  expect(await cluster.records('failed', { count: 2, timeoutMs: 60_000 })).toMatchObject(records)
+  hasPrices = true
+  expect(await cluster.client.deadLetters.sendBack('failed', { origin: 'orders' })).toMatchObject({ sent: 2 })
+  const priced = await cluster.records('priced', { count: 4, timeoutMs: 60_000 })
+  expect(priced.map(({ value }) => value)).toEqual(['1', '2', '3', '4'])
+})
+
 it('a call without an answer fails after its timeout, and its record is written to the dead letter topic', async () => {
   const records = [{ value: '1' }, { value: '2' }]
   await using cluster = await startCluster({ topics: { numbers: { records }, failed: {} } })
