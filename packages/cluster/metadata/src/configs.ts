@@ -21,6 +21,7 @@ import {
   withoutListener,
 } from '@millrace/settings'
 import type { ConfigKey, Properties } from '@millrace/settings'
+import { newDeadLetterTopicProblem } from './dead-letter-topics.ts'
 import type { ConfigResource, PartitionImage } from './image.ts'
 import { withCompaction } from './internal-topics.ts'
 import type { MachineContext } from './machine.ts'
@@ -325,7 +326,7 @@ function checkTogether(context: MachineContext, resource: ConfigResource, settin
 function problemTogether(context: MachineContext, resource: ConfigResource, settings: Properties): string | null {
   const broker = brokerProperties(context)
   if (resource.kind === 'topic') return topicConfigsProblem(settings, broker)
-  if (resource.kind === 'group') return groupConfigsProblem(settings, broker)
+  if (resource.kind === 'group') return groupConfigsProblem(settings, broker) ?? newDeadLetterTopicProblem(context.state, broker, { name: resource.name, settings })
   const old = context.state.configs(resource)
   const isChanged = (name: string): boolean => settings.get(name) !== old.get(name)
   const conflict = brokerConfigConflicts(layered(settings, broker)).find(({ keys }) => keys.some(isChanged))

@@ -3,8 +3,10 @@ export type * from './image.ts'
 export { UNASSIGNED } from './image.ts'
 export { leaderlessPartitions, LeaderlessReport } from './leaderless.ts'
 export { loginSecret } from './login-secret.ts'
-export { createControllerMachine, FEATURES } from './machine.ts'
-export type { ControllerMachine, MachineConfig, SupportedFeature } from './machine.ts'
+export { deadLetterTopicProblem } from './dead-letter-topics.ts'
+export { DEAD_LETTERS_LEVEL, featureLevel, FEATURES, shareVersion } from './features.ts'
+export { createControllerMachine } from './machine.ts'
+export type { ControllerMachine, MachineConfig } from './machine.ts'
 export { isOffline } from './offline-directories.ts'
 export { isElectedUncleanly } from './replicas.ts'
 export { isReassigning, neededInSync, originOf, targetOf } from './reassignment.ts'
@@ -21,4 +23,3 @@ import { ImageState } from './state.ts'
 export function createImage(): FollowedImage {
   return new ImageState()
 }
-export { SHARE_FEATURE, shareVersion } from './share-version.ts'

@@ -6,6 +6,7 @@ import { fenceBroker, heartbeat, registerBroker, epochError, stampDirectories, u
 import { alterReassignments, listReassignments } from './alter-reassignments.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs.ts'
 import { balanceLeaders, electLeaders } from './elections.ts'
+import { updateFeatures } from './features.ts'
 import type { ClusterImage } from './image.ts'
 import { succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
@@ -86,27 +87,9 @@ const HANDLERS: Handlers = {
   deleteAcls,
   alterScramCredentials,
   alterQuotas,
+  updateFeatures,
   allocateProducerIds,
 }
-
-/** A feature of the cluster, with the levels that this release supports. */
-export interface SupportedFeature {
-  readonly name: string
-  readonly min: number
-  readonly max: number
-}
-
-/**
- * The features that ApiVersions returns to clients and to `kafka-features`. Every cluster is at the highest level of each, because there
- * are no older formats, so no feature can be upgraded or downgraded. (A feature whose levels begin at 0 must not appear below version 4 of
- * ApiVersions: KAFKA-17011.)
- */
-export const FEATURES: readonly SupportedFeature[] = [
-  { name: 'eligible.leader.replicas.version', min: 1, max: 1 },
-  { name: 'group.version', min: 1, max: 1 },
-  { name: 'kraft.version', min: 1, max: 1 },
-  { name: 'transaction.version', min: 2, max: 2 },
-]
 
 const PRODUCER_ID_BLOCK = 1000
 

@@ -107,6 +107,14 @@ export interface MissingRecords extends ReplicaName {
   readonly nextEpoch?: number | null
 }
 
+/** The new level of a feature. */
+export interface FeatureUpdate {
+  readonly name: string
+  readonly level: number
+  /** 1: upgrade; 2: safe downgrade; 3: unsafe downgrade. */
+  readonly upgradeType: number
+}
+
 /** A leader that was replaced because its copy was outdated. `successor` is the new leader; -1 if there is none yet. */
 export interface ReplacedLeader {
   readonly topic: string
@@ -284,6 +292,11 @@ export interface Requests {
   alterQuotas: {
     request: { readonly changes: readonly QuotaChange[]; readonly validateOnly: boolean }
     response: readonly Outcome[]
+  }
+  /** No level is raised while there are `outdatedNodes`, which run a release without it. */
+  updateFeatures: {
+    request: { readonly updates: readonly FeatureUpdate[]; readonly outdatedNodes: readonly number[]; readonly validateOnly: boolean }
+    response: Outcome
   }
   allocateProducerIds: {
     request: { readonly brokerId: number; readonly brokerEpoch: number }

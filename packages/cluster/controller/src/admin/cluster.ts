@@ -1,5 +1,4 @@
 import { ErrorCode } from '@millrace/base'
-import { FEATURES } from '@millrace/metadata'
 import type {
   DescribeQuorumRequest,
   DescribeQuorumResponse,
@@ -8,8 +7,10 @@ import type {
   UpdateFeaturesRequest,
   UpdateFeaturesResponse,
 } from '@millrace/protocol'
+import { SHARE_GROUPS_SINCE } from '@millrace/rpc'
 import type { QuorumReplica, QuorumStatus } from '../quorum/types.ts'
 import type { AdminHandler } from './admin.ts'
+import { outdatedNodes } from './outdated-nodes.ts'
 
 /** Removes a broker from the metadata. A running broker registers again. */
 export const unregisterBroker: AdminHandler<UnregisterBrokerRequest, UnregisterBrokerResponse> = (
@@ -81,52 +82,22 @@ function unknown(partitionIndex: number): Topics[number]['partitions'][number] {
   }
 }
 
-type Update = UpdateFeaturesRequest['featureUpdates'][number]
-
-/** Why the updates are rejected. */
-interface Problem {
-  readonly error: ErrorCode
-  readonly message: string
-}
-
 /** The first version with one result for all features. */
 const SINGLE_RESULT_SINCE = 2
-/** 1: upgrade, 2: safe downgrade, 3: unsafe downgrade. */
-const UPGRADE_TYPES: ReadonlySet<number> = new Set([1, 2, 3])
+const SAFE_DOWNGRADE = 2
 
-/** Updates all features or none. Each feature has only one level, so any other level is rejected, and so are unknown features. */
-export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesResponse> = (
-  _parts,
-  { featureUpdates },
-  reply,
-  version,
-) => {
-  const problem = problemOf(featureUpdates)
-  const done = problem === null && version < SINGLE_RESULT_SINCE ? featureUpdates : []
-  const results = done.map(({ feature }) => ({ feature, errorCode: ErrorCode.NONE, errorMessage: null }))
-  const { error, message } = problem ?? { error: ErrorCode.NONE, message: null }
-  reply({ throttleTimeMs: 0, errorCode: error, errorMessage: message, results }, -1)
-}
-
-function problemOf(updates: readonly Update[]): Problem | null {
-  if (new Set(updates.map(({ feature }) => feature)).size < updates.length)
-    return { error: ErrorCode.INVALID_REQUEST, message: 'the request names a feature twice' }
-  for (const update of updates) {
-    const problem = updateProblem(update)
-    if (problem !== null) return problem
-  }
-  return null
-}
-
-function updateProblem({ feature, maxVersionLevel, upgradeType }: Update): Problem | null {
-  const refused = (message: string): Problem => ({
-    error: ErrorCode.INVALID_UPDATE_VERSION,
-    message: `no feature was changed: ${message}`,
+/** Updates all features or none. Only `share.version` has more than one level. */
+export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesResponse> = (parts, { featureUpdates, validateOnly }, reply, version) => {
+  const updates = featureUpdates.map(({ feature, maxVersionLevel, allowDowngrade, upgradeType }) => ({
+    name: feature,
+    level: maxVersionLevel,
+    upgradeType: allowDowngrade ? SAFE_DOWNGRADE : upgradeType,
+  }))
+  const request = { updates, outdatedNodes: outdatedNodes(parts, SHARE_GROUPS_SINCE), validateOnly }
+  parts.proposals.submit({ kind: 'updateFeatures', ...request }, (outcome, index) => {
+    if (outcome === null) return reply(null, index)
+    const done = outcome.error === ErrorCode.NONE && version < SINGLE_RESULT_SINCE ? featureUpdates : []
+    const results = done.map(({ feature }) => ({ feature, errorCode: ErrorCode.NONE, errorMessage: null }))
+    reply({ throttleTimeMs: 0, errorCode: outcome.error, errorMessage: outcome.message, results }, index)
   })
-  if (!UPGRADE_TYPES.has(upgradeType)) return refused(`upgrade type ${upgradeType} does not exist`)
-  const supported = FEATURES.find(({ name }) => name === feature)
-  if (supported === undefined) return refused(`the feature ${JSON.stringify(feature.slice(0, 100))} does not exist`)
-  const { min, max } = supported
-  if (maxVersionLevel >= min && maxVersionLevel <= max) return null
-  return refused(`${feature} supports the levels ${min} to ${max}, not ${maxVersionLevel}`)
 }

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { FEATURES } from '@millrace/metadata'
+import { featureLevel, FEATURES } from '@millrace/metadata'
 import type { ApiVersionsRequest, ApiVersionsResponse } from '@millrace/protocol'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
@@ -29,7 +29,10 @@ export function apiVersions(
     throttleTimeMs: 0,
     supportedFeatures: features.map(({ name, min, max }) => ({ name, minVersion: min, maxVersion: max })),
     finalizedFeaturesEpoch: hasFeatures && isValid ? services.broker.image.index : -1,
-    finalizedFeatures: features.map(({ name, max }) => ({ name, maxVersionLevel: max, minVersionLevel: max })),
+    finalizedFeatures: features.map(({ name }) => {
+const level = featureLevel(services.broker.image, name)
+return { name, maxVersionLevel: level, minVersionLevel: level }
+}),
     zkMigrationReady: false,
   })
 }

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import type { ConfigResource } from '@millrace/metadata'
+import { type ConfigResource, featureLevel } from '@millrace/metadata'
 import type {
   AddRaftVoterRequest,
   AlterConfigsRequest,
@@ -51,7 +51,7 @@ export const featureChanges: Describe<UpdateFeaturesRequest, UpdateFeaturesRespo
   { image },
 ) => {
   const levelOf = (feature: string): ReadonlyMap<string, string> =>
-    new Map([['level', String(image.features.get(feature) ?? 0)]])
+    new Map([['level', String(featureLevel(image, feature))]])
   const before = featureUpdates.map(({ feature }) => ({ feature, level: levelOf(feature) }))
   return ({ errorCode }) =>
     before.flatMap(({ feature: name, level }): Change[] => {

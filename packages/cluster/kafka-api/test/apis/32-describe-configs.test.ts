@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { harness } from '../harness.ts'
 import type { TestClient } from '../harness.ts'
 
-const KAFKA_SETTINGS = [...TOPIC_KEYS.keys()].filter((name) => !MIRROR_SETTINGS.includes(name))
+const KAFKA_SETTINGS = [...TOPIC_KEYS.keys()].filter((name) => !MIRROR_SETTINGS.includes(name) && name !== 'errors.deadletterqueue.group.enable')
 
 type Result = DescribeConfigsResponse['results'][number]
 
