@@ -326,7 +326,11 @@ function checkTogether(context: MachineContext, resource: ConfigResource, settin
 function problemTogether(context: MachineContext, resource: ConfigResource, settings: Properties): string | null {
   const broker = brokerProperties(context)
   if (resource.kind === 'topic') return topicConfigsProblem(settings, broker)
-  if (resource.kind === 'group') return groupConfigsProblem(settings, broker) ?? newDeadLetterTopicProblem(context.state, broker, { name: resource.name, settings })
+  if (resource.kind === 'group')
+    return (
+      groupConfigsProblem(settings, broker) ??
+      newDeadLetterTopicProblem(context.state, broker, { name: resource.name, settings })
+    )
   const old = context.state.configs(resource)
   const isChanged = (name: string): boolean => settings.get(name) !== old.get(name)
   const conflict = brokerConfigConflicts(layered(settings, broker)).find(({ keys }) => keys.some(isChanged))

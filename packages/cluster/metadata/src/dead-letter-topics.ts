@@ -10,11 +10,16 @@ const ENABLED = 'errors.deadletterqueue.group.enable'
  * Why share groups cannot write dead letters to a topic, and what to do; null if they can, or if the broker may create the topic.
  * Brokers write without ACLs, so the topic itself must allow it.
  */
-export function deadLetterTopicProblem(image: ClusterImage, brokerProperties: Properties, topic: string): string | null {
+export function deadLetterTopicProblem(
+  image: ClusterImage,
+  brokerProperties: Properties,
+  topic: string,
+): string | null {
   if (shareVersion(image) < DEAD_LETTERS_LEVEL)
     return `dead letters of share groups require share.version=${DEAD_LETTERS_LEVEL}; enable it with "kafka-features upgrade --feature share.version=${DEAD_LETTERS_LEVEL}" or admin.features.update()`
   const prefix = brokerConfigValue(brokerProperties, PREFIX)
-  if (!topic.startsWith(prefix)) return `the name of a dead letter topic must begin with "${prefix}" (${PREFIX} of the broker)`
+  if (!topic.startsWith(prefix))
+    return `the name of a dead letter topic must begin with "${prefix}" (${PREFIX} of the broker)`
   if (image.topicByName(topic) === null)
     return parseBoolean(brokerConfigValue(brokerProperties, AUTO_CREATE))
       ? null

@@ -78,7 +78,8 @@ function changeProblem(image: ClusterImage, update: FeatureUpdate, outdatedNodes
   if (level > current && outdatedNodes.length > 0)
     return `${name}=${level} requires that all nodes run a release that supports it: upgrade ${outdatedNodes.join(', ')}, or unregister brokers that are gone`
   if (level >= current) return null
-  if (upgradeType === UpgradeType.UPGRADE) return `${name} is at level ${current}; request a downgrade to set it to ${level}`
+  if (upgradeType === UpgradeType.UPGRADE)
+    return `${name} is at level ${current}; request a downgrade to set it to ${level}`
   return name === SHARE_FEATURE && upgradeType === UpgradeType.SAFE_DOWNGRADE ? lostDeadLetters(image) : null
 }
 

@@ -295,7 +295,11 @@ export interface Requests {
   }
   /** No level is raised while there are `outdatedNodes`, which run a release without it. */
   updateFeatures: {
-    request: { readonly updates: readonly FeatureUpdate[]; readonly outdatedNodes: readonly number[]; readonly validateOnly: boolean }
+    request: {
+      readonly updates: readonly FeatureUpdate[]
+      readonly outdatedNodes: readonly number[]
+      readonly validateOnly: boolean
+    }
     response: Outcome
   }
   allocateProducerIds: {

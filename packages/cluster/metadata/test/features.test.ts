@@ -7,7 +7,11 @@ const [UPGRADE, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE] = [1, 2, 3]
 const TOPIC = 'errors.deadletterqueue.topic.name'
 const ENABLED = { 'errors.deadletterqueue.group.enable': 'true' }
 
-function setLevel(cluster: Harness, level: number, { upgradeType = UPGRADE, outdatedNodes = [] as number[], validateOnly = false } = {}): string | null {
+function setLevel(
+  cluster: Harness,
+  level: number,
+  { upgradeType = UPGRADE, outdatedNodes = [] as number[], validateOnly = false } = {},
+): string | null {
   const updates = [{ name: 'share.version', level, upgradeType }]
   return cluster.ask({ kind: 'updateFeatures', updates, outdatedNodes, validateOnly }).message
 }
@@ -60,7 +64,9 @@ describe('share.version', () => {
   test('needs an unsafe downgrade while a group has a dead letter topic, whose other settings can still be changed', () => {
     const cluster = withDeadLetters()
     expect(setOnGroup(cluster, TOPIC, 'dlq.jobs')).toBeNull()
-    expect(setLevel(cluster, 1, { upgradeType: SAFE_DOWNGRADE })).toContain('group "g" would no longer write dead letters')
+    expect(setLevel(cluster, 1, { upgradeType: SAFE_DOWNGRADE })).toContain(
+      'group "g" would no longer write dead letters',
+    )
     expect(setLevel(cluster, 1, { upgradeType: UNSAFE_DOWNGRADE })).toBeNull()
     expect(setOnGroup(cluster, 'share.delivery.count.limit', '3')).toBeNull()
     expect(setOnGroup(cluster, TOPIC, '')).toBeNull()

@@ -170,31 +170,6 @@ export {
 export { AddRaftVoterApi, AddRaftVoterRequest, AddRaftVoterResponse } from './messages/80-add-raft-voter.ts'
 export { RemoveRaftVoterApi, RemoveRaftVoterRequest, RemoveRaftVoterResponse } from './messages/81-remove-raft-voter.ts'
 export {
-  InitializeShareGroupStateApi,
-  InitializeShareGroupStateRequest,
-  InitializeShareGroupStateResponse,
-} from './messages/83-initialize-share-group-state.ts'
-export {
-  ReadShareGroupStateApi,
-  ReadShareGroupStateRequest,
-  ReadShareGroupStateResponse,
-} from './messages/84-read-share-group-state.ts'
-export {
-  WriteShareGroupStateApi,
-  WriteShareGroupStateRequest,
-  WriteShareGroupStateResponse,
-} from './messages/85-write-share-group-state.ts'
-export {
-  DeleteShareGroupStateApi,
-  DeleteShareGroupStateRequest,
-  DeleteShareGroupStateResponse,
-} from './messages/86-delete-share-group-state.ts'
-export {
-  ReadShareGroupStateSummaryApi,
-  ReadShareGroupStateSummaryRequest,
-  ReadShareGroupStateSummaryResponse,
-} from './messages/87-read-share-group-state-summary.ts'
-export {
   DescribeShareGroupOffsetsApi,
   DescribeShareGroupOffsetsRequest,
   DescribeShareGroupOffsetsResponse,

@@ -7,8 +7,16 @@ const one = (name: string, value: string): ReadonlyMap<string, string> => new Ma
 describe('the settings of a share group', () => {
   test('have the defaults of Kafka', () => {
     expect(effectiveShareSettings(NONE, NONE)).toEqual({
-      sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5000, autoOffsetReset: 'latest', isolation: 0, lockDurationMs: 30_000,
-      deliveryCountLimit: 5, maxRecordLocks: 2000, mayRenew: true, deadLetterTopic: null, copiesRecords: false,
+      sessionTimeoutMs: 45_000,
+      heartbeatIntervalMs: 5000,
+      autoOffsetReset: 'latest',
+      isolation: 0,
+      lockDurationMs: 30_000,
+      deliveryCountLimit: 5,
+      maxRecordLocks: 2000,
+      mayRenew: true,
+      deadLetterTopic: null,
+      copiesRecords: false,
     })
   })
 
@@ -25,9 +33,12 @@ describe('the settings of a share group', () => {
     expect(effectiveShareSettings(one(name, value), NONE)).toMatchObject(expected)
   })
 
-  test.each(['none', 'by_duration:', 'by_duration:P', 'by_duration:PT', 'by_duration:-PT1H', 'by_duration:P1M'])('cannot start at %s', (value) => {
-    expect(groupConfigProblem('share.auto.offset.reset', value, NONE)).toContain('such as by_duration:PT1H')
-  })
+  test.each(['none', 'by_duration:', 'by_duration:P', 'by_duration:PT', 'by_duration:-PT1H', 'by_duration:P1M'])(
+    'cannot start at %s',
+    (value) => {
+      expect(groupConfigProblem('share.auto.offset.reset', value, NONE)).toContain('such as by_duration:PT1H')
+    },
+  )
 
   test('must be within the limits of the broker, which include its own value', () => {
     const lock = 'share.record.lock.duration.ms'
@@ -38,7 +49,9 @@ describe('the settings of a share group', () => {
 
   test('must have a session timeout above the heartbeat interval', () => {
     const broker = one('group.share.min.session.timeout.ms', '1')
-    expect(groupConfigsProblem(one('share.session.timeout.ms', '5000'), broker)).toContain('must be more than share.heartbeat')
+    expect(groupConfigsProblem(one('share.session.timeout.ms', '5000'), broker)).toContain(
+      'must be more than share.heartbeat',
+    )
   })
 })
 
@@ -46,5 +59,7 @@ test('only a topic that has the dead letter setting reports it', () => {
   const name = 'errors.deadletterqueue.group.enable'
   expect(listedTopicKeys(NONE).has(name)).toBe(false)
   expect(listedTopicKeys(one('mirror.promoted', 'true')).has(name)).toBe(false)
-  expect([...listedTopicKeys(one(name, 'true')).keys()].filter((key) => !listedTopicKeys(NONE).has(key))).toEqual([name])
+  expect([...listedTopicKeys(one(name, 'true')).keys()].filter((key) => !listedTopicKeys(NONE).has(key))).toEqual([
+    name,
+  ])
 })

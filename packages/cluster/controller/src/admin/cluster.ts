@@ -87,7 +87,12 @@ const SINGLE_RESULT_SINCE = 2
 const SAFE_DOWNGRADE = 2
 
 /** Updates all features or none. Only `share.version` has more than one level. */
-export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesResponse> = (parts, { featureUpdates, validateOnly }, reply, version) => {
+export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesResponse> = (
+  parts,
+  { featureUpdates, validateOnly },
+  reply,
+  version,
+) => {
   const updates = featureUpdates.map(({ feature, maxVersionLevel, allowDowngrade, upgradeType }) => ({
     name: feature,
     level: maxVersionLevel,

@@ -30,9 +30,9 @@ export function apiVersions(
     supportedFeatures: features.map(({ name, min, max }) => ({ name, minVersion: min, maxVersion: max })),
     finalizedFeaturesEpoch: hasFeatures && isValid ? services.broker.image.index : -1,
     finalizedFeatures: features.map(({ name }) => {
-const level = featureLevel(services.broker.image, name)
-return { name, maxVersionLevel: level, minVersionLevel: level }
-}),
+      const level = featureLevel(services.broker.image, name)
+      return { name, maxVersionLevel: level, minVersionLevel: level }
+    }),
     zkMigrationReady: false,
   })
 }

@@ -6,7 +6,9 @@ import { describe, expect, test } from 'vitest'
 import { harness } from '../harness.ts'
 import type { TestClient } from '../harness.ts'
 
-const KAFKA_SETTINGS = [...TOPIC_KEYS.keys()].filter((name) => !MIRROR_SETTINGS.includes(name) && name !== 'errors.deadletterqueue.group.enable')
+const KAFKA_SETTINGS = [...TOPIC_KEYS.keys()].filter(
+  (name) => !MIRROR_SETTINGS.includes(name) && name !== 'errors.deadletterqueue.group.enable',
+)
 
 type Result = DescribeConfigsResponse['results'][number]
 

@@ -1,4 +1,4 @@
-import { array, int16, int32, int64, int8, nullableString, string, struct, tagged, uuid } from '@millrace/codec'
+import { array, int32, int64, int8, nullableString, string, struct, tagged } from '@millrace/codec'
 
 /** The value of an authorized-operations field if the request did not ask for it (0 would mean that no operation is allowed). */
 export const OPERATIONS_NOT_ASKED = -2_147_483_648
@@ -20,20 +20,3 @@ export const acknowledgementBatch = struct({
   /** One type for the whole range, or one for each offset. 0: gap; 1: accept; 2: release; 3: reject; 4: renew. */
   acknowledgeTypes: array(int8),
 })
-
-/** A range of offsets of a share partition with the same stored state, both ends included. */
-export const stateBatch = struct({
-  firstOffset: int64,
-  lastOffset: int64,
-  /** 0: available; 2: acknowledged; 3: archiving; 4: archived. */
-  deliveryState: int8,
-  deliveryCount: int16,
-})
-
-/** The outcome of a change to the state of share partitions. */
-export const stateResults = array(
-  struct({
-    topicId: uuid,
-    partitions: array(struct({ partition: int32, errorCode: int16, errorMessage: nullableString })),
-  }),
-)
