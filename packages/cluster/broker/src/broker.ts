@@ -36,6 +36,7 @@ import { ReplicaSlots } from './replicas/replica-slots.ts'
 import { ReplicaTicks } from './replicas/replica-ticks.ts'
 import { ServedReplicas } from './replicas/served-replicas.ts'
 import { ReplicationStreams } from './replication/replication-streams.ts'
+import { LedSharePartitions } from './share/share-partitions.ts'
 import type { Verification } from './transactions/transaction-verifier.ts'
 import { TransactionServices } from './transactions/transaction-services.ts'
 import { Turn } from './turn.ts'
@@ -89,6 +90,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly groups: GroupCoordinator
   private readonly requests: BrokerRequests
   private readonly shareCoordinator: ShareCoordinator
+  private readonly sharePartitions: LedSharePartitions
   private readonly replicaSet: ReplicaSet
   private readonly pending: PendingReplicas
   private readonly lifecycle: Lifecycle
@@ -121,6 +123,8 @@ class BrokerNode implements Broker, BrokerInspection {
       firstProducerId(image.configs({ kind: 'broker', name: '' })),
     )
     const transactions = new TransactionServices({ broker, requests, producerIds, groups, replicas: served })
+    const deadLetters = { isEnabled: () => false, write: () => undefined }
+    this.sharePartitions = new LedSharePartitions({ ...broker, replicas: served, states: shareStates, deadLetters })
     const replicaParts = {
       ...shared,
       ...disks,
@@ -140,7 +144,7 @@ class BrokerNode implements Broker, BrokerInspection {
     }
     const replicaSet = new ReplicaSet({ config, slots: replicas, ...disks, services: replicaParts })
     const parts = { ...replicaParts, turn, streams, groups, transactions, lags: this.lags, replicaSet }
-    this.lifecycle = new Lifecycle({ ...parts, requests, shareCoordinator })
+    this.lifecycle = new Lifecycle({ ...parts, requests, shareCoordinator, sharePartitions: this.sharePartitions })
     addStages(parts)
     this.ignoredSettings = new IgnoredSettings(image, world.log, config.properties)
     this.membership = membership
@@ -161,6 +165,7 @@ class BrokerNode implements Broker, BrokerInspection {
       groups,
       transactions: transactions.coordinator,
       shareStates,
+      sharePartitions: this.sharePartitions,
       producerIds,
       failures: membership.failures,
     }
@@ -252,6 +257,7 @@ class BrokerNode implements Broker, BrokerInspection {
       directories: this.disks.directories.list.map((directory) => directory.status),
       waitingProduces,
       streams: streams.counts,
+      share: this.sharePartitions.status(),
       counters: { ...counters },
     }
   }

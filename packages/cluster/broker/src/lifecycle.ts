@@ -43,6 +43,7 @@ export interface LifecycleParts {
   readonly groups: GroupCoordinator
   readonly transactions: TransactionServices
   readonly shareCoordinator: ShareCoordinator
+  readonly sharePartitions: { stop(): void }
   readonly requests: BrokerRequests
   readonly lags: LagService
 }
@@ -197,6 +198,7 @@ export class Lifecycle {
     streams.flush()
     groups.end()
     this.parts.transactions.end()
+    this.parts.sharePartitions.stop()
     this.parts.shareCoordinator.end()
     this.parts.requests.end()
     replicaSet.end()

@@ -1,5 +1,6 @@
 import type { CompactionCounts } from '@millrace/storage'
 import type { Isolation } from './controller-link/broker-failures.ts'
+import type { ShareStatus } from './share/share-partitions.ts'
 
 /** Counters since the start of the broker. Bytes are those of record batches. */
 export interface BrokerCounters {
@@ -104,5 +105,6 @@ export interface BrokerStatus {
   /** Produces with acks=all that wait for the high watermark. */
   readonly waitingProduces: number
   readonly streams: { readonly toLeaders: number; readonly ofFollowers: number; readonly inFlightBytes: number }
+  readonly share: ShareStatus
   readonly counters: Readonly<BrokerCounters>
 }

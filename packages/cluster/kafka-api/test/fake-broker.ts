@@ -68,6 +68,7 @@ export class FakeBroker implements BrokerContext {
   groups: Groups = NO_GROUPS
   /** Tests of share groups set this. */
   shareStates!: BrokerContext['shareStates']
+  sharePartitions!: BrokerContext['sharePartitions']
   readonly transactions = new FakeTransactions()
   readonly producerIds: ProducerIdBlocks
   /** Returned buffers are overwritten, so that a late access makes a test fail. */

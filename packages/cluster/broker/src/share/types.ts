@@ -2,15 +2,16 @@ import type { ErrorCode } from '@millrace/base'
 import type {
   Acknowledgement,
   AcquiredRange,
+  AcquireLimits,
   SharePartitionKey,
   ShareState,
   UndeliverableRecords,
 } from '@millrace/share'
-import type { ReadMemory } from '@millrace/storage'
 
 export type {
   Acknowledgement,
   AcquiredRange,
+  AcquireLimits,
   SharePartitionKey,
   ShareState,
   StateBatch,
@@ -52,18 +53,9 @@ export interface ShareDeadLetters {
   write(key: SharePartitionKey, records: UndeliverableRecords, done: (error: ErrorCode) => void): void
 }
 
-export interface AcquireLimits {
-  readonly maxRecords: number
-  /** The first batch is returned even if it is larger. */
-  readonly maxBytes: number
-  /** Whether `maxRecords` also applies inside a batch (acquire mode 1). */
-  readonly isRecordLimit: boolean
-  readonly memory?: ReadMemory
-}
-
 export interface Acquired {
   readonly error: ErrorCode
-  /** Whole batches of the log, which may hold other records than the acquired ones. */
+  /** Whole batches of the log, which may hold other records than the acquired ones. They must not be changed, and stay valid. */
   readonly records: Uint8Array | null
   readonly ranges: readonly AcquiredRange[]
 }
@@ -74,9 +66,12 @@ export interface ShareReader {
   readonly isReady: boolean
   /** Locks available records for this member. Returns none while the state is loading, or if none are available. */
   acquire(limits: AcquireLimits, done: (acquired: Acquired) => void): void
-  /** Applies all acknowledgements or none, before it returns, and calls `done` when they are committed. They ascend and do not overlap. */
+  /**
+   * Applies all acknowledgements or none, before it returns, and calls `done` when they are committed. They ascend and do not overlap.
+   * After REQUEST_TIMED_OUT or NOT_LEADER_OR_FOLLOWER they may or may not take effect.
+   */
   acknowledge(acknowledgements: readonly Acknowledgement[], done: (error: ErrorCode) => void): void
-  /** Takes back records that `acquire` returned but that were never sent. This does not count as a delivery. */
+  /** Takes back records that `acquire` returned but that were never sent. This does not count as a delivery, unless the reader was closed before. */
   giveBack(ranges: readonly AcquiredRange[]): void
   /** Releases the records that this member holds. */
   close(): void

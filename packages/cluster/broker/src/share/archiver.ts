@@ -1,0 +1,82 @@
+import { ErrorCode, errorName, type Timer } from '@millrace/base'
+import type { UndeliverableRecords } from '@millrace/share'
+import { Backoff } from '../backoff.ts'
+import { fieldsOf, type Leadership } from './services.ts'
+import type { StateWriter, WriterOwner } from './state-writer.ts'
+
+/** How many runs of records are written as dead letters at the same time. */
+const RUNS_PER_ROUND = 32
+const FAILED =
+  'dead letters of a share group could not be written: retrying; their records count toward share.partition.max.record.locks until then'
+
+/**
+ * Writes dead letters in rounds (KIP-1191): commit the state "archiving", write the dead letters, archive the records. So a record with a dead
+ * letter is never delivered again, and a new leader completes what this one began.
+ */
+export class Archiver {
+  private readonly leadership: Leadership
+  private readonly writer: StateWriter
+  private readonly owner: WriterOwner
+  private readonly backoff: Backoff
+  private isBusy = false
+  private isEnded = false
+  private retry: Timer | null = null
+
+  constructor(leadership: Leadership, writer: StateWriter, owner: WriterOwner) {
+    this.leadership = leadership
+    this.writer = writer
+    this.owner = owner
+    this.backoff = new Backoff(leadership.services.world.random)
+  }
+
+  /** Begins a round, if one is needed. */
+  update(): void {
+    const { machine } = this.owner
+    if (this.isBusy || machine.counts.archiving === 0) return
+    this.isBusy = true
+    const runs = machine.undeliverable(RUNS_PER_ROUND)
+    this.writer.commit(Infinity, () => {
+      if (!this.isEnded) this.writeAll(runs)
+    })
+  }
+
+  end(): void {
+    this.isEnded = true
+    this.retry?.cancel()
+  }
+
+  private writeAll(runs: readonly UndeliverableRecords[]): void {
+    let pending = runs.length
+    let failure: ErrorCode = ErrorCode.NONE
+    for (const records of runs)
+      this.write(records, (error) => {
+        if (this.isEnded) return
+        if (error === ErrorCode.NONE) this.owner.machine.archived(records)
+        else failure = error
+        if (--pending === 0) this.roundEnded(failure)
+        this.owner.changed()
+      })
+  }
+
+  private write(records: UndeliverableRecords, done: (error: ErrorCode) => void): void {
+    const { services, key } = this.leadership
+    if (!services.deadLetters.isEnabled(key.groupId)) return done(ErrorCode.NONE)
+    services.deadLetters.write(key, records, (error) => {
+      if (error === ErrorCode.NONE) services.counters.deadLetters += records.lastOffset - records.firstOffset + 1
+      done(error)
+    })
+  }
+
+  private roundEnded(error: ErrorCode): void {
+    const { world, log } = this.leadership.services
+    if (error === ErrorCode.NONE) {
+      this.isBusy = false
+      return this.backoff.reset()
+    }
+    log.warn('dead letters', { ...fieldsOf(this.leadership), error: errorName(error) }, FAILED)
+    this.retry = world.timers.after(this.backoff.nextUs(), () => {
+      this.isBusy = false
+      this.owner.changed()
+    })
+  }
+}

@@ -1,0 +1,220 @@
+import { ErrorCode, type Timer } from '@millrace/base'
+import type { ShareSettings } from '@millrace/settings'
+import { DeliveryMachine, type DeliveryRules } from '@millrace/share'
+import { Archiver } from './archiver.ts'
+import { LockTimer } from './lock-timer.ts'
+import { bytesOf, LogSlices } from './log-slices.ts'
+import type { Leadership } from './services.ts'
+import type { LoadedState } from './state-loading.ts'
+import { StateWriter, type WriterOwner } from './state-writer.ts'
+import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits } from './types.ts'
+
+/**
+ * A leader delivers records for this long after a successful write began, and its successor waits longer than that after it has read the state.
+ * So a leader that was replaced without knowing it does not deliver what members have finished at its successor.
+ */
+const LEASE_US = 250_000
+const HANDOVER_US = 300_000
+/** An acknowledgement waits this long for a state coordinator that is away. */
+const ACKNOWLEDGE_PATIENCE_US = 5_000_000
+
+export const NOTHING: Acquired = { error: ErrorCode.NONE, records: null, ranges: [] }
+
+/** A reader's request for records. */
+export interface Fetch {
+  readonly reader: { readonly memberId: string; readonly isClosed: boolean }
+  readonly limits: AcquireLimits
+  readonly done: (acquired: Acquired) => void
+}
+
+export interface DispatcherOwner {
+  /** Records may have become available, or the dispatcher idle. */
+  changed(): void
+  fenced(error: ErrorCode): void
+}
+
+/** Runs the state machine of a share partition from the time its state was read until the leader or the state epoch changes. */
+export class Dispatcher implements WriterOwner {
+  readonly machine: DeliveryMachine
+  readonly writer: StateWriter
+  private readonly leadership: Leadership
+  private readonly owner: DispatcherOwner
+  private readonly archiver: Archiver
+  private readonly locks: LockTimer
+  private readonly slices: LogSlices
+  /** The first one may wait for the disk. */
+  private readonly fetches: Fetch[] = []
+  private settings: ShareSettings
+  private handover: Timer | null = null
+  /** The high watermark, or the last stable offset. */
+  private readableEnd = 0
+  private replicaRevision: number | null = null
+  private isServing = false
+  private isReading = false
+  private isEnded = false
+
+  constructor(leadership: Leadership, state: LoadedState, owner: DispatcherOwner) {
+    const { services, key, replica } = leadership
+    this.leadership = leadership
+    this.owner = owner
+    this.settings = services.settingsOf(key.groupId)
+    this.machine = new DeliveryMachine(state, this.rules(), services.counters)
+    this.writer = new StateWriter(leadership, state.stateEpoch, this)
+    this.archiver = new Archiver(leadership, this.writer, this)
+    this.locks = new LockTimer(services.world, this)
+    this.slices = new LogSlices(replica, services.budget)
+    if (state.hasPredecessor)
+      this.handover = services.world.timers.after(HANDOVER_US, () => {
+        this.handover = null
+        this.changed()
+      })
+  }
+
+  get hasRecords(): boolean {
+    return this.handover === null && !this.writer.isFailing && this.machine.nextOffset < this.readableEnd
+  }
+
+  /** Whether nothing would be lost or left undone without this object. */
+  get isIdle(): boolean {
+    return this.writer.isIdle && this.machine.counts.archiving === 0
+  }
+
+  /** Applies the current settings and bounds of the log. Returns an error if this broker does not lead in the same epoch any more. */
+  refresh(): ErrorCode {
+    const { services, key, replica, leaderEpoch } = this.leadership
+    const { revision } = this.machine
+    const replicaRevision = replica.revision
+    const settings = services.settingsOf(key.groupId)
+    if (settings === this.settings && replicaRevision !== null && replicaRevision === this.replicaRevision)
+      return ErrorCode.NONE
+    const { error, offset: start } = replica.earliestOffset(leaderEpoch)
+    if (error !== ErrorCode.NONE) return error
+    this.replicaRevision = replicaRevision
+    if (settings !== this.settings) this.configure(settings)
+    const limits = { maxBytes: 0, currentLeaderEpoch: leaderEpoch, isolation: settings.isolation }
+    const { highWatermark, lastStableOffset } = replica.fetchState(start, limits)
+    this.readableEnd = settings.isolation === 1 ? lastStableOffset : highWatermark
+    this.machine.advanceLogStart(start)
+    if (this.machine.revision !== revision) this.changed()
+    return ErrorCode.NONE
+  }
+
+  acquire(fetch: Fetch): void {
+    if (!this.hasRecords) return fetch.done(NOTHING)
+    const sinceUs = this.leadership.services.world.clock.monotonicUs() - this.writer.confirmedUs
+    if (sinceUs < LEASE_US) return this.enqueue(fetch)
+    this.writer.commit(0, (error) => (error === ErrorCode.NONE ? this.enqueue(fetch) : fetch.done(NOTHING)))
+  }
+
+  /** Applies the acknowledgements, or returns why not. `committed` is called only if they were applied. */
+  acknowledge(member: string, list: readonly Acknowledgement[], committed: (error: ErrorCode) => void): ErrorCode {
+    const { machine } = this
+    const { revision } = machine
+    const error = machine.acknowledge(member, list, this.locks.nowMs)
+    if (error !== ErrorCode.NONE) return error
+    this.changed()
+    // Renewals are not stored.
+    if (machine.revision === revision) committed(ErrorCode.NONE)
+    else this.awaitCommit(committed)
+    return ErrorCode.NONE
+  }
+
+  awaitCommit(committed: (error: ErrorCode) => void): void {
+    this.writer.commit(ACKNOWLEDGE_PATIENCE_US, committed)
+  }
+
+  giveBack(member: string, ranges: readonly AcquiredRange[]): void {
+    this.machine.giveBack(member, ranges)
+    this.changed()
+  }
+
+  releaseAll(member: string): void {
+    this.machine.releaseAll(member)
+    this.changed()
+  }
+
+  changed(): void {
+    if (this.isEnded) return
+    this.archiver.update()
+    this.writer.update()
+    this.locks.update()
+    this.owner.changed()
+  }
+
+  fenced(error: ErrorCode): void {
+    this.owner.fenced(error)
+  }
+
+  /** All locks are void. Acknowledgements that are not being written fail with `error`. */
+  end(error: ErrorCode): void {
+    this.isEnded = true
+    this.handover?.cancel()
+    this.locks.cancel()
+    this.archiver.end()
+    this.slices.clear()
+    this.writer.end(error)
+    for (const { done } of this.fetches.splice(0)) done(NOTHING)
+  }
+
+  private rules(): DeliveryRules {
+    const { services, key } = this.leadership
+    return { ...this.settings, hasDeadLetters: services.deadLetters.isEnabled(key.groupId) }
+  }
+
+  private configure(settings: ShareSettings): void {
+    if (settings.isolation !== this.settings.isolation) this.slices.clear()
+    this.settings = settings
+    this.machine.configure(this.rules())
+  }
+
+  private enqueue(fetch: Fetch): void {
+    if (this.isEnded) return fetch.done(NOTHING)
+    this.fetches.push(fetch)
+    this.serve()
+  }
+
+  /** Serves the fetches in order. Callbacks may add more, and a read may end at once. */
+  private serve(): void {
+    if (this.isServing) return
+    this.isServing = true
+    while (!this.isReading && this.fetches.length > 0) {
+      const needsRead = this.hasRecords && this.slices.find(this.machine.nextOffset) === undefined
+      if (needsRead) this.read()
+      else this.deliver()
+    }
+    this.isServing = false
+  }
+
+  private read(): void {
+    const from = this.machine.nextOffset
+    this.isReading = true
+    this.slices.read(this.machine, this.settings.isolation, (error) => {
+      // A read also fails when retention deletes its records, or the replica goes out of service.
+      const isValid = !this.isEnded && this.refresh() === ErrorCode.NONE
+      if (isValid && error !== ErrorCode.NONE && this.machine.nextOffset === from)
+        for (const { done } of this.fetches.splice(0)) done({ ...NOTHING, error })
+      else if (!isValid) for (const { done } of this.fetches.splice(0)) done(NOTHING)
+      else this.deliver(from)
+      this.isReading = false
+      this.serve()
+    })
+  }
+
+  /** Responds to the first fetch. After a read that is from its offset on, also if a lower record was released meanwhile. */
+  private deliver(from = this.machine.nextOffset): void {
+    const { machine, slices } = this
+    const fetch = this.fetches.shift()
+    if (fetch === undefined) return
+    const { reader, limits, done } = fetch
+    const slice = reader.isClosed || !this.hasRecords ? undefined : slices.find(from)
+    if (slice === undefined) {
+      this.owner.changed()
+      return done(NOTHING)
+    }
+    const request = { member: reader.memberId, limits, batches: slice.batches, from }
+    const { ranges, batches } = machine.acquire(request, this.locks.nowMs)
+    slices.dropIf((each) => machine.availableFrom(each.from) >= each.nextOffset)
+    this.changed()
+    done(ranges.length === 0 ? NOTHING : { error: ErrorCode.NONE, records: bytesOf(slice, batches), ranges })
+  }
+}

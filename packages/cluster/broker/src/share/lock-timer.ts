@@ -1,0 +1,46 @@
+import type { Timer, World } from '@millrace/base'
+import type { WriterOwner } from './state-writer.ts'
+
+/** A timer that is this late shows that the process was paused. */
+const PAUSE_MS = 250
+/** After a pause, acknowledgements and renewals that were sent in time get this long to be read. */
+const GRACE_MS = 1000
+
+/** Expires the locks of one share partition, with one timer for all of them. */
+export class LockTimer {
+  private readonly world: Pick<World, 'clock' | 'timers'>
+  private readonly owner: Pick<WriterOwner, 'machine' | 'changed'>
+  private timer: Timer | null = null
+  private atMs = Infinity
+
+  constructor(world: Pick<World, 'clock' | 'timers'>, owner: Pick<WriterOwner, 'machine' | 'changed'>) {
+    this.world = world
+    this.owner = owner
+  }
+
+  get nowMs(): number {
+    return Math.floor(this.world.clock.monotonicUs() / 1000)
+  }
+
+  /** Call this when a lock may have begun. */
+  update(): void {
+    const { dueMs } = this.owner.machine
+    if (dueMs >= this.atMs) return
+    this.cancel()
+    this.atMs = dueMs
+    this.timer = this.world.timers.after(Math.max(1, dueMs - this.nowMs) * 1000, () => {
+      if (this.nowMs - dueMs < PAUSE_MS) this.expire()
+      else this.timer = this.world.timers.after(GRACE_MS * 1000, () => this.expire())
+    })
+  }
+
+  cancel(): void {
+    this.timer?.cancel()
+  }
+
+  private expire(): void {
+    this.atMs = Infinity
+    this.owner.machine.expire(this.nowMs)
+    this.owner.changed()
+  }
+}

@@ -1,0 +1,152 @@
+import { type Done, ErrorCode, gathered } from '@millrace/base'
+import {
+  baseOffset,
+  batchBytes,
+  isControl,
+  isTransactional,
+  lastOffset,
+  producerId,
+  recordCount,
+} from '@millrace/records'
+import type { DeliveryMachine, LogBatch } from '@millrace/share'
+import type { LogSlice } from '@millrace/storage'
+import type { AbortedTransaction } from '@millrace/transactions'
+import type { Replica } from '../types.ts'
+
+const KIB = 1024
+/** One read of new records serves many fetches. Records that are delivered again are usually few. */
+const READ_BYTES = { new: 1024 * KIB, again: 64 * KIB }
+/** The memory for the slices of all share partitions of a broker. */
+const CACHE_BYTES = 64 * 1024 * KIB
+/** The memory of a `SliceBatch`. */
+const BATCH_OBJECT_BYTES = 64
+
+export interface SliceBatch extends LogBatch {
+  readonly position: number
+}
+
+/** The result of one read. Nothing changes its bytes, so responses can refer to them. */
+export interface Slice {
+  readonly from: number
+  readonly nextOffset: number
+  readonly bytes: Uint8Array
+  readonly batches: readonly SliceBatch[]
+}
+
+type Kind = keyof typeof READ_BYTES
+
+/** Limits the memory of all slices by dropping the oldest ones. */
+export class SliceBudget {
+  private readonly owners = new Map<Slice, LogSlices>()
+  private bytes = 0
+
+  add(slice: Slice, owner: LogSlices): void {
+    this.bytes += memoryOf(slice)
+    for (const [oldest, itsOwner] of this.owners) {
+      if (this.bytes <= CACHE_BYTES) break
+      itsOwner.dropIf((each) => each === oldest)
+    }
+    this.owners.set(slice, owner)
+  }
+
+  remove(slice: Slice): void {
+    if (this.owners.delete(slice)) this.bytes -= memoryOf(slice)
+  }
+}
+
+/**
+ * The parts of the log that a share partition is delivering: one with new records, and one with records that are delivered again. So all
+ * readers share one read, and a released record does not displace what was read ahead.
+ */
+export class LogSlices {
+  private readonly replica: Replica
+  private readonly budget: SliceBudget
+  private readonly slices = new Map<Kind, Slice>()
+  /** Rises when the slices become invalid, and with them a read in progress. */
+  private generation = 0
+
+  constructor(replica: Replica, budget: SliceBudget) {
+    this.replica = replica
+    this.budget = budget
+  }
+
+  find(offset: number): Slice | undefined {
+    for (const slice of this.slices.values()) if (slice.from <= offset && offset < slice.nextOffset) return slice
+    return undefined
+  }
+
+  /** Reads at the machine's next offset. Calls `done` once, possibly at once. */
+  read(machine: DeliveryMachine, isolation: 0 | 1, done: (error: ErrorCode) => void): void {
+    const { generation } = this
+    const from = machine.nextOffset
+    const kind = from < machine.endOffset ? 'again' : 'new'
+    const ended: Done<LogSlice> = (error, read) => {
+      if (error !== null) return done(ErrorCode.KAFKA_STORAGE_ERROR)
+      if (generation === this.generation && read.bytes > 0) this.keep(kind, this.sliceOf(read, from, isolation))
+      done(ErrorCode.NONE)
+    }
+    const read = this.replica.read(from, { maxBytes: READ_BYTES[kind], currentLeaderEpoch: -1, isolation }, ended)
+    if (read !== null) ended(null, read)
+  }
+
+  dropIf(isNeedless: (slice: Slice) => boolean): void {
+    for (const [kind, slice] of this.slices) {
+      if (!isNeedless(slice)) continue
+      this.slices.delete(kind)
+      this.budget.remove(slice)
+    }
+  }
+
+  clear(): void {
+    this.generation++
+    this.dropIf(() => true)
+  }
+
+  private keep(kind: Kind, slice: Slice): void {
+    this.dropIf((each) => each === this.slices.get(kind))
+    this.budget.add(slice, this)
+    this.slices.set(kind, slice)
+  }
+
+  private sliceOf({ parts, nextOffset }: LogSlice, from: number, isolation: 0 | 1): Slice {
+    const bytes = gathered(parts)
+    const aborted = isolation === 1 ? this.replica.transactions.abortedWithin(from, nextOffset) : []
+    const abortedOf = Map.groupBy(aborted, (transaction) => transaction.producerId)
+    const batches: SliceBatch[] = []
+    for (let position = 0; position < bytes.length;) {
+      const size = batchBytes(bytes, position)
+      const firstOffset = baseOffset(bytes, position)
+      const hasRecords = !isControl(bytes, position) && recordCount(bytes, position) > 0
+      const isAborted =
+        isTransactional(bytes, position) && covers(abortedOf.get(producerId(bytes, position)), firstOffset)
+      const isDeliverable = hasRecords && !isAborted
+      batches.push({ firstOffset, lastOffset: lastOffset(bytes, position), bytes: size, isDeliverable, position })
+      position += size
+    }
+    return { from, nextOffset, bytes, batches }
+  }
+}
+
+/** The bytes of some batches of the slice; without a copy if they are adjacent. */
+export function bytesOf({ bytes }: Slice, batches: readonly SliceBatch[]): Uint8Array {
+  const parts: Uint8Array[] = []
+  let start = batches[0]?.position ?? 0
+  let end = start
+  for (const { position, bytes: size } of batches) {
+    if (position !== end) {
+      parts.push(bytes.subarray(start, end))
+      start = position
+    }
+    end = position + size
+  }
+  parts.push(bytes.subarray(start, end))
+  return gathered(parts)
+}
+
+function covers(transactions: readonly AbortedTransaction[] | undefined, offset: number): boolean {
+  return transactions?.some((each) => each.firstOffset <= offset && offset <= each.lastOffset) ?? false
+}
+
+function memoryOf({ bytes, batches }: Slice): number {
+  return bytes.length + batches.length * BATCH_OBJECT_BYTES
+}

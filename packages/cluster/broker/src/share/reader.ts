@@ -1,0 +1,87 @@
+import { ErrorCode } from '@millrace/base'
+import { type Dispatcher, NOTHING } from './dispatcher.ts'
+import type { SharePartition, WaitingReader } from './share-partition.ts'
+import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits, ShareReader } from './types.ts'
+
+/** The use of one share partition by one share session. */
+export class Reader implements ShareReader, WaitingReader {
+  readonly memberId: string
+  readonly ready: () => void
+  pendingError: ErrorCode = ErrorCode.NONE
+  isClosed = false
+  private readonly partition: SharePartition
+  /** The dispatcher that was in memory when this reader was opened, until a write has shown that its state was not reset or deleted. */
+  private unchecked: Dispatcher | null
+  /** Acknowledgements that were applied, but not committed in time. */
+  private inDoubt: { readonly dispatcher: Dispatcher; readonly text: string } | null = null
+
+  constructor(partition: SharePartition, memberId: string, ready: () => void) {
+    this.partition = partition
+    this.memberId = memberId
+    this.ready = ready
+    partition.add(this)
+    partition.refresh()
+    this.unchecked = partition.dispatcher
+    this.check()
+  }
+
+  get isReady(): boolean {
+    return this.error() !== ErrorCode.NONE || this.source()?.hasRecords === true
+  }
+
+  acquire(limits: AcquireLimits, done: (acquired: Acquired) => void): void {
+    const error = this.error()
+    this.pendingError = ErrorCode.NONE
+    if (error !== ErrorCode.NONE) return done({ ...NOTHING, error })
+    const dispatcher = this.source()
+    if (dispatcher?.hasRecords !== true) return done(NOTHING)
+    this.partition.moveToEnd(this)
+    dispatcher.acquire({ reader: this, limits, done })
+  }
+
+  acknowledge(acknowledgements: readonly Acknowledgement[], done: (error: ErrorCode) => void): void {
+    const unavailable = this.partition.refresh()
+    if (unavailable !== ErrorCode.NONE) return done(unavailable)
+    const { dispatcher } = this.partition
+    if (dispatcher === null) return done(ErrorCode.INVALID_RECORD_STATE)
+    const committed = (error: ErrorCode): void => {
+      if (error === ErrorCode.REQUEST_TIMED_OUT) this.inDoubt = { dispatcher, text: JSON.stringify(acknowledgements) }
+      done(error)
+    }
+    const error = dispatcher.acknowledge(this.memberId, acknowledgements, committed)
+    if (error === ErrorCode.NONE) return
+    // Clients retry after a timeout. They must not be told that an acknowledgement has failed which is about to be committed.
+    const isRetry = this.inDoubt?.dispatcher === dispatcher && this.inDoubt.text === JSON.stringify(acknowledgements)
+    if (isRetry) dispatcher.awaitCommit(done)
+    else done(error)
+  }
+
+  giveBack(ranges: readonly AcquiredRange[]): void {
+    if (!this.isClosed) this.partition.dispatcher?.giveBack(this.memberId, ranges)
+  }
+
+  close(): void {
+    if (this.isClosed) return
+    this.isClosed = true
+    this.partition.dispatcher?.releaseAll(this.memberId)
+    this.partition.remove(this)
+  }
+
+  private error(): ErrorCode {
+    const error = this.partition.refresh()
+    return error === ErrorCode.NONE ? this.pendingError : error
+  }
+
+  /** The dispatcher, if this reader may acquire from it. */
+  private source(): Dispatcher | null {
+    const { dispatcher } = this.partition
+    return dispatcher === this.unchecked ? null : dispatcher
+  }
+
+  private check(): void {
+    this.unchecked?.writer.commit(0, (error) => {
+      // While writes fail nobody acquires, and the write that ends this is a check, too.
+      if (error === ErrorCode.NONE || error === ErrorCode.REQUEST_TIMED_OUT) this.unchecked = null
+    })
+  }
+}

@@ -1,0 +1,153 @@
+import { ErrorCode, errorName, type Timer } from '@millrace/base'
+import { Backoff } from '../backoff.ts'
+import { Dispatcher } from './dispatcher.ts'
+import { fieldsOf, type Leadership, type ShareServices } from './services.ts'
+import { loadState } from './state-loading.ts'
+import type { SharePartitionKey } from './types.ts'
+
+const NOT_LOADED = 'the state of a share partition could not be read: retrying, and delivering no records until then'
+
+/** Errors of loading that clients are told, because new metadata may help them. After all others they just wait. */
+const REPORTED_ERRORS: ReadonlyMap<ErrorCode, ErrorCode> = new Map([
+  [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER],
+  [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
+])
+
+/** A reader, as its share partition sees it. */
+export interface WaitingReader {
+  /** An error that the next acquisition returns. */
+  pendingError: ErrorCode
+  readonly ready: () => void
+}
+
+/**
+ * A share partition that has readers on this broker. It loads the state when this broker leads, drops it when that ends, and wakes the readers.
+ * The readers outlive all that.
+ */
+export class SharePartition {
+  /** Null unless the state is loaded. */
+  dispatcher: Dispatcher | null = null
+  private readonly services: ShareServices
+  private readonly key: SharePartitionKey
+  private readonly forget: () => void
+  /** In the order of their turns. */
+  private readonly readers = new Set<WaitingReader>()
+  private readonly backoff: Backoff
+  private leadership: Leadership | null = null
+  private unwatch: (() => void) | null = null
+  private retry: Timer | null = null
+  private isWakeScheduled = false
+  private isStopped = false
+
+  /** `forget` is called when the partition has neither readers nor pending work. */
+  constructor(services: ShareServices, key: SharePartitionKey, forget: () => void) {
+    this.services = services
+    this.key = key
+    this.forget = forget
+    this.backoff = new Backoff(services.world.random)
+  }
+
+  add(reader: WaitingReader): void {
+    this.readers.add(reader)
+  }
+
+  remove(reader: WaitingReader): void {
+    this.readers.delete(reader)
+    this.changed()
+  }
+
+  /** The reader has had its turn. */
+  moveToEnd(reader: WaitingReader): void {
+    if (this.readers.delete(reader)) this.readers.add(reader)
+  }
+
+  /** Catches up with the replica. Returns why this broker cannot serve the partition, or NONE. */
+  refresh(): ErrorCode {
+    if (this.isStopped) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    const { leadership, dispatcher } = this
+    if (leadership !== null) {
+      const error = dispatcher?.refresh() ?? leadership.replica.earliestOffset(leadership.leaderEpoch).error
+      if (error === ErrorCode.NONE) return error
+      this.unload(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    }
+    return this.lead()
+  }
+
+  /** Wakes readers at the end of the turn. */
+  changed(): void {
+    if (this.isWakeScheduled || this.isStopped) return
+    this.isWakeScheduled = true
+    this.services.world.timers.endOfTurn(this.wake)
+  }
+
+  /** The state was reset or deleted, or a later leader has read it. */
+  fenced(error: ErrorCode): void {
+    this.unload(error)
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.unload(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  }
+
+  private lead(): ErrorCode {
+    const { services, key } = this
+    const replica = services.replicas.findById(key.topicId, key.partition)
+    if (typeof replica === 'number') return replica
+    const leaderEpoch = services.image.topics.get(key.topicId)?.partitions[key.partition]?.leaderEpoch ?? -1
+    const { error } = replica.earliestOffset(leaderEpoch)
+    if (error === ErrorCode.KAFKA_STORAGE_ERROR) return error
+    if (error !== ErrorCode.NONE) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    // A callback of `unload` may have got here first.
+    if (this.leadership !== null || this.readers.size === 0) return error
+    this.leadership = { services, key, replica, leaderEpoch }
+    this.unwatch = replica.watch(this.wake)
+    this.load(this.leadership)
+    return error
+  }
+
+  private load(leadership: Leadership): void {
+    loadState(leadership, (error, state) => {
+      if (leadership !== this.leadership) return
+      if (state === null) return this.loadFailed(leadership, error)
+      this.backoff.reset()
+      for (const reader of this.readers) reader.pendingError = ErrorCode.NONE
+      this.dispatcher = new Dispatcher(leadership, state, this)
+      this.dispatcher.changed()
+    })
+  }
+
+  private loadFailed(leadership: Leadership, error: ErrorCode): void {
+    const { world, log } = this.services
+    log.warn('load', { ...fieldsOf(leadership), error: errorName(error) }, NOT_LOADED)
+    this.retry = world.timers.after(this.backoff.nextUs(), () => this.load(leadership))
+    for (const reader of this.readers) reader.pendingError = REPORTED_ERRORS.get(error) ?? ErrorCode.NONE
+    this.changed()
+  }
+
+  private unload(error: ErrorCode): void {
+    const { dispatcher } = this
+    this.unwatch?.()
+    this.retry?.cancel()
+    this.leadership = this.dispatcher = this.unwatch = this.retry = null
+    dispatcher?.end(error)
+    this.changed()
+  }
+
+  private readonly wake = (): void => {
+    this.isWakeScheduled = false
+    if (this.isStopped) return
+    const hasFailed = this.refresh() !== ErrorCode.NONE
+    if (this.readers.size === 0) return this.dropIfIdle()
+    if (!hasFailed && this.dispatcher?.hasRecords === false) return
+    // A copy, because a reader that acquires moves to the end.
+    for (const reader of Array.from(this.readers))
+      if (hasFailed || reader.pendingError !== ErrorCode.NONE || this.dispatcher?.hasRecords === true) reader.ready()
+  }
+
+  private dropIfIdle(): void {
+    if (this.dispatcher?.isIdle === false) return
+    this.stop()
+    this.forget()
+  }
+}

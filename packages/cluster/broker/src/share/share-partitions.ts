@@ -1,0 +1,102 @@
+import { RateLimitedLog, type World } from '@millrace/base'
+import type { ClusterImage } from '@millrace/metadata'
+import { effectiveShareSettings, type Properties, type ShareSettings } from '@millrace/settings'
+import { deliveryCounters } from '@millrace/share'
+import { brokerProperties } from '../replicas/topic-settings.ts'
+import type { BrokerConfig } from '../types.ts'
+import { SliceBudget } from './log-slices.ts'
+import { Reader } from './reader.ts'
+import type { ShareCounters, ShareServices } from './services.ts'
+import { SharePartition } from './share-partition.ts'
+import type { SharePartitionKey, SharePartitions, ShareReader } from './types.ts'
+
+const NO_OVERRIDES: Properties = new Map()
+
+export interface SharePartitionsParts extends Pick<ShareServices, 'replicas' | 'states' | 'deadLetters'> {
+  readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'log'>
+  readonly config: Pick<BrokerConfig, 'nodeId' | 'properties'>
+  readonly image: ClusterImage
+}
+
+/** The share partitions of a broker, for metrics. */
+export interface ShareStatus {
+  /** Those whose state is in memory. */
+  readonly partitions: number
+  /** Records that members hold. */
+  readonly lockedRecords: number
+  /** Records that wait for their dead letters. */
+  readonly archivingRecords: number
+  readonly counters: Readonly<ShareCounters>
+}
+
+/** The share partitions that are in use on this broker. */
+export class LedSharePartitions implements SharePartitions {
+  private readonly parts: SharePartitionsParts
+  private readonly services: ShareServices
+  private readonly partitions = new Map<string, SharePartition>()
+  /** By the overrides of a group, for the metadata at `parsedIndex`. */
+  private readonly parsed = new Map<Properties, ShareSettings>()
+  private parsedIndex = -1
+  private isStopped = false
+
+  constructor(parts: SharePartitionsParts) {
+    this.parts = parts
+    this.services = {
+      ...parts,
+      log: new RateLimitedLog(parts.world.log, parts.world.clock),
+      budget: new SliceBudget(),
+      counters: { ...deliveryCounters(), deadLetters: 0, stateWrites: 0, failedStateWrites: 0 },
+      settingsOf: (groupId) => this.settingsOf(groupId),
+    }
+  }
+
+  open(key: SharePartitionKey, memberId: string, ready: () => void): ShareReader {
+    const name = `${key.topicId}:${key.partition}:${key.groupId}`
+    let partition = this.partitions.get(name)
+    if (partition === undefined) {
+      partition = new SharePartition(this.services, key, () => this.partitions.delete(name))
+      if (this.isStopped) partition.stop()
+      else this.partitions.set(name, partition)
+    }
+    return new Reader(partition, memberId, ready)
+  }
+
+  lockDurationMs(groupId: string): number {
+    return this.settingsOf(groupId).lockDurationMs
+  }
+
+  mayRenew(groupId: string): boolean {
+    return this.settingsOf(groupId).mayRenew
+  }
+
+  status(): ShareStatus {
+    const status = { partitions: 0, lockedRecords: 0, archivingRecords: 0, counters: { ...this.services.counters } }
+    for (const { dispatcher } of this.partitions.values()) {
+      if (dispatcher === null) continue
+      status.partitions++
+      status.lockedRecords += dispatcher.machine.counts.acquired
+      status.archivingRecords += dispatcher.machine.counts.archiving
+    }
+    return status
+  }
+
+  stop(): void {
+    this.isStopped = true
+    for (const partition of this.partitions.values()) partition.stop()
+    this.partitions.clear()
+  }
+
+  private settingsOf(groupId: string): ShareSettings {
+    const { image, config } = this.parts
+    if (image.index !== this.parsedIndex) this.parsed.clear()
+    this.parsedIndex = image.index
+    const found = image.configs({ kind: 'group', name: groupId })
+    const overrides = found.size === 0 ? NO_OVERRIDES : found
+    let settings = this.parsed.get(overrides)
+    if (settings === undefined) {
+      settings = effectiveShareSettings(overrides, brokerProperties(image, config.nodeId, config.properties))
+      this.parsed.set(overrides, settings)
+    }
+    return settings
+  }
+}

@@ -1,0 +1,61 @@
+import { ErrorCode } from '@millrace/base'
+import { type ShareState, truncatedSnapshot } from '@millrace/share'
+import { fieldsOf, type Leadership } from './services.ts'
+
+const TRUNCATED =
+  'the log has lost records that this share group has consumed: delivering the records that now have their offsets'
+
+export interface LoadedState extends ShareState {
+  /** Whether an earlier leader may still be delivering records. */
+  readonly hasPredecessor: boolean
+}
+
+type Loaded = (error: ErrorCode, state: LoadedState | null) => void
+
+/** Reads the state of a share partition and fits it to the log. The result has to be written before a record is delivered. */
+export function loadState(leadership: Leadership, done: Loaded): void {
+  const { services, key, leaderEpoch } = leadership
+  // The read replaces the leader epoch of the state, so the summary has to tell whose state it was.
+  services.states.summary(key, (summaryError, summary) => {
+    if (summary === null) return done(summaryError, null)
+    services.states.read(key, leaderEpoch, (error, state) => {
+      if (state === null) return done(error, null)
+      if (state.startOffset < 0) return resolveStart(leadership, state, done)
+      const isUnchanged =
+        state.stateEpoch === summary.stateEpoch &&
+        state.startOffset === summary.startOffset &&
+        state.deliveryCompleteCount === summary.deliveryCompleteCount
+      fitToLog(leadership, { state, writerEpoch: isUnchanged ? summary.leaderEpoch : -1 }, done)
+    })
+  })
+}
+
+/**
+ * After an unclean election the state can describe records that the log has lost, and new records may have their offsets by now. The leader
+ * that wrote the state knew no record of a later epoch, so the state is valid only up to the end of its epoch.
+ */
+function fitToLog(leadership: Leadership, stored: { state: ShareState; writerEpoch: number }, done: Loaded): void {
+  const { services, replica, leaderEpoch } = leadership
+  const { state, writerEpoch } = stored
+  const { error, endOffset } = replica.epochEnd(writerEpoch < 0 ? leaderEpoch : writerEpoch, leaderEpoch)
+  if (error !== ErrorCode.NONE) return done(error, null)
+  const fitted = endOffset < 0 ? state : truncatedSnapshot(state, endOffset)
+  if (fitted !== state)
+    services.log.warn('truncated', { ...fieldsOf(leadership), startOffset: state.startOffset, endOffset }, TRUNCATED)
+  done(ErrorCode.NONE, { ...fitted, stateEpoch: state.stateEpoch, hasPredecessor: leaderEpoch > 0 })
+}
+
+/** Applies `share.auto.offset.reset`. */
+function resolveStart({ services, key, replica, leaderEpoch }: Leadership, state: ShareState, done: Loaded): void {
+  const { autoOffsetReset, isolation } = services.settingsOf(key.groupId)
+  const startAt = ({ error, offset }: { error: ErrorCode; offset: number }): void =>
+    done(error, error === ErrorCode.NONE ? { ...state, startOffset: offset, hasPredecessor: false } : null)
+  if (autoOffsetReset === 'earliest') return startAt(replica.earliestOffset(leaderEpoch))
+  // Taken before the search, so that a record that arrives during it is not skipped.
+  const latest = replica.latestOffset(leaderEpoch, isolation)
+  if (autoOffsetReset === 'latest') return startAt(latest)
+  const timestamp = Math.max(0, services.world.clock.wallMs() - autoOffsetReset.byDurationMs)
+  replica.offsetForTimestamp(timestamp, { currentLeaderEpoch: leaderEpoch, isolation }, (error, hit) =>
+    startAt(error === ErrorCode.NONE && hit === null ? latest : { error, offset: hit?.offset ?? -1 }),
+  )
+}

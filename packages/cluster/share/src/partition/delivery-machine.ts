@@ -1,0 +1,269 @@
+// The delivery state of one share partition (KIP-932), without I/O and without a clock.
+//
+//   available  --acquire-->                         acquired, and the delivery count rises
+//   acquired   --accept-->                          acknowledged
+//   acquired   --gap-->                             archived
+//   acquired   --renew-->                           acquired, with a new lock
+//   acquired   --release, expiry, member leaves-->  available, or exhausted at the delivery limit
+//   acquired   --reject-->                          rejected
+//   available  --not in the log, not deliverable--> archived
+//   rejected, exhausted  --dead letter written-->   archived; at once in a group without dead letters
+
+import { ErrorCode } from '@millrace/base'
+import type { Acknowledgement, AcquiredRange, UndeliverableRecords } from '../types.ts'
+import { isArchiving, lengthOf, type OffsetRange, type Run, type Runs } from './runs.ts'
+import { type AcquireLimits, type LogBatch, Selection, type SelectionRules } from './selection.ts'
+import { type DeliverySnapshot, restoredRuns, snapshotOf } from './snapshot.ts'
+
+const GAP = 0
+const ACCEPT = 1
+const RELEASE = 2
+const REJECT = 3
+const RENEW = 4
+
+/** The settings of a group that delivery depends on. */
+export interface DeliveryRules extends SelectionRules {
+  readonly lockDurationMs: number
+  readonly mayRenew: boolean
+  readonly hasDeadLetters: boolean
+}
+
+/** Numbers of records, for metrics. The machines of a broker add to the same object. */
+export interface DeliveryCounters {
+  acquired: number
+  accepted: number
+  released: number
+  rejected: number
+  renewed: number
+  /** Their lock has expired. */
+  expired: number
+  /** They have reached the delivery limit. */
+  exhausted: number
+}
+
+/** Counters that are all 0. */
+export function deliveryCounters(): DeliveryCounters {
+  return { acquired: 0, accepted: 0, released: 0, rejected: 0, renewed: 0, expired: 0, exhausted: 0 }
+}
+
+/** A member's request for records. */
+export interface Acquisition<Batch> {
+  readonly member: string
+  readonly limits: AcquireLimits
+  /** The result of reading the log at `from`. */
+  readonly batches: readonly Batch[]
+  readonly from: number
+}
+
+/** Decides which member gets which record of a partition, and what becomes of it. When `revision` has changed, `snapshot` is to be stored. */
+export class DeliveryMachine {
+  /** Rises with every change that must be stored. */
+  revision = 0
+  /** No lock expires before this time. */
+  dueMs = Infinity
+  private readonly runs: Runs
+  private readonly counters: DeliveryCounters
+  private rules: DeliveryRules
+  private logStart = 0
+
+  constructor(snapshot: DeliverySnapshot, rules: DeliveryRules, counters: DeliveryCounters) {
+    this.runs = restoredRuns(snapshot, rules.deliveryCountLimit)
+    this.rules = rules
+    this.counters = counters
+    this.configure(rules)
+  }
+
+  get snapshot(): DeliverySnapshot {
+    return snapshotOf(this.runs)
+  }
+
+  /** The numbers of in-flight records, by state. */
+  get counts(): Readonly<Runs['counts']> {
+    return this.runs.counts
+  }
+
+  /** Records from this offset on were never delivered. */
+  get endOffset(): number {
+    return this.runs.endOffset
+  }
+
+  /** The offset at which the next acquisition has to read; Infinity while the lock limit allows none. */
+  get nextOffset(): number {
+    const { runs } = this
+    const run = runs.availableFrom(runs.startOffset)
+    if (run !== undefined) return run.firstOffset
+    return runs.unfinished < this.rules.maxRecordLocks ? runs.endOffset : Infinity
+  }
+
+  /** The first available offset at or after `offset`, whatever the lock limit allows. */
+  availableFrom(offset: number): number {
+    return Math.max(offset, this.runs.availableFrom(offset)?.firstOffset ?? this.runs.endOffset)
+  }
+
+  /** Existing locks keep their time. Available records that have reached a lowered delivery limit are exhausted. */
+  configure(rules: DeliveryRules): void {
+    this.rules = rules
+    this.runs.updateAll((run) => {
+      if (run.state === 'available' && run.deliveryCount >= rules.deliveryCountLimit) this.unlock(run)
+    })
+  }
+
+  /** Locks records of the batches for the member, and archives the offsets between them that have nothing to deliver. */
+  acquire<Batch extends LogBatch>(
+    { member, limits, batches, from }: Acquisition<Batch>,
+    nowMs: number,
+  ): { readonly ranges: readonly AcquiredRange[]; readonly batches: readonly Batch[] } {
+    const selection = new Selection<Batch>(this.runs, this.rules, limits)
+    selection.select(batches, from)
+    const lock = (run: Run): void => {
+      run.state = 'acquired'
+      run.holder = member
+      run.deliveryCount++
+      run.deliverySize = selection.records
+      this.startLock(run, nowMs)
+    }
+    for (const range of selection.ranges) this.runs.update(range, lock)
+    for (const range of selection.skipped) this.runs.update(range, this.archive)
+    this.counters.acquired += selection.records
+    return selection
+  }
+
+  /** Applies all acknowledgements, or none and returns why. They ascend and do not overlap. */
+  acknowledge(member: string, acknowledgements: readonly Acknowledgement[], nowMs: number): ErrorCode {
+    const error = this.acknowledgementError(member, acknowledgements)
+    if (error !== ErrorCode.NONE) return error
+    for (const { firstOffset, lastOffset, acknowledgeTypes: types } of acknowledgements)
+      for (let from = 0, to = 1; from < types.length; from = to++) {
+        const type = types[from] as number
+        while (types[to] === type) to++
+        const last = to === types.length ? lastOffset : firstOffset + to - 1
+        this.runs.update({ firstOffset: firstOffset + from, lastOffset: last }, (run) => this.apply(run, type, nowMs))
+      }
+    this.archiveDeleted()
+    return ErrorCode.NONE
+  }
+
+  /** Reverts an acquisition whose records were never sent. */
+  giveBack(member: string, ranges: readonly OffsetRange[]): void {
+    for (const range of ranges)
+      this.runs.update(range, (run) => {
+        if (run.state !== 'acquired' || run.holder !== member) return
+        run.deliveryCount--
+        this.reopen(run)
+      })
+    this.archiveDeleted()
+  }
+
+  /** The member's session has ended. The deliveries still count. */
+  releaseAll(member: string): void {
+    this.runs.updateAll((run) => {
+      if (run.state === 'acquired' && run.holder === member) this.apply(run, RELEASE, 0)
+    })
+    this.archiveDeleted()
+  }
+
+  /** Locks expire only in this call, so an acknowledgement that comes before it is in time. */
+  expire(nowMs: number): void {
+    this.dueMs = Infinity
+    this.runs.updateAll((run) => {
+      if (run.state !== 'acquired') return
+      if (run.expiresMs > nowMs) return void (this.dueMs = Math.min(this.dueMs, run.expiresMs))
+      this.counters.expired += lengthOf(run)
+      this.unlock(run)
+    })
+    this.archiveDeleted()
+  }
+
+  /** The log has no records below this offset any more. Members can still acknowledge those that they hold. */
+  advanceLogStart(logStart: number): void {
+    if (logStart <= this.logStart) return
+    this.logStart = logStart
+    this.archiveDeleted()
+  }
+
+  /** The first runs of records that wait for their dead letters. */
+  undeliverable(maxRuns: number): UndeliverableRecords[] {
+    const found: UndeliverableRecords[] = []
+    for (const { firstOffset, lastOffset, deliveryCount, state } of this.runs.all) {
+      if (found.length === maxRuns) break
+      if (state === 'rejected' || state === 'exhausted')
+        found.push({ firstOffset, lastOffset, deliveryCount, cause: state })
+    }
+    return found
+  }
+
+  /** The dead letters of these records are committed. */
+  archived(range: OffsetRange): void {
+    this.runs.update(range, (run) => {
+      if (isArchiving(run)) this.archive(run)
+    })
+  }
+
+  private acknowledgementError(member: string, acknowledgements: readonly Acknowledgement[]): ErrorCode {
+    let previous = -1
+    for (const acknowledgement of acknowledgements) {
+      const { firstOffset, lastOffset, acknowledgeTypes: types } = acknowledgement
+      const fits = types.length === 1 || types.length === lengthOf(acknowledgement)
+      if (firstOffset <= previous || lastOffset < firstOffset || !fits) return ErrorCode.INVALID_REQUEST
+      if (types.some((type) => type < GAP || type > RENEW)) return ErrorCode.INVALID_REQUEST
+      if (!this.rules.mayRenew && types.includes(RENEW)) return ErrorCode.INVALID_RECORD_STATE
+      if (!this.runs.isHeld(acknowledgement, member)) return ErrorCode.INVALID_RECORD_STATE
+      previous = lastOffset
+    }
+    return ErrorCode.NONE
+  }
+
+  private apply(run: Run, type: number, nowMs: number): void {
+    const { counters } = this
+    switch (type) {
+      case ACCEPT:
+        counters.accepted += lengthOf(run)
+        return this.settle(run, 'acknowledged')
+      case RELEASE:
+        counters.released += lengthOf(run)
+        return this.unlock(run)
+      case REJECT:
+        counters.rejected += lengthOf(run)
+        return this.abandon(run, 'rejected')
+      case RENEW:
+        counters.renewed += lengthOf(run)
+        return this.startLock(run, nowMs)
+      default:
+        return this.archive(run)
+    }
+  }
+
+  private startLock(run: Run, nowMs: number): void {
+    run.expiresMs = nowMs + this.rules.lockDurationMs
+    this.dueMs = Math.min(this.dueMs, run.expiresMs)
+  }
+
+  private unlock(run: Run): void {
+    this.revision++
+    this.reopen(run)
+  }
+
+  private reopen(run: Run): void {
+    run.state = 'available'
+    if (run.deliveryCount < this.rules.deliveryCountLimit) return
+    this.counters.exhausted += lengthOf(run)
+    this.abandon(run, 'exhausted')
+  }
+
+  private abandon(run: Run, cause: 'rejected' | 'exhausted'): void {
+    this.settle(run, this.rules.hasDeadLetters ? cause : 'archived')
+  }
+
+  private readonly archive = (run: Run): void => this.settle(run, 'archived')
+
+  private settle(run: Run, state: Run['state']): void {
+    run.state = state
+    this.revision++
+  }
+
+  private archiveDeleted(): void {
+    this.runs.update({ firstOffset: 0, lastOffset: this.logStart - 1 }, (run) => {
+      if (run.state === 'available') this.archive(run)
+    })
+  }
+}

@@ -1,0 +1,169 @@
+import { firstIndex } from '@millrace/base'
+
+/** `acknowledged` and `archived` are finished. `rejected` and `exhausted` wait for their dead letter: Kafka calls both "archiving". */
+export type RecordState = 'available' | 'acquired' | 'rejected' | 'exhausted' | 'acknowledged' | 'archived'
+
+export interface OffsetRange {
+  readonly firstOffset: number
+  readonly lastOffset: number
+}
+
+/** Consecutive records that are in the same state. */
+export interface Run {
+  firstOffset: number
+  lastOffset: number
+  state: RecordState
+  deliveryCount: number
+  /** How many records the last delivery of these had. */
+  deliverySize: number
+  /** The member that holds the lock, and when it expires. Meaningful only while the records are acquired. */
+  holder: string
+  expiresMs: number
+}
+
+export const lengthOf = ({ firstOffset, lastOffset }: OffsetRange): number => lastOffset - firstOffset + 1
+
+export const isFinished = ({ state }: Run): boolean => state === 'acknowledged' || state === 'archived'
+
+export const isArchiving = ({ state }: Run): boolean => state === 'rejected' || state === 'exhausted'
+
+/**
+ * The in-flight records of a share partition: runs that cover `[startOffset, endOffset)` without holes. The first run is never finished, and
+ * records from `endOffset` on are available and were never delivered. Finished neighbours always merge, so there are at most twice as many runs
+ * as unfinished records, however far the end is from the start.
+ */
+export class Runs {
+  startOffset: number
+  endOffset: number
+  /** The numbers of records in the runs, by state. */
+  readonly counts = { available: 0, acquired: 0, archiving: 0, finished: 0 }
+  private readonly list: Run[] = []
+
+  constructor(startOffset: number) {
+    this.startOffset = startOffset
+    this.endOffset = startOffset
+  }
+
+  get all(): readonly Readonly<Run>[] {
+    return this.list
+  }
+
+  get unfinished(): number {
+    return this.endOffset - this.startOffset - this.counts.finished
+  }
+
+  /** The first run with available records at or after `offset`. */
+  availableFrom(offset: number): Readonly<Run> | undefined {
+    if (this.counts.available === 0) return undefined
+    const { list } = this
+    for (let index = this.indexOf(offset); index < list.length; index++)
+      if (list[index]?.state === 'available') return list[index]
+    return undefined
+  }
+
+  /** Whether the member holds the locks of all these records. */
+  isHeld({ firstOffset, lastOffset }: OffsetRange, member: string): boolean {
+    if (firstOffset < this.startOffset || lastOffset >= this.endOffset) return false
+    for (let index = this.indexOf(firstOffset); ; index++) {
+      const run = this.list[index] as Run
+      if (run.state !== 'acquired' || run.holder !== member) return false
+      if (run.lastOffset >= lastOffset) return true
+    }
+  }
+
+  /** Calls `change` with the runs of exactly this range, as far as it is at or after the start. `change` must not alter their offsets. */
+  update(range: OffsetRange, change: (run: Run) => void): void {
+    const first = Math.max(range.firstOffset, this.startOffset)
+    if (first > range.lastOffset) return
+    this.extendTo(range.lastOffset + 1)
+    const from = this.splitAt(first)
+    const to = this.splitAt(range.lastOffset + 1)
+    for (let index = from; index < to; index++) {
+      const run = this.list[index] as Run
+      this.count(run, -1)
+      change(run)
+      this.count(run, 1)
+    }
+    this.merge(Math.max(0, from - 1), Math.min(this.list.length, to + 1))
+    this.dropFinished()
+  }
+
+  updateAll(change: (run: Run) => void): void {
+    this.update({ firstOffset: this.startOffset, lastOffset: this.endOffset - 1 }, change)
+  }
+
+  /** The index of the run that has `offset`, or else of the next one. */
+  private indexOf(offset: number): number {
+    const { list } = this
+    return firstIndex(list.length, (index) => (list[index] as Run).lastOffset >= offset)
+  }
+
+  private extendTo(endOffset: number): void {
+    if (endOffset <= this.endOffset) return
+    this.list.push({
+      firstOffset: this.endOffset,
+      lastOffset: endOffset - 1,
+      state: 'available',
+      deliveryCount: 0,
+      deliverySize: 0,
+      holder: '',
+      expiresMs: 0,
+    })
+    this.counts.available += endOffset - this.endOffset
+    this.endOffset = endOffset
+  }
+
+  /** Makes a run begin at `offset`, and returns its index. */
+  private splitAt(offset: number): number {
+    const index = this.indexOf(offset)
+    const run = this.list[index]
+    if (run === undefined || run.firstOffset === offset) return index
+    this.list.splice(index + 1, 0, { ...run, firstOffset: offset })
+    run.lastOffset = offset - 1
+    return index + 1
+  }
+
+  private merge(from: number, to: number): void {
+    const { list } = this
+    let kept = from
+    for (let index = from + 1; index < to; index++) {
+      const run = list[index] as Run
+      if (!absorb(list[kept] as Run, run)) list[++kept] = run
+    }
+    if (kept + 1 < to) list.splice(kept + 1, to - kept - 1)
+  }
+
+  private dropFinished(): void {
+    const first = this.list[0]
+    if (first === undefined || !isFinished(first)) return
+    this.list.shift()
+    this.count(first, -1)
+    this.startOffset = first.lastOffset + 1
+  }
+
+  private count(run: Run, sign: 1 | -1): void {
+    const { counts } = this
+    const records = sign * lengthOf(run)
+    if (run.state === 'available') counts.available += records
+    else if (run.state === 'acquired') counts.acquired += records
+    else if (isArchiving(run)) counts.archiving += records
+    else counts.finished += records
+  }
+}
+
+/** Extends `run` by the run after it, if nothing depends on their differences. A mix of finished records counts as archived. */
+function absorb(run: Run, next: Run): boolean {
+  if (isFinished(run) && isFinished(next)) {
+    if (run.state !== next.state) run.state = 'archived'
+    run.deliveryCount = Math.max(run.deliveryCount, next.deliveryCount)
+  } else if (!isAlike(run, next)) return false
+  run.lastOffset = next.lastOffset
+  return true
+}
+
+function isAlike(run: Run, next: Run): boolean {
+  if (run.state !== next.state || run.deliveryCount !== next.deliveryCount) return false
+  if (isArchiving(run)) return true
+  if (run.deliverySize !== next.deliverySize) return false
+  return run.state === 'available' || (run.holder === next.holder && run.expiresMs === next.expiresMs)
+}

@@ -1,0 +1,127 @@
+import { firstIndex } from '@millrace/base'
+import type { AcquiredRange } from '../types.ts'
+import type { OffsetRange, Run, Runs } from './runs.ts'
+
+/**
+ * A batch is completed beyond the lock limit only up to this many unfinished records. Their state must fit into one record of
+ * `__share_group_state`, whatever a client acknowledges.
+ */
+const MAX_UNFINISHED_RECORDS = 20_000
+
+/** A batch of the log, as far as delivery depends on it. */
+export interface LogBatch extends OffsetRange {
+  readonly bytes: number
+  /** False for control batches, batches without records, and aborted ones under `read_committed`. */
+  readonly isDeliverable: boolean
+}
+
+/** How much one fetch may acquire. */
+export interface AcquireLimits {
+  readonly maxRecords: number
+  /** The first batch is returned even if it is larger. */
+  readonly maxBytes: number
+  /** Whether `maxRecords` also applies inside a batch (acquire mode 1). */
+  readonly isRecordLimit: boolean
+}
+
+export interface SelectionRules {
+  readonly deliveryCountLimit: number
+  readonly maxRecordLocks: number
+}
+
+type Growing = { -readonly [Key in keyof AcquiredRange]: AcquiredRange[Key] }
+
+/** Chooses the records of one delivery from consecutive batches, lowest offsets first. It changes nothing. */
+export class Selection<Batch extends LogBatch> {
+  /** The records to deliver, with the delivery count that they will have. */
+  readonly ranges: Growing[] = []
+  /** The batches that have them. */
+  readonly batches: Batch[] = []
+  /** Available offsets that have no record to deliver. */
+  readonly skipped: Growing[] = []
+  records = 0
+  private bytes = 0
+  private newRecords = 0
+  /** The delivery count of the selected records if they are near the limit, and 0 if they are not. */
+  private suspectCount = 0
+  private readonly runs: Runs
+  private readonly rules: SelectionRules
+  private readonly limits: AcquireLimits
+
+  constructor(runs: Runs, rules: SelectionRules, limits: AcquireLimits) {
+    this.runs = runs
+    this.rules = rules
+    this.limits = limits
+  }
+
+  /** Selects from `from` on. Offsets between `from` and the first batch are not in the log. */
+  select(batches: readonly Batch[], from: number): void {
+    const { runs } = this
+    let index = firstIndex(batches.length, (each) => (batches[each] as Batch).lastOffset >= from)
+    for (let offset = from; ;) {
+      const run = offset < runs.endOffset ? runs.availableFrom(offset) : undefined
+      const firstOffset = Math.max(offset, run?.firstOffset ?? runs.endOffset)
+      while (index < batches.length && (batches[index] as Batch).lastOffset < firstOffset) index++
+      const batch = batches[index]
+      if (batch === undefined) return
+      const isHole = firstOffset < batch.firstOffset
+      const lastOffset = Math.min(run?.lastOffset ?? Infinity, isHole ? batch.firstOffset - 1 : batch.lastOffset)
+      if (isHole || !batch.isDeliverable) append(this.skipped, firstOffset, lastOffset, 0)
+      else if (!this.take(batch, run, firstOffset, lastOffset)) return
+      offset = lastOffset + 1
+    }
+  }
+
+  /** Takes as many of these records as the limits allow, and returns whether that was all. `run` is undefined for new records. */
+  private take(batch: Batch, run: Run | undefined, firstOffset: number, lastOffset: number): boolean {
+    const isNewBatch = batch !== this.batches.at(-1)
+    if (isNewBatch && !this.hasRoomFor(batch)) return false
+    const { maxRecords, isRecordLimit } = this.limits
+    const wanted = isRecordLimit ? maxRecords - this.records : Infinity
+    const allowed = run === undefined ? this.roomForNew() : this.roomForRedelivery(run)
+    const records = Math.min(lastOffset - firstOffset + 1, wanted, allowed)
+    if (records <= 0) return false
+    if (isNewBatch) {
+      this.batches.push(batch)
+      this.bytes += batch.bytes
+    }
+    this.records += records
+    if (run === undefined) this.newRecords += records
+    else if (this.isSuspect(run)) this.suspectCount = run.deliveryCount
+    append(this.ranges, firstOffset, firstOffset + records - 1, (run?.deliveryCount ?? 0) + 1)
+    return firstOffset + records > lastOffset
+  }
+
+  private hasRoomFor(batch: Batch): boolean {
+    const { maxRecords, maxBytes } = this.limits
+    return this.records < maxRecords && (this.records === 0 || this.bytes + batch.bytes <= maxBytes)
+  }
+
+  private roomForNew(): number {
+    const unfinished = this.runs.unfinished + this.newRecords
+    const { maxRecordLocks } = this.rules
+    if (this.suspectCount > 0 || unfinished >= maxRecordLocks) return 0
+    return (this.limits.isRecordLimit ? maxRecordLocks : MAX_UNFINISHED_RECORDS) - unfinished
+  }
+
+  /**
+   * A record that kills its consumer uses up the attempts of all records that are delivered with it. So records near the limit are delivered
+   * apart from others, half as many at a time as before, and alone in their last attempt.
+   */
+  private roomForRedelivery(run: Run): number {
+    if (!this.isSuspect(run)) return this.suspectCount > 0 ? 0 : Infinity
+    if (this.records > 0 && this.suspectCount !== run.deliveryCount) return 0
+    const isLastAttempt = run.deliveryCount + 1 >= this.rules.deliveryCountLimit
+    return (isLastAttempt ? 1 : Math.max(1, Math.floor(run.deliverySize / 2))) - this.records
+  }
+
+  private isSuspect({ deliveryCount }: Run): boolean {
+    return deliveryCount >= Math.max(2, Math.ceil(this.rules.deliveryCountLimit / 2))
+  }
+}
+
+function append(ranges: Growing[], firstOffset: number, lastOffset: number, deliveryCount: number): void {
+  const last = ranges.at(-1)
+  if (last?.lastOffset === firstOffset - 1 && last.deliveryCount === deliveryCount) last.lastOffset = lastOffset
+  else ranges.push({ firstOffset, lastOffset, deliveryCount })
+}

@@ -1,0 +1,63 @@
+import type { ShareState, StateBatch } from '../types.ts'
+import { lengthOf, type RecordState, Runs } from './runs.ts'
+
+/** What is stored of a share partition's records. */
+export type DeliverySnapshot = Omit<ShareState, 'stateEpoch'>
+
+const MAX_INT32 = 2 ** 31 - 1
+
+/** Kafka's numbers of the states. Locks are not stored: an acquired record is stored as it was before. */
+const STORED: Readonly<Record<RecordState, number>> = {
+  available: 0,
+  acquired: 0,
+  acknowledged: 2,
+  rejected: 3,
+  exhausted: 3,
+  archived: 4,
+}
+
+/** Records that were never delivered are left out. */
+export function snapshotOf(runs: Runs): DeliverySnapshot {
+  const batches: { -readonly [Key in keyof StateBatch]: number }[] = []
+  for (const { firstOffset, lastOffset, state, deliveryCount: count } of runs.all) {
+    const deliveryState = STORED[state]
+    const deliveryCount = state === 'acquired' ? count - 1 : count
+    if (deliveryState === STORED.available && deliveryCount === 0) continue
+    const last = batches.at(-1)
+    const isAlike = last?.deliveryState === deliveryState && last.deliveryCount === deliveryCount
+    if (isAlike && last.lastOffset + 1 === firstOffset) last.lastOffset = lastOffset
+    else batches.push({ firstOffset, lastOffset, deliveryState, deliveryCount })
+  }
+  return { startOffset: runs.startOffset, deliveryCompleteCount: Math.min(MAX_INT32, runs.counts.finished), batches }
+}
+
+/** Why a record is being archived is not stored, so its delivery count has to tell. */
+export function restoredRuns({ startOffset, batches }: DeliverySnapshot, deliveryCountLimit: number): Runs {
+  const runs = new Runs(startOffset)
+  for (const batch of batches)
+    runs.update(batch, (run) => {
+      run.state = stateOf(batch, deliveryCountLimit)
+      run.deliveryCount = batch.deliveryCount
+      run.deliverySize = lengthOf(batch)
+    })
+  return runs
+}
+
+function stateOf({ deliveryState, deliveryCount }: StateBatch, deliveryCountLimit: number): RecordState {
+  if (deliveryState === STORED.acknowledged) return 'acknowledged'
+  if (deliveryState === STORED.archived) return 'archived'
+  if (deliveryState !== STORED.rejected) return 'available'
+  return deliveryCount >= deliveryCountLimit ? 'exhausted' : 'rejected'
+}
+
+/** Forgets the offsets from `endOffset` on, because the log has lost their records. Returns `snapshot` itself if it has none of them. */
+export function truncatedSnapshot(snapshot: DeliverySnapshot, endOffset: number): DeliverySnapshot {
+  const { startOffset, batches } = snapshot
+  if (startOffset <= endOffset && batches.every(({ lastOffset }) => lastOffset < endOffset)) return snapshot
+  const kept = batches
+    .filter(({ firstOffset }) => firstOffset < endOffset)
+    .map((batch) => ({ ...batch, lastOffset: Math.min(batch.lastOffset, endOffset - 1) }))
+  return snapshotOf(
+    restoredRuns({ ...snapshot, startOffset: Math.min(startOffset, endOffset), batches: kept }, Infinity),
+  )
+}
