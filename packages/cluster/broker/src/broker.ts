@@ -114,6 +114,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const shareStates = new CoordinatedStates(world.timers, requests, shareCoordinator)
     const groups = new GroupCoordinator({
       ...broker,
+      shareStates,
       rebalanced: (rebalance) => this.lags.rebalanced(rebalance),
     })
     this.nodeStreams = new NodeStreams(world, membership)

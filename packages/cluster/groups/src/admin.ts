@@ -1,23 +1,25 @@
 import { ErrorCode } from '@millrace/base'
 import { describeClassic, NO_GROUP } from './classic/description.ts'
-import type { GroupDecisionBuilder } from './decision.ts'
+import type { GroupDecisionBuilder, Turn } from './decision.ts'
 import { protocolTypeOf } from './registry.ts'
 import type { Group, Registry } from './registry.ts'
 import type { DeleteGroup, DescribeConsumerGroup, DescribeGroup, ListGroups } from './requests.ts'
+import { deleteShareGroup } from './share/admin.ts'
 
 /** The requests of operators: describe, list and delete groups. */
 export function handleAdmin(
   registry: Registry,
   request: DescribeGroup | ListGroups | DeleteGroup | DescribeConsumerGroup,
-  out: GroupDecisionBuilder,
+  turn: Turn,
 ): void {
+  const { out } = turn
   switch (request.kind) {
     case 'describeGroup':
       return describe(registry, request, out)
     case 'listGroups':
       return list(registry, request, out)
     case 'deleteGroup':
-      return remove(registry, request, out)
+      return remove(registry, request, turn)
     default:
       return describeConsumer(registry, request, out)
   }
@@ -44,7 +46,7 @@ function describeConsumer(
   const group = registry.get(groupId)
   if (group?.type === 'consumer') return out.answer(groupId, reply, group.describe())
   const name = groupId.slice(0, 249)
-  const message = group === null ? `group ${name} does not exist` : `group ${name} is a classic group`
+  const message = group === null ? `group ${name} does not exist` : `group ${name} is a ${group.type} group`
   out.answer(groupId, reply, { ...NO_CONSUMER_GROUP, message })
 }
 
@@ -75,9 +77,11 @@ function matcherOf(filter: readonly string[]): (value: string) => boolean {
   return (value) => asked.size === 0 || asked.has(value.toLowerCase())
 }
 
-function remove(registry: Registry, { groupId, reply }: DeleteGroup, out: GroupDecisionBuilder): void {
+function remove(registry: Registry, { groupId, reply }: DeleteGroup, turn: Turn): void {
+  const { out } = turn
   const group = registry.get(groupId)
   if (group === null) return out.answer(groupId, reply, { error: ErrorCode.GROUP_ID_NOT_FOUND })
+  if (group.type === 'share') return deleteShareGroup(group, reply, turn)
   if (group.state !== 'Empty') return out.answer(groupId, reply, { error: ErrorCode.NON_EMPTY_GROUP })
   const committed = [...(registry.offsetsOf(groupId)?.byTopic() ?? [])].flatMap(([, commits]) => [...commits.values()])
   for (const { topic, partition } of [...committed, ...registry.pending.of(groupId).flat()])

@@ -28,6 +28,39 @@ export interface GroupsConfig {
     /** `group.consumer.migration.policy` */
     readonly migrationPolicy: MigrationPolicy
   }
+  /** `group.share.*`: the settings of share groups (KIP-932), and where their delivery state is. */
+  readonly share: {
+    /** Read at each use, so that a change applies from the next heartbeat. */
+    timesOf(groupId: string): ShareTimes
+    readonly maxSize: number
+    readonly states: ShareStateStore
+  }
+}
+
+/** The timing of a share group, in milliseconds. */
+export type ShareTimes = Pick<ConsumerTimes, 'sessionTimeoutMs' | 'heartbeatIntervalMs'>
+
+/** `__share_group_state`, as the group coordinator sees it. */
+export interface ShareStateStore {
+  /** Whether the topic exists. If not, it is being created. */
+  isAvailable(): boolean
+  /** Applies the changes, and reports the result to `GroupShard.shareRoundEnded`. It is called as a response is: once the intent is committed. */
+  change(round: ShareStateRound): void
+}
+
+/** Changes to the delivery state of one group, each of another partition. They can be repeated. */
+export interface ShareStateRound {
+  readonly groupId: string
+  readonly changes: readonly ShareStateChange[]
+}
+
+export interface ShareStateChange {
+  /** `create` keeps a state that exists, `reset` replaces it. */
+  readonly action: 'create' | 'reset' | 'delete'
+  readonly topicId: Uuid
+  readonly partition: number
+  /** -1 leaves it to `share.auto.offset.reset`. */
+  readonly startOffset: number
 }
 
 /** The timing of a consumer group (KIP-848), in milliseconds. */

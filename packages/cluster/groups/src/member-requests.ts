@@ -4,6 +4,7 @@ import type { ClassicGroup } from './classic/group.ts'
 import { joinGroup } from './classic/join.ts'
 import { heartbeat, leaveGroup, leaveFailed, syncGroup } from './classic/membership.ts'
 import { joinFailed, syncFailed } from './classic/responses.ts'
+import { type Rejection, rejection } from './consumer/heartbeat-checks.ts'
 import { rejected } from './consumer/heartbeats.ts'
 import { downgrade } from './migration/downgrade.ts'
 import { upgrade, upgradeProblem } from './migration/upgrade.ts'
@@ -34,7 +35,7 @@ export class MemberRequests {
 
   join(request: JoinGroup, turn: Turn): void {
     const { groupId, memberId, reply } = request
-    const group = this.registry.get(groupId)
+    const group = this.registry.offsetGroup(groupId)
     const error = this.joinProblem(request)
     if (error !== ErrorCode.NONE) turn.out.answer(groupId, reply, joinFailed(memberId, error))
     else if (group?.type === 'consumer' && group.members > 0) group.joinClassic(request, turn)
@@ -44,13 +45,14 @@ export class MemberRequests {
   private joinProblem(request: JoinGroup): ErrorCode {
     const { groupId, memberId, sessionTimeoutMs, protocolType, protocols } = request
     if (groupId === '' || !fitRecords(groupId)) return ErrorCode.INVALID_GROUP_ID
+    if (this.registry.isShareGroup(groupId)) return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
     if (protocols.length > MAX_PROTOCOLS) return ErrorCode.INVALID_REQUEST
     if (!fitRecords(memberId, request.groupInstanceId, protocolType, ...protocols.map(({ name }) => name)))
       return ErrorCode.INVALID_REQUEST
     const { minSessionTimeoutMs, maxSessionTimeoutMs, consumer } = this.registry.context.config
     if (sessionTimeoutMs < minSessionTimeoutMs || sessionTimeoutMs > maxSessionTimeoutMs)
       return ErrorCode.INVALID_SESSION_TIMEOUT
-    const group = this.registry.get(groupId)
+    const group = this.registry.offsetGroup(groupId)
     if (group?.type === 'classic') return ErrorCode.NONE
     if (group !== null && group.members > 0)
       return consumer.migrationPolicy === 'disabled' ? ErrorCode.INCONSISTENT_GROUP_PROTOCOL : ErrorCode.NONE
@@ -61,7 +63,7 @@ export class MemberRequests {
 
   /** Returns the classic group. Creates it when there is none, and converts an empty consumer group. */
   private classicToJoin(groupId: string, { out }: Turn): ClassicGroup {
-    const group = this.registry.get(groupId)
+    const group = this.registry.offsetGroup(groupId)
     if (group?.type === 'classic') return group
     const created = this.registry.newClassic(groupId)
     // The offsets are kept from the time when the group became empty, which a new coordinator must know too.
@@ -74,21 +76,21 @@ export class MemberRequests {
   }
 
   sync(request: SyncGroup, turn: Turn): void {
-    const group = this.registry.get(request.groupId)
+    const group = this.registry.offsetGroup(request.groupId)
     if (group === null) turn.out.answer(request.groupId, request.reply, syncFailed(noMember(request.groupId)))
     else if (group.type === 'consumer') group.syncClassic(request, turn)
     else syncGroup(group, request, turn)
   }
 
   heartbeat(request: Heartbeat, turn: Turn): void {
-    const group = this.registry.get(request.groupId)
+    const group = this.registry.offsetGroup(request.groupId)
     if (group === null) turn.out.answer(request.groupId, request.reply, { error: noMember(request.groupId) })
     else if (group.type === 'consumer') group.heartbeatClassic(request, turn)
     else heartbeat(group, request, turn)
   }
 
   leave(request: LeaveGroup, turn: Turn): void {
-    const group = this.registry.get(request.groupId)
+    const group = this.registry.offsetGroup(request.groupId)
     if (group === null) turn.out.answer(request.groupId, request.reply, leaveFailed(noMember(request.groupId)))
     else if (group.type === 'consumer') group.leaveClassic(request, turn)
     else leaveGroup(group, request, turn)
@@ -96,7 +98,9 @@ export class MemberRequests {
 
   consumerHeartbeat(request: ConsumerHeartbeat, { nowMs, out }: Turn): void {
     const { groupId } = request
-    const group = this.registry.get(groupId)
+    if (this.registry.isShareGroup(groupId))
+      return out.answer(groupId, request.reply, rejected(notConsumerGroup(groupId)))
+    const group = this.registry.offsetGroup(groupId)
     if (group?.type === 'consumer') return group.heartbeat(request, nowMs, out)
     const created = this.registry.newConsumer(groupId)
     const hasMembers = group !== null && group.state !== 'Empty'
@@ -112,11 +116,16 @@ export class MemberRequests {
 
   /** Converts the group to a classic one if the last member of the consumer protocol has left it. */
   settle(groupId: string, turn: Turn): void {
-    const group = this.registry.get(groupId)
+    const group = this.registry.offsetGroup(groupId)
     if (group?.type !== 'consumer' || !group.reconciler.becomesClassic) return
     const created = this.registry.newClassic(groupId)
     downgrade(group, created, turn, () => this.registry.put(created))
   }
+}
+
+function notConsumerGroup(groupId: string): Rejection {
+  const message = `group ${groupId.slice(0, 249)} is a share group, not a consumer group: use another group id`
+  return rejection(ErrorCode.GROUP_ID_NOT_FOUND, message)
 }
 
 /** A group that does not exist has no such member; an empty group id is invalid. */

@@ -1,17 +1,21 @@
-import { unreachable } from '@millrace/base'
 import type { Random } from '@millrace/base'
 import { classicRoster } from './classic/description.ts'
 import { ClassicGroup } from './classic/group.ts'
 import { ConsumerGroup } from './consumer/group.ts'
-import { isConsumerRecord } from './consumer/group-state.ts'
 import { GroupOffsets, isOfTopic } from './offsets/group-offsets.ts'
 import { PendingOffsets } from './offsets/pending-offsets.ts'
 import type { GroupRecord, RecordNamed } from './records/kinds.ts'
 import { TopicNames } from './regex/topic-names.ts'
 import type { GroupsConfig, TopicsView } from './config.ts'
+import type { NamedPartitions } from './requests.ts'
+import { partitionsWithState, shareRoster } from './share/description.ts'
+import { ShareGroup } from './share/group.ts'
+import { isShareRecord, type ShareRecord } from './share/group-state.ts'
 import type { CommittedOffset, GroupMemberView, GroupState, GroupView, Rebalance } from './shard-interface.ts'
 
-export type Group = ClassicGroup | ConsumerGroup
+/** The types of groups that commit offsets. */
+export type OffsetGroup = ClassicGroup | ConsumerGroup
+export type Group = OffsetGroup | ShareGroup
 
 export interface GroupsContext {
   readonly config: GroupsConfig
@@ -37,6 +41,16 @@ export class Registry {
 
   get(groupId: string): Group | null {
     return this.groups.get(groupId) ?? null
+  }
+
+  /** Null also for a share group. */
+  offsetGroup(groupId: string): OffsetGroup | null {
+    const group = this.get(groupId)
+    return group?.type === 'share' ? null : group
+  }
+
+  isShareGroup(groupId: string): boolean {
+    return this.get(groupId)?.type === 'share'
   }
 
   ids(): Iterable<string> {
@@ -95,7 +109,7 @@ export class Registry {
     const isGone = group.type === 'classic' ? group.isBlank : !group.exists
     if (!isGone) return true
     const hasOffsets = this.hasOffsets(groupId)
-    if (hasOffsets && group.type === 'consumer') this.put(this.newClassic(groupId))
+    if (hasOffsets && group.type !== 'classic') this.put(this.newClassic(groupId))
     else if (!hasOffsets) this.groups.delete(groupId)
     return hasOffsets
   }
@@ -107,7 +121,7 @@ export class Registry {
       return this.storeOffset(record)
     }
     if (record.name === 'groupMetadata') return this.applyClassic(record)
-    if (!isConsumerRecord(record)) return unreachable(record, 'record of a group')
+    if (isShareRecord(record)) return this.applyShare(record)
     const { groupId } = record.key
     const group = this.groups.get(groupId)
     if (group?.type === 'consumer') return group.replay(record)
@@ -148,6 +162,16 @@ export class Registry {
     if (!this.groups.has(groupId)) this.put(this.newClassic(groupId))
   }
 
+  private applyShare(record: ShareRecord): void {
+    const { groupId } = record.key
+    const group = this.groups.get(groupId)
+    if (group?.type === 'share') return group.durable.replay(record)
+    if (record.value === null) return
+    const created = new ShareGroup(this.context, groupId)
+    this.put(created)
+    created.durable.replay(record)
+  }
+
   private applyClassic(record: GroupRecord & { name: 'groupMetadata' }): void {
     const { groupId } = record.key
     const group = this.groups.get(groupId)
@@ -173,7 +197,7 @@ class View implements GroupView {
     this.committed = offsets
   }
 
-  get type(): 'classic' | 'consumer' {
+  get type(): Group['type'] {
     return this.group.type
   }
 
@@ -210,11 +234,16 @@ class View implements GroupView {
   }
 
   roster(): Iterable<GroupMemberView> {
+    if (this.group.type === 'share') return shareRoster(this.group)
     return this.group.type === 'classic' ? classicRoster(this.group) : this.group.roster()
+  }
+
+  sharePartitions(): readonly NamedPartitions[] {
+    return this.group.type === 'share' ? partitionsWithState(this.group) : []
   }
 }
 
 /** The protocol type as ListGroups shows it. */
 export function protocolTypeOf(group: Group): string {
-  return group.type === 'classic' ? group.protocolType : 'consumer'
+  return group.type === 'classic' ? group.protocolType : group.type
 }

@@ -6,7 +6,8 @@ export interface ClientFacts {
   readonly clientHost: string
 }
 
-export type GroupRequest =
+/** The requests of classic groups and consumer groups, and those about groups of any type. */
+export type CommonRequest =
   | JoinGroup
   | SyncGroup
   | Heartbeat

@@ -1,5 +1,9 @@
 import type { CoordinatorMachine, Decision, Uuid } from '@millrace/base'
-import type { ClientFacts, GroupRequest } from './requests.ts'
+import type { ShareStateRound } from './config.ts'
+import type { ClientFacts, CommonRequest, NamedPartitions } from './requests.ts'
+import type { ShareRequest } from './share-requests.ts'
+
+export type GroupRequest = CommonRequest | ShareRequest
 
 /** The result of one call of the state machine. */
 export interface GroupDecision extends Decision {
@@ -62,6 +66,10 @@ export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   tick(nowMs: number, wallMs?: number): GroupDecision
   /** Removes the committed offsets of these partitions. */
   partitionsDeleted(gone: readonly MissingPartitions[]): GroupDecision
+  /** The result of `ShareStateStore.change`: all changes are committed, except perhaps those of the topics in `failed`. */
+  shareRoundEnded(round: ShareStateRound, failed: ReadonlySet<Uuid>, nowMs: number): GroupDecision
+  /** A partition that a share group has recorded as ready has no delivery state. It is created again. */
+  shareStateMissing(groupId: string, topicId: Uuid, nowMs: number): GroupDecision
   /** For metrics and lag. The views are live: do not keep them. */
   groups(): Iterable<GroupView>
   group(groupId: string): GroupView | null
@@ -87,7 +95,7 @@ export type GroupState =
 
 export interface GroupView {
   readonly groupId: string
-  readonly type: 'classic' | 'consumer'
+  readonly type: 'classic' | 'consumer' | 'share'
   readonly state: GroupState
   /** Empty for a group without members that only stores offsets. */
   readonly protocolType: string
@@ -101,6 +109,8 @@ export interface GroupView {
   offset(topic: string, partition: number): CommittedOffset | null
   /** The members and their assignments, as in DescribeGroups and ConsumerGroupDescribe. */
   roster(): Iterable<GroupMemberView>
+  /** The partitions for which a share group has delivery state, in place of committed offsets. */
+  sharePartitions(): readonly NamedPartitions[]
   /** The last completed rebalances, oldest first; at most 20. */
   readonly rebalances: readonly Rebalance[]
 }

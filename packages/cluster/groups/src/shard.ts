@@ -1,4 +1,4 @@
-import type { CoordinatorHeader, Random } from '@millrace/base'
+import type { CoordinatorHeader, Random, Uuid } from '@millrace/base'
 import { handleAdmin } from './admin.ts'
 import { DueGroups } from './due-groups.ts'
 import { MemberRequests } from './member-requests.ts'
@@ -8,9 +8,10 @@ import { commitInTransaction, commitOffsets, deleteOffsets, fetchOffsets } from 
 import { GroupDecisionBuilder, type Turn } from './decision.ts'
 import { decodeWithHeaders } from './records/headers.ts'
 import { Registry } from './registry.ts'
-import type { GroupsConfig, TopicsView } from './config.ts'
-import type { GroupRequest } from './requests.ts'
-import type { GroupDecision, GroupShard, GroupView, MissingPartitions } from './shard-interface.ts'
+import type { GroupsConfig, ShareStateRound, TopicsView } from './config.ts'
+import { handleShareRequest } from './share-dispatch.ts'
+import type { ShareGroup } from './share/group.ts'
+import type { GroupDecision, GroupRequest, GroupShard, GroupView, MissingPartitions } from './shard-interface.ts'
 
 /** A tick that is later than this indicates a process pause, or that the log accepted no records. */
 const LATE_MS = 1000
@@ -31,6 +32,8 @@ const READ_ONLY: ReadonlySet<GroupRequest['kind']> = new Set([
   'offsetFetch',
   'describeGroup',
   'describeConsumerGroup',
+  'describeShareGroup',
+  'listShareTopics',
   'listGroups',
 ])
 
@@ -78,10 +81,8 @@ class Shard implements GroupShard {
     this.topicsVersion = this.topics.version
     for (const group of this.registry) {
       if (group.type === 'classic') group.loaded({ nowMs, out })
-      else {
-        group.loaded(nowMs)
-        group.dateEmptiness(out)
-      }
+      else group.loaded(nowMs)
+      if (group.type === 'consumer') group.dateEmptiness(out)
       this.note(group.groupId)
     }
     this.expiry.loaded({ nowMs, wallMs })
@@ -123,6 +124,14 @@ class Shard implements GroupShard {
     return out
   }
 
+  shareRoundEnded(round: ShareStateRound, failed: ReadonlySet<Uuid>, nowMs: number): GroupDecision {
+    return this.withShareGroup(round.groupId, nowMs, (group, turn) => group.roundEnded(round, failed, turn))
+  }
+
+  shareStateMissing(groupId: string, topicId: Uuid, nowMs: number): GroupDecision {
+    return this.withShareGroup(groupId, nowMs, (group, turn) => group.stateMissing(topicId, turn))
+  }
+
   *groups(): Iterable<GroupView> {
     for (const groupId of this.registry.ids()) yield this.registry.view(groupId) as GroupView
   }
@@ -133,6 +142,14 @@ class Shard implements GroupShard {
 
   private decision(dateMs: number): GroupDecisionBuilder {
     return new GroupDecisionBuilder((record) => this.registry.apply(record), dateMs)
+  }
+
+  private withShareGroup(groupId: string, nowMs: number, call: (group: ShareGroup, turn: Turn) => void): GroupDecision {
+    const out = this.decision(nowMs)
+    const group = this.registry.get(groupId)
+    if (group?.type === 'share') call(group, { nowMs, out })
+    this.note(groupId)
+    return out
   }
 
   /** Call this after every change to a group. It may change the type of the group. */
@@ -167,7 +184,7 @@ class Shard implements GroupShard {
   private checkTopics(nowMs: number, out: GroupDecisionBuilder): void {
     this.topicsVersion = this.topics.version
     for (const group of this.registry) {
-      if (group.type !== 'consumer') continue
+      if (group.type === 'classic') continue
       group.topicsChanged(nowMs, out)
       this.settle(group.groupId, { nowMs, out })
       this.expiry.keepRead(group.groupId, out)
@@ -194,8 +211,13 @@ class Shard implements GroupShard {
         return deleteOffsets(this.registry, request, turn.out)
       case 'consumerHeartbeat':
         return this.members.consumerHeartbeat(request, turn)
+      case 'describeGroup':
+      case 'describeConsumerGroup':
+      case 'listGroups':
+      case 'deleteGroup':
+        return handleAdmin(this.registry, request, turn)
       default:
-        return handleAdmin(this.registry, request, turn.out)
+        return handleShareRequest(this.registry, request, turn)
     }
   }
 }

@@ -52,6 +52,7 @@ import {
   RemoveRaftVoterApi,
   SaslAuthenticateApi,
   SaslHandshakeApi,
+  ShareGroupHeartbeatApi,
   SyncGroupApi,
   TxnOffsetCommitApi,
   UnregisterBrokerApi,
@@ -103,10 +104,11 @@ import { describeCluster, describeClusterAccess } from './apis/60-describe-clust
 import { describeProducers, describeProducersAccess } from './apis/61-describe-producers.ts'
 import { describeTransactions, describeTransactionsAccess } from './apis/65-describe-transactions.ts'
 import { listTransactions, listTransactionsAccess } from './apis/66-list-transactions.ts'
-import { consumerGroupHeartbeat, consumerGroupHeartbeatAccess } from './apis/68-consumer-group-heartbeat.ts'
+import { consumerGroupHeartbeat } from './apis/68-consumer-group-heartbeat.ts'
 import { consumerGroupDescribe, consumerGroupDescribeAccess } from './apis/69-consumer-group-describe.ts'
 import { listConfigResources, listConfigResourcesAccess } from './apis/74-list-config-resources.ts'
 import { describeTopicPartitions, describeTopicPartitionsAccess } from './apis/75-describe-topic-partitions.ts'
+import { shareGroupHeartbeat } from './apis/76-share-group-heartbeat.ts'
 import { saslAuthenticate, saslHandshake } from './authentication/sasl-requests.ts'
 import { createAcls, createAclsAccess, deleteAcls, deleteAclsAccess } from './controller/acl-changes.ts'
 import {
@@ -124,6 +126,7 @@ import {
   updateFeaturesError,
 } from './controller/error-responses.ts'
 import { type ErrorResponse, forwardToController } from './controller/forwarding.ts'
+import { groupHeartbeatAccess } from './groups/heartbeats.ts'
 import type { Handler } from './services.ts'
 
 type Versions = readonly [min: number, max: number]
@@ -215,10 +218,11 @@ export const API_TABLE: readonly ServedApi[] = [
   forwarded(UnregisterBrokerApi, [0, 0], onCluster(Operation.ALTER, onlyError), onlyError),
   served(DescribeTransactionsApi, [0, 0], describeTransactionsAccess, describeTransactions),
   served(ListTransactionsApi, [0, 2], listTransactionsAccess, listTransactions),
-  served(ConsumerGroupHeartbeatApi, [0, 1], consumerGroupHeartbeatAccess, consumerGroupHeartbeat),
+  served(ConsumerGroupHeartbeatApi, [0, 1], groupHeartbeatAccess, consumerGroupHeartbeat),
   served(ConsumerGroupDescribeApi, [0, 1], consumerGroupDescribeAccess, consumerGroupDescribe),
   served(ListConfigResourcesApi, [0, 1], listConfigResourcesAccess, listConfigResources),
   served(DescribeTopicPartitionsApi, [0, 0], describeTopicPartitionsAccess, describeTopicPartitions),
+  served(ShareGroupHeartbeatApi, [1, 1], groupHeartbeatAccess, shareGroupHeartbeat),
   forwarded(AddRaftVoterApi, [0, 1], onCluster(Operation.ALTER, onlyError), onlyError),
   forwarded(RemoveRaftVoterApi, [0, 0], onCluster(Operation.ALTER, onlyError), onlyError),
 ]

@@ -66,7 +66,8 @@ function heldBy({ assigned, revoking }: Member['current']): ReadonlyMap<Uuid, re
   return held
 }
 
-function named(partitions: Iterable<readonly [Uuid, readonly number[]]>, topics: TopicsView): NamedPartitions[] {
+/** Adds the names of the topics, and leaves out deleted ones. */
+export function named(partitions: Iterable<readonly [Uuid, readonly number[]]>, topics: TopicsView): NamedPartitions[] {
   return [...partitions].flatMap(([topicId, numbers]) => {
     const topic = topics.byId(topicId)
     return topic === null ? [] : [{ topicId, topic: topic.name, partitions: numbers }]

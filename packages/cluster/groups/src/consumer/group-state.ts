@@ -1,6 +1,6 @@
 import { unreachable } from '@millrace/base'
 import type { Assignment } from '../assignors/assignment.ts'
-import type { GroupRecord, RecordNamed } from '../records/kinds.ts'
+import type { RecordNamed } from '../records/kinds.ts'
 import type { GroupState } from '../shard-interface.ts'
 import { PartitionOwners } from './partition-owners.ts'
 import type { OnOwnerChange } from './partition-owners.ts'
@@ -20,10 +20,6 @@ export type ConsumerRecord = RecordNamed<
   | 'currentAssignment'
   | 'regularExpression'
 >
-
-export function isConsumerRecord(record: GroupRecord): record is ConsumerRecord {
-  return record.name !== 'offsetCommit' && record.name !== 'groupMetadata'
-}
 
 /**
  * The durable state of a consumer group and the indexes derived from it. It changes only through records, whether they

@@ -21,7 +21,7 @@ export function rejection(error: ErrorCode, message: string): Rejection {
  * The response to a member of a group that is gone, or has become a classic one while the member was paused. It rejoins. Kafka returns GROUP_ID_NOT_FOUND,
  * which is fatal to Java's consumer.
  */
-export function notMember({ memberId }: ConsumerHeartbeat, reason: string): Rejection {
+export function notMember({ memberId }: Pick<ConsumerHeartbeat, 'memberId'>, reason: string): Rejection {
   return rejection(ErrorCode.UNKNOWN_MEMBER_ID, `member ${memberId} is not in the group: ${reason}`)
 }
 
@@ -42,10 +42,16 @@ export function heartbeatProblem(request: ConsumerHeartbeat, config: GroupsConfi
 const MAX_NAMES = 250_000
 
 function invalidFields(request: ConsumerHeartbeat): string | null {
-  return tooLongField(request) ?? invalidField(request)
+  return tooLongField(request, 'Subscribe with a regular expression instead') ?? invalidField(request)
 }
 
-function tooLongField({ groupId, memberId, instanceId, rackId, topicNames }: ConsumerHeartbeat): string | null {
+type StoredFields = Pick<ConsumerHeartbeat, 'groupId' | 'memberId' | 'instanceId' | 'rackId' | 'topicNames'>
+
+/** Checks that the fields of a heartbeat fit into records. `advice` ends the message about a subscription that is too long. */
+export function tooLongField(
+  { groupId, memberId, instanceId, rackId, topicNames }: StoredFields,
+  advice: string,
+): string | null {
   const ids = {
     'the group id': groupId,
     'the member id': memberId,
@@ -58,7 +64,7 @@ function tooLongField({ groupId, memberId, instanceId, rackId, topicNames }: Con
   }
   const characters = (topicNames ?? []).reduce((sum, name) => sum + name.length + 1, 0)
   if (characters <= MAX_NAMES) return null
-  return `the topic names have ${characters} characters; at most ${MAX_NAMES} are allowed. Subscribe with a regular expression instead`
+  return `the topic names have ${characters} characters; at most ${MAX_NAMES} are allowed. ${advice}`
 }
 
 function invalidField(request: ConsumerHeartbeat): string | null {

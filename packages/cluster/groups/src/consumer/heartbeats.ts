@@ -123,6 +123,9 @@ function toResponse(
 function heartbeatIntervalMs(reconciler: GroupReconciler, { current }: Member): number {
   const { heartbeatIntervalMs: usualMs } = reconciler.times
   if (current.state !== MemberState.waiting && !reconciler.history.inProgress) return usualMs
-  const { size } = reconciler.durable.members
-  return Math.min(Math.max(REBALANCING_HEARTBEAT_MS, size * REBALANCING_HEARTBEAT_PER_MEMBER_MS), usualMs)
+  return rebalancingIntervalMs(reconciler.durable.members.size, usualMs)
+}
+
+export function rebalancingIntervalMs(members: number, usualMs: number, minMs = REBALANCING_HEARTBEAT_MS): number {
+  return Math.min(Math.max(minMs, members * REBALANCING_HEARTBEAT_PER_MEMBER_MS), usualMs)
 }

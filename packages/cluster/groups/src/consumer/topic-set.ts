@@ -11,7 +11,7 @@ interface TopicShape {
 export class TopicSet {
   private readonly shapes: ReadonlyMap<string, TopicShape>
 
-  constructor(names: Iterable<string> = [], view: TopicsView | null = null) {
+  constructor(names: Iterable<string> = [], view: Pick<TopicsView, 'byName'> | null = null) {
     const shapes = new Map<string, TopicShape>()
     for (const name of names) {
       // Several regular expressions can match a topic.

@@ -1,6 +1,6 @@
 // Offsets that are mirrored from another cluster. Their leader epochs mark them: see `COPIED_OFFSET_EPOCH`.
 import { isCopiedEpoch } from '@millrace/base'
-import type { Group, Registry } from '../registry.ts'
+import type { OffsetGroup, Registry } from '../registry.ts'
 
 export interface CopiedOffset {
   readonly groupId: string
@@ -10,7 +10,7 @@ export interface CopiedOffset {
 }
 
 /** Whether members may read the topic now. The coordinator knows that only of consumers. */
-export function isRead(group: Group | null, topic: string): boolean {
+export function isRead(group: OffsetGroup | null, topic: string): boolean {
   if (group === null || group.members === 0) return false
   return group.isSubscribed(topic) || (group.type === 'classic' && !group.isConsumerProtocol)
 }

@@ -1,6 +1,6 @@
 import { LIMITS, LONG_MAX } from '@millrace/base'
 import type { GroupDecisionBuilder } from '../decision.ts'
-import type { Group, Registry } from '../registry.ts'
+import type { OffsetGroup, Registry } from '../registry.ts'
 import type { ValueOf } from '../records/kinds.ts'
 import { isRead } from './copied-offsets.ts'
 import type { Commit } from './group-offsets.ts'
@@ -23,7 +23,7 @@ interface Budget {
 }
 
 /**
- * Periodically removes expired offsets, and groups that are empty afterwards. A round over all groups takes several
+ * Periodically removes expired offsets, and groups that are empty afterwards, except share groups. A round over all groups takes several
  * calls.
  *
  * While a group has members, the retention period of an offset starts when a round finds that nobody reads its topic. That is written with the offset, and reverted
@@ -56,7 +56,7 @@ export class OffsetExpiry {
     if (this.left.length === 0) this.left = [...this.registry.ids()]
     const budget = { looks: LIMITS.offsetExpiryLooks, changes: LIMITS.offsetExpiryChanges }
     for (let groupId = this.left.pop(); groupId !== undefined; groupId = this.left.pop()) {
-      const group = this.registry.get(groupId)
+      const group = this.registry.offsetGroup(groupId)
       if (group === null) continue
       const before = budget.changes
       this.expire(group, clocks, out, budget)
@@ -75,7 +75,7 @@ export class OffsetExpiry {
     const offsets = registry.offsetsOf(groupId)
     if (offsets === null) return
     for (const topic of offsets.unread) {
-      if (!isRead(registry.get(groupId), topic)) continue
+      if (!isRead(registry.offsetGroup(groupId), topic)) continue
       let isLeft = false
       for (const commit of offsets.of(topic)) {
         const { partition, unreadMs } = commit
@@ -91,7 +91,7 @@ export class OffsetExpiry {
     this.dueMs = nowMs + this.registry.context.config.offsetsCheckMs
   }
 
-  private expire(group: Group, clocks: Clocks, out: GroupDecisionBuilder, budget: Budget): void {
+  private expire(group: OffsetGroup, clocks: Clocks, out: GroupDecisionBuilder, budget: Budget): void {
     const { groupId } = group
     budget.looks--
     const offsets = this.registry.offsetsOf(groupId)
@@ -159,7 +159,7 @@ type Since = (commit: Commit) => number
  * When the retention period of an offset starts. In an empty group that is the last commit, or the time when it lost its last member, if that is later.
  * In others it is `unreadMs`, and Infinity while that is missing. Null while the group's offsets must not expire, because its subscriptions are not known.
  */
-function retainedSince(group: Group): Since | null {
+function retainedSince(group: OffsetGroup): Since | null {
   if (group.state === 'Empty') return ({ commitMs }) => Math.max(commitMs, group.emptyMs)
   const isKnown = group.type === 'consumer' || group.state === 'Stable'
   return isKnown && group.knowsSubscriptions ? ({ unreadMs }) => (unreadMs === -1 ? Infinity : unreadMs) : null

@@ -3,7 +3,7 @@ import { fitRecords } from '../id-length.ts'
 import { checkClassicCommit, consumerCommitProblem, fetchProblem } from './commit-checks.ts'
 import { isRead, mayReplace } from './copied-offsets.ts'
 import type { GroupDecisionBuilder } from '../decision.ts'
-import type { Group, Registry } from '../registry.ts'
+import type { OffsetGroup, Registry } from '../registry.ts'
 import type {
   OffsetCommit,
   OffsetCommitResponse,
@@ -25,15 +25,16 @@ export function commitOffsets(
   out: GroupDecisionBuilder,
 ): void {
   const { groupId } = request
-  const group = registry.get(groupId)
-  const error = commitProblem(group, request, nowMs)
+  const group = registry.offsetGroup(groupId)
+  const idError = groupIdProblem(registry, groupId)
+  const error = idError === ErrorCode.NONE ? commitProblem(group, request, nowMs) : idError
   const { maxMetadataBytes } = registry.context.config
   const { dateMs: commitMs } = out
   const expireMs = expiresAt(request.retentionMs, commitMs)
   const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
     const { partition, offset, leaderEpoch, metadata } = one
     // A group can run here on some topics while its offsets for others are mirrored.
-    const isCopy = isCopiedEpoch(leaderEpoch) && error !== ErrorCode.INVALID_GROUP_ID
+    const isCopy = isCopiedEpoch(leaderEpoch) && idError === ErrorCode.NONE
     if (error !== ErrorCode.NONE && !isCopy) return error
     if (metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
     if (isCopy) {
@@ -63,8 +64,9 @@ export function commitInTransaction(
   out: GroupDecisionBuilder,
 ): void {
   const { groupId, producerId } = request
-  const group = registry.get(groupId)
-  const error = transactionProblem(group, request, nowMs)
+  const group = registry.offsetGroup(groupId)
+  const idError = groupIdProblem(registry, groupId)
+  const error = idError === ErrorCode.NONE ? transactionProblem(group, request, nowMs) : idError
   const { maxMetadataBytes } = registry.context.config
   const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
     if (error !== ErrorCode.NONE) return error
@@ -102,8 +104,7 @@ function hasMember({ generation, memberId, groupInstanceId }: TxnOffsetCommit): 
   return generation >= 0 || memberId !== '' || groupInstanceId !== null
 }
 
-function transactionProblem(group: Group | null, request: TxnOffsetCommit, nowMs: number): ErrorCode {
-  if (request.groupId === '' || !fitRecords(request.groupId)) return ErrorCode.INVALID_GROUP_ID
+function transactionProblem(group: OffsetGroup | null, request: TxnOffsetCommit, nowMs: number): ErrorCode {
   if (!hasMember(request)) return ErrorCode.NONE
   if (group === null) return request.generation < 0 ? ErrorCode.NONE : ErrorCode.ILLEGAL_GENERATION
   if (group.type === 'consumer') return ErrorCode.NONE
@@ -112,10 +113,15 @@ function transactionProblem(group: Group | null, request: TxnOffsetCommit, nowMs
   return error === ErrorCode.REBALANCE_IN_PROGRESS ? ErrorCode.NONE : error
 }
 
-/** Errors that apply to the whole request. */
-function commitProblem(group: Group | null, request: OffsetCommit, nowMs: number): ErrorCode {
+/** Whether offsets can be stored under this id at all. */
+function groupIdProblem(registry: Registry, groupId: string): ErrorCode {
   // Kafka accepts an empty group id, but its tools then cannot list the groups.
-  if (request.groupId === '' || !fitRecords(request.groupId)) return ErrorCode.INVALID_GROUP_ID
+  if (groupId === '' || !fitRecords(groupId)) return ErrorCode.INVALID_GROUP_ID
+  return registry.isShareGroup(groupId) ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.NONE
+}
+
+/** Errors that apply to the whole request. */
+function commitProblem(group: OffsetGroup | null, request: OffsetCommit, nowMs: number): ErrorCode {
   if (group?.type === 'classic') return checkClassicCommit(group, request, nowMs)
   if (group !== null || request.generation < 0) return ErrorCode.NONE
   return request.knowsMemberEpochs ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.ILLEGAL_GENERATION
@@ -123,7 +129,7 @@ function commitProblem(group: Group | null, request: OffsetCommit, nowMs: number
 
 /** Errors of a single partition in a consumer group. */
 function partitionProblem(
-  group: Group & { type: 'consumer' },
+  group: OffsetGroup & { type: 'consumer' },
   request: OffsetCommit,
   topic: CommitTopic,
   { partition }: CommitPartition,
@@ -140,7 +146,7 @@ function expiresAt(retentionMs: number, nowMs: number): number {
 /** OffsetFetch of one group, all versions. An unknown group is not an error: it has no committed offsets. */
 export function fetchOffsets(registry: Registry, request: OffsetFetch, out: GroupDecisionBuilder): void {
   const { groupId, memberId, memberEpoch } = request
-  const group = registry.get(groupId)
+  const group = registry.offsetGroup(groupId)
   const asksAsMember = group?.type === 'consumer' && (memberId !== null || memberEpoch >= 0)
   const error = asksAsMember ? fetchProblem(group.durable, memberId ?? '', memberEpoch) : ErrorCode.NONE
   const topics = error === ErrorCode.NONE ? fetched(registry, request) : []
@@ -154,7 +160,7 @@ function fetched(registry: Registry, { groupId, memberEpoch, topics: asked, requ
   const topics = asked ?? allOf(offsets)
   // While members read a topic, its offsets are theirs.
   const showsCopies = (topic: string): boolean =>
-    memberEpoch === COPIED_OFFSET_EPOCH && !isRead(registry.get(groupId), topic)
+    memberEpoch === COPIED_OFFSET_EPOCH && !isRead(registry.offsetGroup(groupId), topic)
   return topics.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map((partition) => {
@@ -183,7 +189,7 @@ function allOf(offsets: GroupOffsets | null): NonNullable<OffsetFetch['topics']>
 /** OffsetDelete: removes offsets of topics that no member subscribes to. */
 export function deleteOffsets(registry: Registry, request: OffsetDelete, out: GroupDecisionBuilder): void {
   const { groupId } = request
-  const group = registry.get(groupId)
+  const group = registry.offsetGroup(groupId)
   const error = groupId === '' ? ErrorCode.INVALID_GROUP_ID : deleteProblem(group)
   if (group === null || error !== ErrorCode.NONE) {
     out.answer(groupId, request.reply, { error, topics: [] })
@@ -206,7 +212,7 @@ export function deleteOffsets(registry: Registry, request: OffsetDelete, out: Gr
 }
 
 /** The coordinator does not know which topics the members read if they are not consumers. */
-function deleteProblem(group: Group | null): ErrorCode {
+function deleteProblem(group: OffsetGroup | null): ErrorCode {
   if (group === null) return ErrorCode.GROUP_ID_NOT_FOUND
   const isOpaque = group.type === 'classic' && group.members > 0 && !group.isConsumerProtocol
   return isOpaque ? ErrorCode.NON_EMPTY_GROUP : ErrorCode.NONE

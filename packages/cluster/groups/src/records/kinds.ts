@@ -1,4 +1,4 @@
-import { array, bytes, int32, int64, int8, nullableArray, nullableStruct } from '@millrace/codec'
+import { array, bool, bytes, int32, int64, int8, nullableArray, nullableStruct } from '@millrace/codec'
 import {
   between,
   ignorable,
@@ -37,8 +37,8 @@ const hash64: Type<number> = Object.freeze({
 
 /**
  * The keys and values of `__consumer_offsets`, in Kafka's format, because tools read this topic directly. A key is the
- * record type and fields without flexible encoding; a value starts with its version. Types 10 to 15 and 17 to 23 belong
- * to share and streams groups, which are not supported.
+ * record type and fields without flexible encoding; a value starts with its version. Types 17 to 23 belong to streams
+ * groups, which are not supported.
  */
 interface Kind<N extends string, K, V> {
   readonly name: N
@@ -208,6 +208,48 @@ const RegularExpressionValue = message({
   fields: { topics: array(string), version: int64, resolvedMs: int64 },
 })
 
+const ShareMemberValue = message({
+  name: 'ShareGroupMemberMetadataValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: { rackId: nullableString, clientId: string, clientHost: string, topicNames: array(string) },
+})
+
+const ShareGroupValue = message({
+  name: 'ShareGroupMetadataValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: { epoch: int32, metadataHash: hash64 },
+})
+
+const ShareAssignmentValue = message({
+  name: 'ShareGroupCurrentMemberAssignmentValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: { memberEpoch: int32, previousEpoch: int32, state: int8, assigned: array(topicPartitions) },
+})
+
+const namedPartitions = struct({ topicId: uuid, topicName: string, partitions: array(int32) })
+
+/** The partitions for which a share group has delivery state, and the changes to it that are in progress. */
+const ShareTopicsValue = message({
+  name: 'ShareGroupStatePartitionMetadataValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: {
+    initializing: array(namedPartitions),
+    initialized: array(namedPartitions),
+    deleting: array(struct({ topicId: uuid, topicName: string, partitionCount: tagged(OWN_TAGS, 0, int32, 0) })),
+    resetting: tagged(
+      OWN_TAGS,
+      0,
+      array(struct({ topicId: uuid, offsets: array(struct({ partition: int32, startOffset: int64 })) })),
+      [],
+    ),
+    isDeletingGroup: tagged(OWN_TAGS + 1, 0, bool, false),
+  },
+})
+
 function key<const N extends string, const F extends Parameters<typeof struct>[0]>(type: number, name: N, fields: F) {
   return record({ type, name, versions: [0, 0], fields })
 }
@@ -239,6 +281,12 @@ export const KINDS = [
   kind(key(6, 'targetMetadata', ofGroup), TargetMetadataValue),
   kind(key(7, 'targetMember', ofMember), TargetMemberValue),
   kind(key(8, 'currentAssignment', ofMember), CurrentAssignmentValue),
+  kind(key(10, 'shareMember', ofMember), ShareMemberValue),
+  kind(key(11, 'shareGroup', ofGroup), ShareGroupValue),
+  kind(key(12, 'shareTargetMetadata', ofGroup), TargetMetadataValue),
+  kind(key(13, 'shareTargetMember', ofMember), TargetMemberValue),
+  kind(key(14, 'shareAssignment', ofMember), ShareAssignmentValue),
+  kind(key(15, 'shareTopics', ofGroup), ShareTopicsValue),
   kind(key(16, 'regularExpression', { groupId: string, regex: string }), RegularExpressionValue),
 ] as const
 

@@ -1,7 +1,8 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { CoordinatorRecord, Random, Uuid } from '@millrace/base'
 import { ConsumerGroup } from '../../src/consumer/group.ts'
-import { isConsumerRecord } from '../../src/consumer/group-state.ts'
+import type { ConsumerRecord } from '../../src/consumer/group-state.ts'
+import { isShareRecord } from '../../src/share/group-state.ts'
 import { GroupDecisionBuilder } from '../../src/decision.ts'
 import { decodeGroupRecord } from '../../src/records/codec.ts'
 import type { GroupRecord } from '../../src/records/kinds.ts'
@@ -69,7 +70,16 @@ export function groupsConfig(consumer: Partial<GroupsConfig['consumer']> = {}): 
       migrationPolicy: 'bidirectional',
       ...consumer,
     },
+    share: {
+      timesOf: () => ({ sessionTimeoutMs: SESSION_MS, heartbeatIntervalMs: HEARTBEAT_MS }),
+      maxSize: 100,
+      states: { isAvailable: () => false, change: () => {} },
+    },
   }
+}
+
+function isConsumerRecord(record: GroupRecord): record is ConsumerRecord {
+  return record.name !== 'offsetCommit' && record.name !== 'groupMetadata' && !isShareRecord(record)
 }
 
 function counting(): Random {

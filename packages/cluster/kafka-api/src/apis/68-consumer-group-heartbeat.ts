@@ -1,10 +1,10 @@
 import { ErrorCode } from '@millrace/base'
-import type { ConsumerHeartbeat, ConsumerHeartbeatResponse as HeartbeatResult } from '@millrace/groups'
+import type { ConsumerHeartbeat } from '@millrace/groups'
 import type { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
-import { type Access, GROUP_DENIED, TOPIC_DENIED } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinator, clientHost } from '../groups/coordinator-requests.ts'
+import { failedHeartbeat, heartbeatResponse, subscriptionBytes } from '../groups/heartbeats.ts'
 import type { Services } from '../services.ts'
 
 /** The first version in which members choose their own id (KIP-1082). */
@@ -20,14 +20,14 @@ export function consumerGroupHeartbeat(
   services: Services,
 ): void {
   const problem = problemOf(request, exchange.version)
-  if (problem !== null) return exchange.respond(failed(ErrorCode.INVALID_REQUEST, problem))
+  if (problem !== null) return exchange.respond(failedHeartbeat(ErrorCode.INVALID_REQUEST, problem))
   const heartbeat = { ...heartbeatOf(exchange, request), ...permissionsOf(exchange, services) }
   const coordinatorRequest = {
     groupId: request.groupId,
-    keptBytes: (heartbeat.topicNames ?? []).reduce((sum, name) => sum + name.length, 0),
+    keptBytes: subscriptionBytes(heartbeat.topicNames),
     request: (reply: ConsumerHeartbeat['reply']): ConsumerHeartbeat => ({ ...heartbeat, reply }),
-    toResponse: responseOf,
-    failed: (error: ErrorCode) => failed(error, null),
+    toResponse: heartbeatResponse,
+    failed: (error: ErrorCode) => failedHeartbeat(error, null),
   }
   askCoordinator(exchange, coordinatorRequest, services)
 }
@@ -65,32 +65,4 @@ function permissionsOf({ connection }: Exchange, { authorizer }: Services): Pick
   if (authorizer === null) return {}
   const { caller } = connection
   return { mayDescribe: (topic) => authorizer.isAllowed(caller, Operation.DESCRIBE, ResourceType.TOPIC, topic) }
-}
-
-function responseOf(result: HeartbeatResult): ConsumerGroupHeartbeatResponse {
-  const { error, message, memberId, memberEpoch, heartbeatIntervalMs, assignment } = result
-  return {
-    throttleTimeMs: 0,
-    errorCode: error,
-    errorMessage: message,
-    memberId,
-    memberEpoch,
-    heartbeatIntervalMs,
-    assignment: assignment === null ? null : { topicPartitions: [...assignment] },
-  }
-}
-
-function failed(error: ErrorCode, message: string | null): ConsumerGroupHeartbeatResponse {
-  return responseOf({ error, message, memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null })
-}
-
-/** A member that subscribes to a topic by name learns its partitions, so it needs DESCRIBE on it. */
-export const consumerGroupHeartbeatAccess: Access<ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse> = ({
-  request: { groupId, subscribedTopicNames },
-  permissions,
-}) => {
-  if (!permissions.mayGroup(Operation.READ, groupId))
-    return { response: failed(GROUP_DENIED.errorCode, GROUP_DENIED.errorMessage) }
-  const isAllowed = (subscribedTopicNames ?? []).every((name) => permissions.mayTopic(Operation.DESCRIBE, name))
-  return isAllowed ? null : { response: failed(TOPIC_DENIED.errorCode, TOPIC_DENIED.errorMessage) }
 }

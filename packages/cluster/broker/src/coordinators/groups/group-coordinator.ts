@@ -1,4 +1,4 @@
-import { ErrorCode, OFFSETS_TOPIC, type Random, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, OFFSETS_TOPIC, type Random, type Uuid, ZERO_UUID } from '@millrace/base'
 import {
   createGroupShard,
   type GroupDecision,
@@ -9,11 +9,13 @@ import {
   type GroupView,
   type MissingPartitions,
   type Rebalance,
+  type ShareStateRound,
   type TopicsView,
 } from '@millrace/groups'
 import type { PartitionImage } from '@millrace/metadata'
 import type { ProducerIdentity } from '@millrace/transactions'
 import type { CollectedChanges } from '../../controller-link/image-changes.ts'
+import type { SharePartitionKey, ShareStates } from '../../share/types.ts'
 import type { ProducedTransaction, TransactionMarker } from '../../transactions/types.ts'
 import type { GroupCall, Groups, ListedGroups } from '../../types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
@@ -22,9 +24,11 @@ import type { Shard } from '../runtime/shard.ts'
 import type { SteadyTime } from '../runtime/steady-time.ts'
 import { MemberMemory } from './member-memory.ts'
 import { commitTimeoutMs, groupsConfig, offsetsTopicSettings } from './settings.ts'
+import { applyRound } from './share-rounds.ts'
 import { ImageTopics } from './topics.ts'
 
 export interface GroupCoordinatorHost extends CoordinatorBroker {
+  readonly shareStates: ShareStates
   /** A group has completed a rebalance. */
   rebalanced(rebalance: Rebalance): void
 }
@@ -57,7 +61,13 @@ export class GroupCoordinator implements Groups {
 
   constructor(host: GroupCoordinatorHost, machines: GroupMachines = GROUP_MACHINES) {
     const { nodeId, properties: file } = host.config
-    const config = groupsConfig({ image: host.image, nodeId, file })
+    const config = groupsConfig(
+      { image: host.image, nodeId, file },
+      {
+        isAvailable: () => host.shareStates.isAvailable(),
+        change: (round) => this.changeShareStates(round),
+      },
+    )
     this.host = host
     this.topics = new ImageTopics(() => host.image)
     this.memory = new MemberMemory(host.world.clock, () => {
@@ -150,6 +160,32 @@ export class GroupCoordinator implements Groups {
 
   *views(): Iterable<GroupView> {
     for (const { machine } of this.runtime.shards()) yield* machine?.groups() ?? []
+  }
+
+  // Delivery state of share groups
+
+  /** A partition that its group has recorded as ready has no state: a deletion that was sent long ago may have arrived late. */
+  shareStateMissing({ groupId, topicId, partition }: SharePartitionKey): void {
+    const fields = { group: groupId, topicId, partition }
+    this.host.world.log.warn(fields, 'the delivery state of a share partition is missing: creating it again')
+    this.schedule(groupId, (machine, nowMs) => machine.shareStateMissing(groupId, topicId, nowMs))
+  }
+
+  private changeShareStates(round: ShareStateRound): void {
+    applyRound(this.host.shareStates, round, (errors) => {
+      const failed: ReadonlySet<Uuid> = new Set(errors.keys())
+      if (failed.size > 0)
+        this.host.world.log.info(
+          { group: round.groupId, topics: failed.size, errors: [...new Set(errors.values())] },
+          'cannot change the delivery state of a share group yet: retrying',
+        )
+      this.schedule(round.groupId, (machine, nowMs) => machine.shareRoundEnded(round, failed, nowMs))
+    })
+  }
+
+  private schedule(groupId: string, call: (machine: GroupShard, nowMs: number) => GroupDecision): void {
+    const partition = this.partitionOf(groupId)
+    for (const shard of this.runtime.shards()) if (shard.replica.partition === partition) shard.schedule(call)
   }
 
   // Events of the broker

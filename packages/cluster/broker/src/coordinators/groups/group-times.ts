@@ -1,4 +1,4 @@
-import { effectiveGroupTimes, type GroupTimes, type Properties } from '@millrace/settings'
+import type { Properties } from '@millrace/settings'
 import type { ClusterImage } from '@millrace/metadata'
 import { brokerProperties } from '../../replicas/topic-settings.ts'
 
@@ -13,26 +13,28 @@ export interface GroupSettingsSource {
 }
 
 /**
- * The current timing of each consumer group. Every heartbeat reads it, so a change applies from the next one. The settings are parsed once per
+ * The current timing of each group. Every heartbeat reads it, so a change applies from the next one. The settings are parsed once per
  * change: the cluster image replaces the settings object of a resource when they change, so comparing the objects is enough.
  */
-export class CurrentGroupTimes {
+export class CurrentGroupTimes<Times> {
   private readonly source: GroupSettingsSource
+  private readonly parse: (group: Properties, broker: Properties) => Times
   private own: Properties | null = null
   private everywhere: Properties | null = null
   private broker: Properties = NOTHING
-  private parsed = new WeakMap<Properties, GroupTimes>()
+  private parsed = new WeakMap<Properties, Times>()
 
-  constructor(source: GroupSettingsSource) {
+  constructor(source: GroupSettingsSource, parse: (group: Properties, broker: Properties) => Times) {
+    this.parse = parse
     this.source = source
   }
 
-  of(groupId: string): GroupTimes {
+  of(groupId: string): Times {
     this.refresh()
     const settings = this.source.image.configs({ kind: 'group', name: groupId })
     const key = settings.size === 0 ? NOTHING : settings
     let times = this.parsed.get(key)
-    if (times === undefined) this.parsed.set(key, (times = effectiveGroupTimes(key, this.broker)))
+    if (times === undefined) this.parsed.set(key, (times = this.parse(key, this.broker)))
     return times
   }
 

@@ -1,6 +1,13 @@
 import { LONG_MAX, OFFSETS_TOPIC } from '@millrace/base'
-import { brokerConfigValue, effectiveGroupTimes, parseList, parseWhole, type Properties } from '@millrace/settings'
-import type { GroupsConfig, MigrationPolicy } from '@millrace/groups'
+import {
+  brokerConfigValue,
+  effectiveGroupTimes,
+  effectiveShareSettings,
+  parseList,
+  parseWhole,
+  type Properties,
+} from '@millrace/settings'
+import type { GroupsConfig, MigrationPolicy, ShareStateStore } from '@millrace/groups'
 import type { InternalTopicSettings } from '../runtime/internal-topic.ts'
 import { type GroupSettingsSource, CurrentGroupTimes } from './group-times.ts'
 
@@ -10,9 +17,10 @@ const NOTHING: Properties = new Map()
 const MIN_SEGMENT_BYTES = 1024 * 1024
 
 /** The group settings of server.properties. The timing of consumer groups can also be changed dynamically, for all groups or for one. */
-export function groupsConfig(source: GroupSettingsSource): GroupsConfig {
+export function groupsConfig(source: GroupSettingsSource, states: ShareStateStore): GroupsConfig {
   const { file: properties } = source
-  const times = new CurrentGroupTimes(source)
+  const times = new CurrentGroupTimes(source, effectiveGroupTimes)
+  const shareTimes = new CurrentGroupTimes(source, effectiveShareSettings)
   const number = (name: string): number => parseWhole(brokerConfigValue(properties, name))
   const minSessionTimeoutMs = number('group.min.session.timeout.ms')
   return {
@@ -31,6 +39,7 @@ export function groupsConfig(source: GroupSettingsSource): GroupsConfig {
       assignors: assignors(brokerConfigValue(properties, 'group.consumer.assignors')),
       migrationPolicy: migrationPolicy(brokerConfigValue(properties, 'group.consumer.migration.policy')),
     },
+    share: { timesOf: (groupId) => shareTimes.of(groupId), maxSize: number('group.share.max.size'), states },
   }
 }
 

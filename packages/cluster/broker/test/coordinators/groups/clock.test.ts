@@ -29,10 +29,10 @@ class Coordinated {
 
   startNow(): void {
     const { world } = this
-    const { config, image, controller } = this.broker
+    const { config, image, controller, shareStates } = this.broker
     this.coordinator?.end()
     const serving = { serving: () => true, rebalanced: () => {} }
-    this.coordinator = new GroupCoordinator({ world, config, image, controller, ...serving })
+    this.coordinator = new GroupCoordinator({ world, config, image, controller, shareStates, ...serving })
     this.coordinator.replicaChanged(this.replica)
     world.time.pass(1000)
   }

@@ -7,6 +7,7 @@ import {
   type GroupMachines,
 } from '../../../src/coordinators/groups/group-coordinator.ts'
 import { CollectedChanges } from '../../../src/controller-link/image-changes.ts'
+import type { ShareStates } from '../../../src/share/types.ts'
 import type { GroupCall } from '../../../src/types.ts'
 import { FakeBroker } from '../../../../kafka-api/test/fake-broker.ts'
 import { type TestWorld, testWorld } from '@millrace/sim-world'
@@ -122,6 +123,14 @@ export class FakeShard implements GroupShard {
     return { ...NOTHING, records: removed.map(({ topic }) => logRecord(topic, null)) }
   }
 
+  shareRoundEnded(): GroupDecision {
+    return NOTHING
+  }
+
+  shareStateMissing(): GroupDecision {
+    return NOTHING
+  }
+
   *groups(): Iterable<GroupView> {
     for (const groupId of this.offsets.keys()) yield viewOf(groupId, this.memberBytes)
   }
@@ -144,6 +153,7 @@ function viewOf(groupId: string, memberBytes = 0): GroupView {
     offsets: () => [{ topic: groupId, partition: 0, offset: 0, leaderEpoch: -1, metadata: '', commitMs: 0 }],
     offset: () => null,
     roster: () => [],
+    sharePartitions: () => [],
     rebalances: [],
   }
 }
@@ -181,6 +191,7 @@ export class GroupFixture implements GroupCoordinatorHost {
   readonly world: TestWorld = testWorld()
   readonly broker: FakeBroker
   readonly shards: FakeShard[] = []
+  readonly shareStates: ShareStates
   readonly coordinator: GroupCoordinator
   replica: TestReplica
   awake = true
@@ -188,6 +199,7 @@ export class GroupFixture implements GroupCoordinatorHost {
 
   constructor() {
     this.broker = new FakeBroker(this.world)
+    this.shareStates = this.broker.shareStates
     const topic = this.broker.image.addTopic(OFFSETS_TOPIC, [{}])
     this.replica = new TestReplica(this.world, topic, 0)
     const machines: GroupMachines = {

@@ -38,6 +38,7 @@ function setup(properties: Readonly<Record<string, string>> = {}): Setup {
     config: broker.config,
     image: broker.image,
     controller: broker.controller,
+    shareStates: broker.shareStates,
     serving: () => true,
     rebalanced: () => {},
   })

@@ -1,0 +1,73 @@
+import type { Uuid } from '@millrace/base'
+import { type Assignment, AssignmentDraft, type Assignor, type AssignorMember, inOrder } from './assignment.ts'
+
+/**
+ * The assignor of share groups. Each topic is assigned by itself, so that every subscriber can take work from it. If it has more subscribers than
+ * partitions, each subscriber gets one partition, and otherwise each partition gets one subscriber. The numbers on the other side differ by one at
+ * most, and as many pairs are kept as that allows.
+ */
+export const shareAssignor: Assignor = (members, counts) => {
+  const assignees = inOrder(members).map((member) => ({ member, next: new AssignmentDraft(), load: 0 }))
+  const subscribers = new Map<Uuid, Assignee[]>([...counts.keys()].sort().map((topic) => [topic, []]))
+  for (const one of assignees) for (const topic of one.member.topics) subscribers.get(topic)?.push(one)
+  for (const [topic, ofTopic] of subscribers) {
+    const count = counts.get(topic) ?? 0
+    if (ofTopic.length > count) sharePartitions(topic, count, ofTopic)
+    else dividePartitions(topic, count, ofTopic)
+  }
+  return new Map<string, Assignment>(assignees.map(({ member, next }) => [member.memberId, next.finish()]))
+}
+
+interface Assignee {
+  readonly member: AssignorMember
+  readonly next: AssignmentDraft
+  /** The number of partitions that it has got so far. */
+  load: number
+}
+
+function previousOf({ member }: Assignee, topic: Uuid, count: number): readonly number[] {
+  return (member.previous.get(topic) ?? []).filter((partition) => partition < count)
+}
+
+function give(assignee: Assignee, topic: Uuid, partition: number): void {
+  assignee.next.add(topic, partition)
+  assignee.load++
+}
+
+function sharePartitions(topic: Uuid, count: number, subscribers: readonly Assignee[]): void {
+  if (count === 0) return
+  const previous = subscribers.map((one) => previousOf(one, topic, count))
+  const partitions = spread(
+    previous,
+    Array.from({ length: count }, () => 0),
+  )
+  for (const [at, one] of subscribers.entries()) give(one, topic, partitions[at] as number)
+}
+
+function dividePartitions(topic: Uuid, count: number, subscribers: readonly Assignee[]): void {
+  if (subscribers.length === 0) return
+  const previous = Array.from({ length: count }, (): number[] => [])
+  for (const [at, one] of subscribers.entries())
+    for (const partition of previousOf(one, topic, count)) previous[partition]?.push(at)
+  const loads = subscribers.map(({ load }) => load)
+  for (const [partition, at] of spread(previous, loads).entries()) give(subscribers[at] as Assignee, topic, partition)
+}
+
+/**
+ * Puts each item into one bin, evenly, and if possible into one where it was before. `previous` has those bins for each item, and `loads` what each bin
+ * holds of other topics: the remainder goes to the emptiest. Returns the bin of each item.
+ */
+function spread(previous: readonly (readonly number[])[], loads: readonly number[]): number[] {
+  const bins = loads.map((load, index) => ({ index, load, held: 0, room: Math.floor(previous.length / loads.length) }))
+  const before = previous.map((indexes) => indexes.flatMap((index) => bins[index] ?? []))
+  for (const bin of before.flat()) bin.held++
+  const preferred = bins.toSorted((a, b) => a.load - b.load || b.held - a.held)
+  for (const bin of preferred.slice(0, previous.length % bins.length)) bin.room++
+  const kept = before.map((candidates) => {
+    const bin = candidates.find(({ room }) => room > 0)
+    if (bin !== undefined) bin.room--
+    return bin?.index
+  })
+  const free = bins.flatMap(({ index, room }) => Array.from({ length: room }, () => index)).reverse()
+  return kept.map((index) => index ?? (free.pop() as number))
+}

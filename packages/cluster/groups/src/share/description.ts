@@ -1,0 +1,37 @@
+import { named } from '../consumer/description.ts'
+import type { NamedPartitions } from '../requests.ts'
+import type { GroupMemberView } from '../shard-interface.ts'
+import { DONE, type ShareGroup } from './group.ts'
+import type { DescribeShareGroupResponse } from '../share-requests.ts'
+import { partitionRange } from './topic-states.ts'
+
+/** The name of Kafka's only assignor for share groups, which `group.share.assignors` has by default. */
+const ASSIGNOR = 'simple'
+
+export function describeShareGroup({ durable, context, state }: ShareGroup): DescribeShareGroupResponse {
+  const members = Array.from(durable.members, ([memberId, facts]) => {
+    const { memberEpoch, assigned } = durable.currentOf(memberId)
+    return { memberId, ...facts, memberEpoch, assignment: named(assigned, context.topics) }
+  })
+  return { ...DONE, state, epoch: durable.epoch, assignmentEpoch: durable.targetEpoch, assignor: ASSIGNOR, members }
+}
+
+/** The members and their current partitions, for metrics and lag. */
+export function shareRoster(group: ShareGroup): GroupMemberView[] {
+  return describeShareGroup(group).members.map(({ memberId, clientId, clientHost, assignment }) => ({
+    memberId,
+    groupInstanceId: null,
+    clientId,
+    clientHost,
+    assigned: assignment,
+  }))
+}
+
+/** The partitions that have delivery state. */
+export function partitionsWithState({ durable, context }: ShareGroup): NamedPartitions[] {
+  const topics = [...durable.states.topics].filter(([, { ready }]) => ready > 0)
+  return named(
+    topics.map(([topicId, { ready }]) => [topicId, partitionRange(0, ready)]),
+    context.topics,
+  )
+}

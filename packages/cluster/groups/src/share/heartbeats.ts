@@ -1,0 +1,89 @@
+import { ErrorCode } from '@millrace/base'
+import { LEAVE, notMember, type Rejection, rejection, tooLongField } from '../consumer/heartbeat-checks.ts'
+import { rebalancingIntervalMs, rejected } from '../consumer/heartbeats.ts'
+import { distinct } from '../consumer/member-facts.ts'
+import { targetPartitions } from '../consumer/owned-partitions.ts'
+import type { Turn } from '../decision.ts'
+import type { ConsumerHeartbeatResponse } from '../requests.ts'
+import type { ShareGroup } from './group.ts'
+import type { ShareHeartbeat } from '../share-requests.ts'
+
+/** Creating delivery state takes a few commits, and a member has nothing to do until then. */
+const CREATING_STATE_HEARTBEAT_MS = 100
+
+/** ShareGroupHeartbeat: a member joins, stays or leaves. */
+export function respond(group: ShareGroup, request: ShareHeartbeat, turn: Turn): ConsumerHeartbeatResponse {
+  const { memberId, memberEpoch, clientId, clientHost } = request
+  const problem = fieldProblem(request) ?? (memberEpoch === 0 ? joinProblem : memberProblem)(group, request)
+  if (problem !== null) return rejected(problem)
+  const response = { error: ErrorCode.NONE, message: null, memberId }
+  if (memberEpoch === LEAVE) {
+    group.remove([memberId], 'left', turn)
+    return { ...response, memberEpoch, heartbeatIntervalMs: 0, assignment: null }
+  }
+  const before = group.durable.members.get(memberId)
+  const topicNames = request.topicNames === null ? (before?.topicNames ?? []) : distinct(request.topicNames)
+  group.update(memberId, { rackId: request.rackId ?? before?.rackId ?? null, clientId, clientHost, topicNames }, turn)
+  group.advance(memberId, memberEpoch, turn)
+  const current = group.durable.currentOf(memberId)
+  // A member sends its subscription again when it does not know what became of its last request.
+  const sendsAssignment = current.memberEpoch !== memberEpoch || request.topicNames !== null
+  return {
+    ...response,
+    memberEpoch: current.memberEpoch,
+    heartbeatIntervalMs: heartbeatIntervalMs(group),
+    assignment: sendsAssignment ? targetPartitions(current.assigned) : null,
+  }
+}
+
+function heartbeatIntervalMs(group: ShareGroup): number {
+  const { heartbeatIntervalMs: usualMs } = group.times
+  if (group.isCreatingState) return rebalancingIntervalMs(group.members, usualMs, CREATING_STATE_HEARTBEAT_MS)
+  return group.history.inProgress ? rebalancingIntervalMs(group.members, usualMs) : usualMs
+}
+
+function fieldProblem(request: ShareHeartbeat): Rejection | null {
+  const problem = tooLongField({ ...request, instanceId: null }, 'Subscribe to fewer topics') ?? invalidField(request)
+  return problem === null ? null : rejection(ErrorCode.INVALID_REQUEST, problem)
+}
+
+function invalidField({ groupId, memberId, memberEpoch, rackId, topicNames }: ShareHeartbeat): string | null {
+  if (groupId === '') return 'the group id must not be empty'
+  if (memberId === '') return 'the member id must not be empty'
+  if (rackId === '') return 'the rack id must not be empty'
+  if (memberEpoch < LEAVE) return `${memberEpoch} is not a valid member epoch`
+  if (memberEpoch === 0 && (topicNames ?? []).length === 0)
+    return 'a joining member must send the topics that it subscribes to'
+  return null
+}
+
+function joinProblem(group: ShareGroup, { memberId }: ShareHeartbeat): Rejection | null {
+  const { maxSize } = group.context.config.share
+  if (group.durable.members.has(memberId)) return null
+  if (group.members >= maxSize)
+    return rejection(ErrorCode.GROUP_MAX_SIZE_REACHED, `the group is full: group.share.max.size is ${maxSize}`)
+  return notReady(group)
+}
+
+/** Why a group can neither get a member nor a reset or deletion now. Clients retry on this error. */
+export function notReady(group: ShareGroup): Rejection | null {
+  const error = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+  if (group.isChanging) return rejection(error, 'a reset or deletion of the share group is in progress: try again')
+  if (group.exists || group.context.config.share.states.isAvailable()) return null
+  return rejection(
+    error,
+    '__share_group_state does not exist yet: it is created once all nodes run a release with share groups',
+  )
+}
+
+/** The previous epoch is accepted too, because the response with the new one may have been lost. */
+function memberProblem({ durable }: ShareGroup, request: ShareHeartbeat): Rejection | null {
+  const { memberId } = request
+  if (!durable.members.has(memberId)) return notMember(request, 'it has left, or its session has expired')
+  const { memberEpoch, previousEpoch } = durable.currentOf(memberId)
+  if ([LEAVE, memberEpoch, previousEpoch].includes(request.memberEpoch)) return null
+  return rejection(
+    ErrorCode.FENCED_MEMBER_EPOCH,
+    `member ${memberId} has epoch ${memberEpoch}, not ${request.memberEpoch}: abandon all partitions and rejoin`,
+  )
+}
