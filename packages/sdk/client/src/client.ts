@@ -14,6 +14,8 @@ import { abortSignal, check, validOrDefaults, withDefaults } from './options.ts'
 import { PROCESS } from './process-world.ts'
 import type { ProducerOptions } from './producer/options.ts'
 import { Producer } from './producer/producer.ts'
+import type { QueueOptions } from './queue/options.ts'
+import { Queue } from './queue/queue.ts'
 import type { Data } from './records/record.ts'
 import { NONE, refusedSecurity, SASL_OPTION, TLS_OPTION } from './security/options.ts'
 import { authenticatorOf, type SaslOptions } from './security/sasl.ts'
@@ -126,6 +128,16 @@ export class Client implements AsyncDisposable {
         : new Consumer(this.cluster, options, () => this.consumers.delete(consumer))
     this.consumers.add(consumer)
     return consumer
+  }
+
+  /**
+   * Creates a worker of a share group, which hands out single records to any number of workers, in no particular order. It joins the group when it is
+   * run. Throws `MillraceError` CONFIG_INVALID for invalid options.
+   */
+  queue<K = Uint8Array, V = Uint8Array>(options: QueueOptions<K, V>): Queue<K, V> {
+    const queue: Queue<K, V> = new Queue(this.cluster, options, () => this.consumers.delete(queue))
+    this.consumers.add(queue)
+    return queue
   }
 
   /** Creates a member of a group of processes that distribute work among themselves. It joins when `share` is called. */

@@ -109,6 +109,8 @@ export type {
   RebalanceReason,
   RequestEvent,
 } from './telemetry/telemetry.ts'
+export type { Acknowledgement, QueueOptions, QueueRunOptions } from './queue/options.ts'
+export type { Queue } from './queue/queue.ts'
 export { WorkGroup } from './group/work-group.ts'
 export type { WorkGroupMember, WorkGroupOptions, WorkPart } from './group/work-group-options.ts'
 export type { OpenTelemetryApi } from './telemetry/tracing.ts'

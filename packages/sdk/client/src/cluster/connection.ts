@@ -123,6 +123,11 @@ export class Connection {
     return this.failure === null
   }
 
+  /** Resolves with the reason when the connection has failed or was closed. */
+  get ended(): Promise<Error> {
+    return this.broken.promise.catch((error: Error) => error)
+  }
+
   /** Whether no request is in flight. */
   private get isIdle(): boolean {
     return this.waiting.length === 0 && this.held === null

@@ -74,11 +74,13 @@ const topicOrPattern: argument.Kind = {
   fits: (value) => topicName.fits(value) || value instanceof RegExp,
 }
 
+export const TOPICS = listOf(topicOrPattern, 'a list of topics, such as ["orders"]')
+
 const GROUP_CONSUMER_OPTIONS = objectOf<GroupConsumerOptions>(
   "options, as in client.consumer({ group: 'billing', topics: ['orders'] })",
   {
     group: text,
-    topics: listOf(topicOrPattern, 'a list of topics, such as ["orders"]'),
+    topics: TOPICS,
     from: optional(oneOf('earliest', 'latest')),
     commit: optional(oneOf('handled', 'manual')),
     commitIntervalMs: optional(numberFrom(1)),

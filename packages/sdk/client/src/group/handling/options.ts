@@ -6,10 +6,10 @@ const { numberFrom, objectOf, oneOf, optional, wholeFrom } = argument
 
 /** The context that a handler receives with each record. */
 export interface HandlerContext {
-  /** 1 for the first attempt. It is reset when another member, or this one after a restart, gets the record. */
+  /** 1 for the first attempt. In a group consumer it is reset when another member, or this one after a restart, gets the record. In a queue it counts the deliveries to all workers. */
   readonly attempt: number
   /**
-   * Aborted when the result will be ignored, because the partition was assigned to another member or the `close()` timeout has expired. The record is redelivered,
+   * Aborted when the result will be ignored, because the partition was assigned to another member, a queue has lost the record's lock, or the `close()` timeout has expired. The record is redelivered,
    * and a handler error is ignored. Pass it to requests and timers.
    */
   readonly signal: AbortSignal
@@ -55,9 +55,11 @@ export interface RunOptions {
   readonly signal?: AbortSignal
 }
 
-export const RUN_OPTIONS = objectOf<RunOptions>('an options object', {
+export const RETRY_DEFAULTS = { attempts: 5, delayMs: 1_000, maxDelayMs: 60_000 }
+
+/** The options of `run` that group consumers and queues share. */
+export const RUN_FIELDS = {
   concurrency: optional(wholeFrom(1)),
-  orderBy: optional(oneOf('partition', 'key')),
   retry: optional(
     objectOf<RetryOptions>(
       'an object such as { attempts: 5 }',
@@ -73,4 +75,9 @@ export const RUN_OPTIONS = objectOf<RunOptions>('an options object', {
   ),
   signal: optional(abortSignal),
   deadLetter: optional(topicName),
+}
+
+export const RUN_OPTIONS = objectOf<RunOptions>('an options object', {
+  ...RUN_FIELDS,
+  orderBy: optional(oneOf('partition', 'key')),
 })

@@ -9,7 +9,7 @@ import type { ConsumedRecord } from '../../records/record.ts'
 import { backoff } from '../../retry.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
 import { DeadLetterWriter } from './dead-letters.ts'
-import type { HandlerContext, RecordHandler, RunOptions } from './options.ts'
+import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions } from './options.ts'
 
 /** What a run shares with its consumer. */
 export interface RunContext<K, V> {
@@ -23,8 +23,6 @@ export interface RunContext<K, V> {
   /** Closes the consumer. Rejects with the error that stopped it. */
   readonly close: () => Promise<void>
 }
-
-const RETRY_DEFAULTS = { attempts: 5, delayMs: 1_000, maxDelayMs: 60_000 }
 
 /** Calls a handler for the tasks of a reading, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
@@ -91,8 +89,8 @@ export async function runHandler<K, V>(
 }
 
 /** A handler of raw records: it decodes them for the application's handler, in a span if tracing is enabled, and reports each attempt. */
-function observedHandler<K, V>(
-  { cluster, group, decoder }: RunContext<K, V>,
+export function observedHandler<K, V>(
+  { cluster, group, decoder }: Pick<RunContext<K, V>, 'cluster' | 'group' | 'decoder'>,
   handler: RecordHandler<K, V>,
 ): RecordHandler {
   const { world, tracing } = cluster.options

@@ -1,0 +1,124 @@
+import { isRetriable } from '@millrace/base'
+import { isFinal } from '../errors.ts'
+import { DeadLetterWriter } from '../group/handling/dead-letters.ts'
+import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
+import { observedHandler, type RunContext } from '../group/handling/run-handler.ts'
+import { withDefaults } from '../options.ts'
+import { backoff } from '../retry.ts'
+import { sleep } from '../world.ts'
+import type { Job } from './job.ts'
+import type { Acknowledgement, QueueRunOptions } from './options.ts'
+
+export interface AttemptContext<K, V> extends Pick<RunContext<K, V>, 'cluster' | 'group' | 'decoder' | 'signal'> {
+  readonly config: { readonly deliveryLimit: number }
+}
+
+/** An acknowledgement, or what to do after a delay: release the record, or attempt it again within the same delivery. */
+export type Verdict = Acknowledgement['type'] | { readonly delayMs: number; readonly next: 'release' | 'attempt' }
+
+/**
+ * Calls the handler, and decides what becomes of the record.
+ *
+ * The broker drops a record whose last delivery ends without an accept or a reject, and tells nobody. So a worker never releases a failed record into
+ * its last delivery: it makes the remaining attempts itself. The last delivery is left for a record whose worker died, and takes it to `deadLetter`.
+ */
+export class Attempts<K, V> {
+  private readonly context: AttemptContext<K, V>
+  private readonly retry: typeof RETRY_DEFAULTS
+  private readonly handler: RecordHandler
+  private readonly deadLetters: DeadLetterWriter | null
+  private isFormatWaiting = false
+
+  constructor(context: AttemptContext<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
+    const { deadLetter: topic, retry = {} } = options
+    this.context = context
+    this.retry = withDefaults(RETRY_DEFAULTS, retry)
+    this.handler = observedHandler(context, handler)
+    this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...context, topic })
+  }
+
+  /** See `DeadLetterWriter.check`. */
+  async check(): Promise<void> {
+    await this.deadLetters?.check()
+  }
+
+  /** Rejects if the worker cannot continue: a format cannot load what it needs, or the dead letter cannot be written. */
+  async make(job: Job): Promise<Verdict> {
+    const { cluster, config, decoder } = this.context
+    const { counts } = cluster.options.telemetry
+    if (this.deadLetters !== null && job.deliveryCount >= config.deliveryLimit && job.attempt === job.deliveryCount)
+      return this.giveUp(job, exhausted(job), job.deliveryCount - 1)
+    const loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
+    if (loading !== undefined && !(await this.loaded(job, loading))) return 'release'
+    try {
+      await this.handler(job.record, {
+        attempt: job.attempt,
+        get signal() {
+          return job.signal
+        },
+      })
+      counts.recordsHandled++
+      return 'accept'
+    } catch (error) {
+      counts.handlerErrors++
+      return job.loss === null ? this.afterFailure(job, error) : 'release'
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.deadLetters?.close()
+  }
+
+  private afterFailure(job: Job, error: unknown): Verdict | Promise<Verdict> {
+    const { cluster, config, signal } = this.context
+    const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = this.retry
+    const mayRelease = job.deliveryCount + 1 < config.deliveryLimit
+    // The failure may be caused by the shutdown.
+    if (signal.aborted && mayRelease) return 'release'
+    if (job.attempt >= attempts || isFinal(error)) return this.giveUp(job, error, job.attempt)
+    const delayMs = backoff({ world: cluster.world, backoffMs, backoffMaxMs }, job.attempt - 1)
+    return { delayMs, next: mayRelease ? 'release' : 'attempt' }
+  }
+
+  /** A record in `deadLetter` is accepted, because a reject would also put it into the dead letter topic of the group. */
+  private async giveUp(job: Job, error: unknown, attempts: number): Promise<Verdict> {
+    const { cluster, group } = this.context
+    if (this.deadLetters !== null) {
+      await this.deadLetters.write(job.record, { error, attempts })
+      return 'accept'
+    }
+    cluster.world.warn(
+      'MILLRACE_JOB_REJECTED',
+      `group ${group}: ${job.name} is rejected after attempt ${attempts}, and will not be delivered again: ${String(error)}. To keep such records, set deadLetter, or errors.deadletterqueue.topic.name of the group.`,
+    )
+    return 'reject'
+  }
+
+  /** Waits for what the formats need, which does not count as an attempt. False if the record is no longer to be handled. */
+  private async loaded(job: Job, first: Promise<void>): Promise<boolean> {
+    const { cluster, decoder, signal } = this.context
+    for (let loading: Promise<void> | undefined = first; loading !== undefined;) {
+      try {
+        await loading
+        break
+      } catch (error) {
+        if (signal.aborted || job.loss !== null) return false
+        if (!decoder.hasLoaded || !isRetriable(error)) throw error
+        const problem = `${job.name} waits, because its format cannot load what it needs: ${(error as Error).message}`
+        if (!this.isFormatWaiting) cluster.world.warn('MILLRACE_FORMAT_WAITS', problem)
+        this.isFormatWaiting = true
+        await sleep(cluster.world, cluster.options.retryBackoffMaxMs, signal)
+        loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
+      }
+    }
+    this.isFormatWaiting = false
+    return job.loss === null
+  }
+}
+
+function exhausted({ deliveryCount }: Job): Error {
+  const error = new Error(
+    `the record was delivered ${deliveryCount - 1} times without a result: its workers stopped or lost the lock (share.delivery.count.limit)`,
+  )
+  return Object.assign(error, { name: 'DeliveryLimitError', stack: '' })
+}

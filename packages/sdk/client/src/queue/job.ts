@@ -1,0 +1,71 @@
+import type { ConsumedRecord, RecordHeader } from '../records/record.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
+import type { Acknowledgement } from './options.ts'
+
+/** A partition with the id of its topic, by which the requests of share groups name it. */
+export interface SharePartition extends TopicPartition {
+  readonly topicId: string
+}
+
+/** A key for maps. */
+export function keyOf(topicId: string, partition: number): string {
+  return `${topicId}/${partition}`
+}
+
+/** What a record needs in memory besides its content. */
+const OVERHEAD_BYTES = 300
+
+/** One delivery of a record to this worker. Times are milliseconds of the client's clock. */
+export class Job {
+  readonly record: ConsumedRecord
+  readonly bytes: number
+  /** How often the broker has delivered the record, including this time. */
+  readonly deliveryCount: number
+  /** Exceeds the delivery count if the worker retries the record without releasing it. */
+  attempt: number
+  /** When the response with the record arrived. */
+  takenMs = 0
+  /** The broker keeps the lock at least until then. */
+  lockedUntilMs = 0
+  /** What the broker is to be told; null while the worker has the record. */
+  outcome: Acknowledgement['type'] | null = null
+  /** Why the lock was lost; null while it is held. */
+  loss: Error | null = null
+  private losing: AbortController | null = null
+
+  /** Copies the record, because a view would keep its whole batch in memory, of which other workers have the rest. */
+  constructor(record: ConsumedRecord, deliveryCount: number) {
+    const headers = record.headers.length === 0 ? record.headers : record.headers.map(copyOfHeader)
+    this.record = { ...record, key: copyOf(record.key), value: copyOf(record.value), headers }
+    this.bytes = OVERHEAD_BYTES + (record.key?.length ?? 0) + (record.value?.length ?? 0)
+    for (const { key, value } of headers) this.bytes += key.length + (value?.length ?? 0)
+    this.deliveryCount = deliveryCount
+    this.attempt = deliveryCount
+  }
+
+  /** Aborted when the lock is lost. Created on demand, because it costs more than the rest of a short job. */
+  get signal(): AbortSignal {
+    this.losing ??= new AbortController()
+    if (this.loss !== null) this.losing.abort(this.loss)
+    return this.losing.signal
+  }
+
+  /** For messages. */
+  get name(): string {
+    const { topic, partition, offset } = this.record
+    return `topic ${topic} partition ${partition} offset ${offset}`
+  }
+
+  lose(error: Error): void {
+    this.loss = error
+    if (this.outcome === null) this.losing?.abort(error)
+  }
+}
+
+function copyOf(bytes: Uint8Array | null): Uint8Array | null {
+  return bytes === null ? null : Buffer.from(bytes)
+}
+
+function copyOfHeader({ key, value }: RecordHeader): RecordHeader {
+  return { key, value: copyOf(value) }
+}

@@ -1,0 +1,132 @@
+import { ErrorCode } from '@millrace/base'
+import { KafkaError } from '../errors.ts'
+import { type Acquired, type OffsetRange, TYPES } from './acquired.ts'
+import { type Job, keyOf, type SharePartition } from './job.ts'
+
+/** What a request acknowledges in one partition. The broker applies all of it or nothing. */
+export interface PartitionAcknowledgements {
+  readonly place: SharePartition
+  readonly ranges: readonly OffsetRange[]
+  readonly finished: readonly Job[]
+  readonly renewed: readonly Job[]
+}
+
+/** The records of one partition that are locked, and whose outcome has not been sent. */
+interface Held {
+  readonly place: SharePartition
+  readonly jobs: Map<number, Job>
+  readonly gaps: OffsetRange[]
+}
+
+/**
+ * The locks that one share session holds, and what it has yet to tell the broker about them. It has no clock and sends nothing. Each job is passed to
+ * `ended` exactly once: when the broker has responded to its acknowledgement, or when its lock is lost.
+ */
+export class Locks {
+  private readonly partitions = new Map<string, Held>()
+  private readonly ended: (job: Job, error: Error | null) => void
+
+  constructor(ended: Locks['ended']) {
+    this.ended = ended
+  }
+
+  get places(): readonly SharePartition[] {
+    return Array.from(this.partitions.values(), ({ place }) => place)
+  }
+
+  /** When the first lock expires, when the last record without an outcome arrived, and whether there is something to acknowledge. */
+  survey(): { readonly expiresMs: number; readonly takenMs: number; readonly hasOutcomes: boolean } {
+    let expiresMs = Number.POSITIVE_INFINITY
+    let takenMs = Number.NEGATIVE_INFINITY
+    let hasOutcomes = false
+    for (const { jobs, gaps } of this.partitions.values()) {
+      hasOutcomes ||= gaps.length > 0
+      for (const job of jobs.values()) {
+        expiresMs = Math.min(expiresMs, job.lockedUntilMs)
+        if (job.outcome === null) takenMs = Math.max(takenMs, job.takenMs)
+        else hasOutcomes = true
+      }
+    }
+    return { expiresMs, takenMs, hasOutcomes }
+  }
+
+  add(place: SharePartition, { jobs, gaps }: Acquired): void {
+    const key = keyOf(place.topicId, place.partition)
+    const held = this.partitions.get(key) ?? { place, jobs: new Map<number, Job>(), gaps: [] }
+    this.partitions.set(key, held)
+    for (const gap of gaps) held.gaps.push(gap)
+    for (const job of jobs) {
+      const earlier = held.jobs.get(job.record.offset)
+      if (earlier !== undefined) this.drop(held, earlier, lockError(earlier, 'the broker has delivered it again'))
+      held.jobs.set(job.record.offset, job)
+    }
+  }
+
+  /** Removes the outcomes, for a request. With `renews`, the request also renews all other locks. */
+  take({ renews }: { readonly renews: boolean }): readonly PartitionAcknowledgements[] {
+    const taken: PartitionAcknowledgements[] = []
+    for (const [key, { place, jobs, gaps }] of this.partitions) {
+      const finished: Job[] = []
+      const renewed: Job[] = []
+      for (const job of jobs.values())
+        if (job.outcome !== null) finished.push(job)
+        else if (renews) renewed.push(job)
+      for (const job of finished) jobs.delete(job.record.offset)
+      const ranges = rangesOf([...finished, ...renewed], gaps.splice(0))
+      if (ranges.length > 0) taken.push({ place, ranges, finished, renewed })
+      if (jobs.size === 0) this.partitions.delete(key)
+    }
+    return taken
+  }
+
+  /** The broker has applied the acknowledgements. */
+  confirmed({ finished, renewed }: PartitionAcknowledgements, lockedUntilMs: number): void {
+    for (const job of renewed) job.lockedUntilMs = lockedUntilMs
+    for (const job of finished) this.ended(job, null)
+  }
+
+  /** The broker has refused the acknowledgements, or has not responded. */
+  failed({ place, finished, renewed }: PartitionAcknowledgements, error: Error): void {
+    const held = this.partitions.get(keyOf(place.topicId, place.partition))
+    for (const job of renewed) if (held !== undefined && job.loss === null) this.drop(held, job, error)
+    for (const job of finished) this.ended(job, error)
+  }
+
+  /** Gives up the locks that may have expired. To acknowledge one would make the broker refuse the rest of its partition, too. */
+  expire(nowMs: number): void {
+    for (const held of this.partitions.values())
+      for (const job of held.jobs.values())
+        if (job.lockedUntilMs <= nowMs) this.drop(held, job, lockError(job, 'its lock has expired'))
+  }
+
+  /** Gives up the locks of a partition, or all of them. */
+  lose(error: Error, place?: SharePartition): void {
+    for (const [key, held] of this.partitions) {
+      if (place !== undefined && key !== keyOf(place.topicId, place.partition)) continue
+      this.partitions.delete(key)
+      for (const job of held.jobs.values()) this.drop(held, job, error)
+    }
+  }
+
+  private drop({ jobs }: Held, job: Job, error: Error): void {
+    jobs.delete(job.record.offset)
+    job.lose(error)
+    this.ended(job, error)
+  }
+}
+
+function lockError(job: Job, why: string): KafkaError {
+  return new KafkaError(ErrorCode.INVALID_RECORD_STATE, job.name, why)
+}
+
+/** In ascending order, as the protocol requires. */
+function rangesOf(jobs: Job[], gaps: readonly OffsetRange[]): readonly OffsetRange[] {
+  const ranges: OffsetRange[] = []
+  for (const { record, outcome } of jobs.sort((a, b) => a.record.offset - b.record.offset)) {
+    const type = TYPES[outcome ?? 'renew']
+    const last = ranges.at(-1)
+    if (last?.lastOffset === record.offset - 1 && last.acknowledgeTypes[0] === type) last.lastOffset++
+    else ranges.push({ firstOffset: record.offset, lastOffset: record.offset, acknowledgeTypes: [type] })
+  }
+  return gaps.length === 0 ? ranges : [...ranges, ...gaps].sort((a, b) => a.firstOffset - b.firstOffset)
+}

@@ -1,0 +1,124 @@
+import { ErrorCode, isRetriable } from '@millrace/base'
+import { ShareGroupHeartbeatApi, type ShareGroupHeartbeatResponse } from '@millrace/protocol'
+import { checkResponse } from '../cluster/check-response.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { Coordinators } from '../cluster/coordinators.ts'
+import { reactionTo } from '../error-reactions.ts'
+import { KafkaError, mayContinue } from '../errors.ts'
+import { leaveSoon } from '../group/membership/leaving.ts'
+import { responseTimeoutMs } from '../group/membership/membership.ts'
+import { WakeUp } from '../group/membership/wake-up.ts'
+import { backoff } from '../retry.ts'
+import { FETCH } from './requests.ts'
+import type { ShareAssignment } from './sessions.ts'
+
+interface MemberContext {
+  readonly cluster: Cluster
+  readonly coordinators: Coordinators
+  readonly identity: { readonly groupId: string; readonly memberId: string }
+  /** Stops the heartbeats. */
+  readonly signal: AbortSignal
+  /** Called after each heartbeat. */
+  readonly assign: (topics: readonly string[], assignment: ShareAssignment) => void
+}
+
+/** Special member epochs. */
+const JOIN = 0
+const LEAVE = -1
+/** The delay after a failed heartbeat. */
+const RETRY_MS = 1_000
+/** The first partitions of a new group are assigned moments after its first heartbeat, so a member without any asks again soon. */
+const UNASSIGNED_MS = 50
+
+/** A worker as a member of its share group. Membership decides only where it fetches: its locks do not depend on it. */
+export class ShareMember {
+  private readonly context: MemberContext
+  private readonly wakeUp: WakeUp
+  private epoch = JOIN
+  private topics: readonly string[] = []
+  /** The subscription that the coordinator is known to have. */
+  private told: readonly string[] | null = null
+  private assignment: ShareAssignment = []
+  private unassignedHeartbeats = 0
+  private hasAsked = false
+  /** Until the group has accepted this member, an error is probably a misconfiguration, and stops the worker. */
+  private hasJoined = false
+
+  constructor(context: MemberContext) {
+    this.context = context
+    this.wakeUp = new WakeUp(context.cluster.world)
+  }
+
+  /** Rejects if the coordinator cannot be reached, or does not support share groups. */
+  async check(): Promise<void> {
+    const { cluster, coordinators, identity, signal } = this.context
+    const policy = cluster.retryPolicy(signal)
+    if (await coordinators.askOne(identity.groupId, async (connection) => connection.supports(FETCH), policy)) return
+    throw unsupported(identity.groupId)
+  }
+
+  subscribe(topics: readonly string[]): void {
+    this.topics = topics
+    this.unassignedHeartbeats = 0
+    if (this.hasAsked) this.wakeUp.ring()
+  }
+
+  /** Sends heartbeats until the signal is aborted. Rejects with an error that retries cannot fix. */
+  async run(): Promise<void> {
+    const { signal } = this.context
+    while (!signal.aborted) {
+      const intervalMs = await this.heartbeat().catch((error: unknown) => {
+        if (signal.aborted || (this.hasJoined ? mayContinue(error) : isRetriable(error))) return RETRY_MS
+        throw error
+      })
+      await this.wakeUp.wait(intervalMs, signal)
+    }
+  }
+
+  /** Never rejects. */
+  async leave(): Promise<void> {
+    if (this.hasAsked) await leaveSoon(this.context.cluster, async (signal) => void (await this.ask(LEAVE, signal)))
+  }
+
+  /** Resolves with the time until the next one. */
+  private async heartbeat(): Promise<number> {
+    const { cluster, identity, signal, assign } = this.context
+    const { topics } = this
+    const response = await this.ask(this.epoch, signal)
+    if (response.errorCode === ErrorCode.UNSUPPORTED_VERSION) throw unsupported(identity.groupId)
+    if (this.epoch !== JOIN && reactionTo(response.errorCode) === 'join') {
+      this.epoch = JOIN
+      return 0
+    }
+    checkResponse(response, `group ${identity.groupId}`)
+    this.epoch = response.memberEpoch
+    this.hasJoined = true
+    this.told = topics
+    this.assignment = response.assignment?.topicPartitions ?? this.assignment
+    assign(topics, this.assignment)
+    if (this.assignment.some(({ partitions }) => partitions.length > 0)) return response.heartbeatIntervalMs
+    const policy = { world: cluster.world, backoffMs: UNASSIGNED_MS, backoffMaxMs: response.heartbeatIntervalMs }
+    return backoff(policy, this.unassignedHeartbeats++)
+  }
+
+  /** Repeats the subscription if the last response was lost: it may have carried an assignment, which the coordinator resends only then. */
+  private ask(memberEpoch: number, signal: AbortSignal): Promise<ShareGroupHeartbeatResponse> {
+    const { cluster, coordinators, identity } = this.context
+    const { topics } = this
+    const request = () => {
+      const isKnown = memberEpoch === LEAVE || (memberEpoch !== JOIN && this.told === topics)
+      this.told = null
+      this.hasAsked = true
+      return { ...identity, memberEpoch, rackId: null, subscribedTopicNames: isKnown ? null : [...topics] }
+    }
+    const rules = { timeoutMs: responseTimeoutMs(cluster), signal }
+    return coordinators.send(identity.groupId, ShareGroupHeartbeatApi, request, rules)
+  }
+}
+
+function unsupported(group: string): KafkaError {
+  const error = new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `group ${group}`, 'the cluster does not support queues')
+  const fix =
+    'Upgrade all brokers (Apache Kafka: to 4.2 or newer), and check that the feature share.version is enabled.'
+  return Object.assign(error, { fix })
+}

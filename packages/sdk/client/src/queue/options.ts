@@ -1,0 +1,80 @@
+import { argument } from '@millrace/base'
+import { RUN_FIELDS, type RetryOptions } from '../group/handling/options.ts'
+import { TOPICS } from '../group/options.ts'
+import { abortSignal, callback, nonEmpty } from '../options.ts'
+import { DECODING, type DecodingOptions } from '../records/decoder.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
+
+const { numberFrom, objectOf, oneOf, optional } = argument
+
+/** What a worker told the broker about a record, and whether the broker confirmed it. */
+export interface Acknowledgement extends TopicPartition {
+  readonly offset: number
+  /** The last `attempt` of this delivery. */
+  readonly attempt: number
+  /** `accept`: it was handled, or written to `deadLetter`. `release`: it is to be delivered again. `reject`: it has failed permanently. */
+  readonly type: 'accept' | 'release' | 'reject'
+  /** Null if the broker has stored the acknowledgement. Otherwise it was refused or its outcome is unknown, and the record may be delivered again. */
+  readonly error: Error | null
+}
+
+/** Options of `client.queue`. */
+export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOptions<K, V> {
+  /** The name of the share group. Each record goes to one of its workers. */
+  readonly group: string
+  /** Names, or patterns that match whole names. Topics that are created later are found within seconds. */
+  readonly topics: readonly (string | RegExp)[]
+  /**
+   * Where the group starts in a topic that it has never read, unless it has its own `share.auto.offset.reset`. `earliest`, the default, sets that
+   * config of the group. `latest` leaves it at the broker's default, which skips the records that were written before the first worker started.
+   */
+  readonly from?: 'earliest' | 'latest'
+  /** No more records are taken while those that this worker holds have this size. Default 32 MiB. */
+  readonly prefetchBytes?: number
+  /** Called once for each acknowledgement, when its outcome is known. A returned promise is not awaited, but an error stops the worker. */
+  readonly onAcknowledged?: (acknowledgement: Acknowledgement) => unknown
+  /** Closes the queue when it is aborted. */
+  readonly signal?: AbortSignal
+}
+
+/** Options of `queue.run`. */
+export interface QueueRunOptions {
+  /** The number of records that are handled concurrently. Default 1. */
+  readonly concurrency?: number
+  /** How often a failing record is attempted, and the delays. Other records continue meanwhile. Default: five attempts. */
+  readonly retry?: RetryOptions
+  /**
+   * The dead letter topic for records that failed at the last attempt, cannot be decoded, or have used up their deliveries. They are accepted once they
+   * are written there. Without it a record that has failed permanently is rejected, with a warning.
+   */
+  readonly deadLetter?: string
+  /** Closes the queue when it is aborted, so that `run` resolves once the in-progress records are handled and acknowledged. */
+  readonly signal?: AbortSignal
+}
+
+export const QUEUE_OPTIONS = objectOf<QueueOptions>(
+  "options, as in client.queue({ group: 'thumbnails', topics: ['uploads'] })",
+  {
+    group: nonEmpty,
+    topics: TOPICS,
+    from: optional(oneOf('earliest', 'latest')),
+    prefetchBytes: optional(numberFrom(1)),
+    onAcknowledged: optional(callback),
+    signal: optional(abortSignal),
+    ...DECODING,
+  },
+  {
+    instead: {
+      topic: 'use topics, which is a list',
+      groupId: 'use group',
+      concurrency: 'pass it to run',
+      retry: 'pass it to run',
+      deadLetter: 'pass it to run',
+      committedOnly: 'set share.isolation.level of the group',
+    },
+  },
+)
+
+export const QUEUE_RUN_OPTIONS = objectOf<QueueRunOptions>('an options object', RUN_FIELDS, {
+  instead: { orderBy: 'a queue keeps no order; use client.consumer' },
+})

@@ -1,0 +1,193 @@
+import { MillraceError } from '@millrace/base'
+import { CLOSE_OPTIONS, type CloseOptions, closingSignal } from '../closing.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { ConnectionPool } from '../cluster/connection-pool.ts'
+import { Coordinators } from '../cluster/coordinators.ts'
+import { FETCHING_DEFAULTS } from '../consumer/options.ts'
+import type { RecordHandler } from '../group/handling/options.ts'
+import { SubscribedTopics } from '../group/membership/subscribed-topics.ts'
+import { Shutdown } from '../group/shutdown.ts'
+import { check, HANDLER, validOrDefaults } from '../options.ts'
+import { RecordDecoder } from '../records/decoder.ts'
+import { Attempts } from './attempts.ts'
+import { ShareGroupConfig } from './group-config.ts'
+import type { Job } from './job.ts'
+import { ShareMember } from './member.ts'
+import { QUEUE_OPTIONS, QUEUE_RUN_OPTIONS, type QueueOptions, type QueueRunOptions } from './options.ts'
+import { ShareSessions } from './sessions.ts'
+import { Worker } from './worker.ts'
+
+/** For how long a closing worker still starts the records that it has taken, because to release them uses up a delivery. */
+const DRAIN_MS = 1_000
+
+/**
+ * A worker of a share group. The broker locks each record for one worker at a time, so there can be more workers than partitions, and records are not
+ * handled in order. A record is delivered at least once.
+ */
+export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
+  private readonly cluster: Cluster
+  private readonly options: QueueOptions<K, V>
+  /** For heartbeats and configs. */
+  private readonly pool: ConnectionPool
+  private readonly ending: Shutdown
+  private readonly leaving = new AbortController()
+  private readonly config: ShareGroupConfig
+  private readonly sessions: ShareSessions
+  private readonly member: ShareMember
+  private worker: Worker | null = null
+  /** Called after each round of requests while the queue closes. */
+  private stepped: (() => void) | null = null
+
+  /** Called by `client.queue`. */
+  constructor(cluster: Cluster, options: QueueOptions<K, V>, whenClosed: () => void) {
+    check('client.queue', QUEUE_OPTIONS, options)
+    this.cluster = cluster
+    this.options = options
+    this.pool = new ConnectionPool(cluster.options)
+    this.ending = new Shutdown(cluster, {
+      finish: () => this.finishAndLeave(),
+      halt: () => this.worker?.halt(),
+      abandon: () => this.sessions.close(),
+      closed: () => {
+        this.closed()
+        whenClosed()
+      },
+    })
+    const identity = { groupId: options.group, memberId: cluster.world.uuid() }
+    this.config = new ShareGroupConfig({ cluster, pool: this.pool, group: options.group, signal: this.ending.stopped })
+    this.sessions = new ShareSessions({
+      cluster,
+      identity,
+      config: this.config,
+      demand: () => this.worker?.demand() ?? null,
+      acquired: (jobs) => this.worker?.add(jobs),
+      ended: (job, error) => this.ended(job, error),
+      stepped: () => this.stepped?.(),
+      fail: this.fail,
+    })
+    this.member = new ShareMember({
+      cluster,
+      identity,
+      coordinators: new Coordinators(cluster, this.pool),
+      signal: closingSignal(this.leaving, cluster.signal),
+      assign: (topics, assignment) => this.sessions.assign(topics, assignment),
+    })
+    this.ending.follow(options.signal)
+  }
+
+  /**
+   * Joins the group, and calls the handler for each record until the queue is closed. A record is accepted when its handler resolves. When the handler
+   * throws, the record is released after the delay of `retry`, to any worker. After the last attempt or a `NonRetriableError` it is written to
+   * `deadLetter`, or rejected. Rejects if the worker cannot continue, for example because it lacks an ACL. Call it only once.
+   */
+  async run(options: QueueRunOptions, handler: RecordHandler<K, V>): Promise<void>
+  async run(handler: RecordHandler<K, V>): Promise<void>
+  async run(first: QueueRunOptions | RecordHandler<K, V>, second?: RecordHandler<K, V>): Promise<void> {
+    const [options, handler] = typeof first === 'function' ? [{}, first] : [first, second as RecordHandler<K, V>]
+    check('queue.run', QUEUE_RUN_OPTIONS, options)
+    check('queue.run', HANDLER, { handler })
+    if (this.worker !== null)
+      throw new MillraceError('REQUEST_REFUSED', 'This queue has already been started.', {
+        fix: 'Raise concurrency, or call client.queue again for another worker.',
+      })
+    const { cluster, config, ending } = this
+    const { stopped: signal } = ending
+    if (signal.aborted) return ending.closeAndRethrow()
+    const decoder = new RecordDecoder(this.options, cluster.retryPolicy(signal))
+    const attempts = new Attempts({ cluster, group: this.options.group, decoder, config, signal }, options, handler)
+    this.worker = this.newWorker(options, attempts)
+    ending.follow(options.signal)
+    this.join(attempts).catch((error: unknown) => {
+      if (!signal.aborted) this.fail(error)
+    })
+    await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
+    await ending.closeAndRethrow().finally(() => attempts.close())
+  }
+
+  /**
+   * Takes no more records, waits for the handlers, acknowledges their records and leaves the group. Never rejects, and resolves after `timeoutMs` (30 s) at
+   * the latest: the signals of the remaining handlers are then aborted, and their records are delivered again.
+   */
+  close(options: CloseOptions = {}): Promise<void> {
+    return this.ending.close(validOrDefaults('queue.close', CLOSE_OPTIONS, options).timeoutMs)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  private readonly fail = (error: unknown): void => this.ending.fail(error)
+
+  private newWorker({ concurrency = 1 }: QueueRunOptions, attempts: Attempts<K, V>): Worker {
+    const { sessions } = this
+    return new Worker({
+      world: this.cluster.world,
+      concurrency,
+      prefetchBytes: this.options.prefetchBytes ?? FETCHING_DEFAULTS.prefetchBytes,
+      attempt: (job) => attempts.make(job),
+      expire: (nowMs) => sessions.expire(nowMs),
+      finished: (job) => (job.loss === null ? sessions.changed() : this.report(job, job.loss)),
+      changed: sessions.changed,
+      fail: this.fail,
+    })
+  }
+
+  private async join(attempts: Attempts<K, V>): Promise<void> {
+    const { config, member } = this
+    const { stopped } = this.ending
+    const subscribed = new SubscribedTopics(this.cluster, this.options.topics)
+    await member.check()
+    await attempts.check()
+    await config.start(this.options.from ?? 'earliest')
+    const topics = await subscribed.names()
+    if (stopped.aborted) return
+    member.subscribe(topics)
+    const following = subscribed.follow(topics, stopped, (names) => member.subscribe(names))
+    await Promise.all([member.run(), config.follow(), following])
+  }
+
+  /** The broker has responded to the acknowledgement of a job, or its lock is lost. */
+  private ended(job: Job, error: Error | null): void {
+    const isFinished = error === null && job.outcome !== 'release'
+    if (!isFinished && job.deliveryCount >= this.config.deliveryLimit)
+      this.cluster.world.warn(
+        'MILLRACE_JOB_EXHAUSTED',
+        `group ${this.options.group}: the last delivery of ${job.name} ended without a confirmed result (${error?.message ?? 'the worker is closing'}), so it may not be delivered again. Raise share.delivery.count.limit of the group.`,
+      )
+    if (job.outcome === null) this.worker?.lost(job)
+    else this.report(job, error)
+  }
+
+  private report({ record, attempt, outcome: type }: Job, error: Error | null): void {
+    const { onAcknowledged } = this.options
+    if (onAcknowledged === undefined || type === null) return
+    const { topic, partition, offset } = record
+    try {
+      const result = onAcknowledged({ topic, partition, offset, attempt, type, error })
+      if (result instanceof Promise) result.catch(this.fail)
+    } catch (thrown) {
+      this.fail(thrown)
+    }
+  }
+
+  private async finishAndLeave(): Promise<void> {
+    const { worker, sessions } = this
+    if (worker === null) return
+    worker.drain()
+    const draining = this.cluster.world.after(DRAIN_MS, () => worker.halt()).unref()
+    await new Promise<void>((resolve) => {
+      this.stepped = () => void (worker.isIdle && sessions.isIdle && resolve())
+      sessions.changed()
+    })
+    draining.cancel()
+    this.leaving.abort()
+    await Promise.all([sessions.end(), this.member.leave()])
+  }
+
+  private closed(): void {
+    this.leaving.abort()
+    this.sessions.close()
+    this.worker?.halt()
+    this.pool.close()
+  }
+}

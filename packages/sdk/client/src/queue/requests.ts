@@ -1,0 +1,69 @@
+import { ErrorCode } from '@millrace/base'
+import { ShareAcknowledgeApi, ShareFetchApi, type ShareFetchRequest } from '@millrace/protocol'
+import type { ErrorFields } from '../cluster/check-response.ts'
+import { KafkaError } from '../errors.ts'
+import { keyOf, type SharePartition } from './job.ts'
+import type { PartitionAcknowledgements } from './locks.ts'
+
+/** Version 2 (Apache Kafka 4.2) is the first that renews locks and limits the number of records. */
+export const FETCH: typeof ShareFetchApi = { ...ShareFetchApi, versions: [2, 2] }
+export const ACKNOWLEDGE: typeof ShareAcknowledgeApi = { ...ShareAcknowledgeApi, versions: [2, 2] }
+
+/** How much a fetch may acquire. */
+export interface Demand {
+  readonly maxRecords: number
+  readonly maxBytes: number
+}
+
+const RECORD_LIMIT_MODE = 1
+
+/** The fields of a ShareFetch request that limit its response. */
+export function limitsOf({ maxRecords, maxBytes }: Demand, maxWaitMs: number) {
+  const batchSize = maxRecords
+  return { maxWaitMs, minBytes: 1, maxBytes, maxRecords, batchSize, shareAcquireMode: RECORD_LIMIT_MODE }
+}
+
+/** The `topics` of a request: the partitions that have acknowledgements, and those that are fetched. */
+export function topicsOf(
+  acknowledgements: readonly PartitionAcknowledgements[],
+  fetched: Iterable<SharePartition> = [],
+): ShareFetchRequest['topics'] {
+  const all = new Map<string, Pick<PartitionAcknowledgements, 'place' | 'ranges'>>()
+  for (const place of fetched) all.set(keyOf(place.topicId, place.partition), { place, ranges: [] })
+  for (const one of acknowledgements) all.set(keyOf(one.place.topicId, one.place.partition), one)
+  return Array.from(
+    Map.groupBy(all.values(), ({ place }) => place.topicId),
+    ([topicId, own]) => ({
+      topicId,
+      partitions: own.map(({ place, ranges }) => ({
+        partitionIndex: place.partition,
+        acknowledgementBatches: [...ranges],
+      })),
+    }),
+  )
+}
+
+export function forgottenOf(places: readonly SharePartition[]): ShareFetchRequest['forgottenTopicsData'] {
+  return Array.from(
+    Map.groupBy(places, ({ topicId }) => topicId),
+    ([topicId, own]) => ({ topicId, partitions: own.map(({ partition }) => partition) }),
+  )
+}
+
+/** The partitions of a response, by `keyOf`. */
+export function partitionsOf<P extends { readonly partitionIndex: number }>(
+  responses: readonly { readonly topicId: string; readonly partitions: readonly P[] }[],
+): ReadonlyMap<string, P> {
+  return new Map(
+    responses.flatMap(({ topicId, partitions }) => partitions.map((one) => [keyOf(topicId, one.partitionIndex), one])),
+  )
+}
+
+/** The error of a partition in a response. It is an error, too, if the broker omitted the partition. */
+export function errorOf({ topic, partition }: SharePartition, result: ErrorFields | undefined): KafkaError | null {
+  if (result?.errorCode === ErrorCode.NONE) return null
+  const what = `topic ${topic} partition ${partition}`
+  return result === undefined
+    ? new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
+    : new KafkaError(result.errorCode as ErrorCode, what, result.errorMessage || null)
+}

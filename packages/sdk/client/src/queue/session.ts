@@ -1,0 +1,290 @@
+import { ErrorCode } from '@millrace/base'
+import type { ShareFetchResponse } from '@millrace/protocol'
+import { checkResponse, type ErrorFields } from '../cluster/check-response.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { ConnectionPool } from '../cluster/connection-pool.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { COORDINATOR_ERRORS } from '../cluster/coordinators.ts'
+import { askLeader } from '../cluster/moved-work.ts'
+import { reactionTo } from '../error-reactions.ts'
+import { mayContinue } from '../errors.ts'
+import { backoff } from '../retry.ts'
+import { acquiredOf } from './acquired.ts'
+import { type Job, keyOf, type SharePartition } from './job.ts'
+import { Locks, type PartitionAcknowledgements } from './locks.ts'
+import { ACKNOWLEDGE, type Demand, errorOf, FETCH, forgottenOf, limitsOf, partitionsOf, topicsOf } from './requests.ts'
+
+type PartitionData = ShareFetchResponse['responses'][number]['partitions'][number]
+
+/** What the sessions of a queue share. */
+export interface SessionContext {
+  readonly cluster: Cluster
+  readonly identity: { readonly groupId: string; readonly memberId: string }
+  readonly config: { readonly mayRenew: boolean }
+  /** Receives the jobs that were acquired. */
+  readonly acquired: (jobs: readonly Job[]) => void
+  /** See `Locks`. */
+  readonly ended: (job: Job, error: Error | null) => void
+  /** The session may have something to send. */
+  readonly changed: () => void
+  /** The leaders of this topic may have changed. */
+  readonly doubted: (topic: string) => void
+  readonly fail: (error: unknown) => void
+}
+
+/** Special session epochs. */
+const OPEN = 0
+const CLOSE = -1
+/** The bounds of the time for which a broker may hold a fetch. */
+const MIN_WAIT_MS = 20
+const MAX_WAIT_MS = 500
+/** Locks are renewed when this share of their duration is left. */
+const RENEW_AT = 2 / 3
+
+/**
+ * The share session with one broker. It has one request in flight, because each carries the next epoch. The broker releases the records of a
+ * session when its connection closes, so the session and its locks end with the connection, and any error of a whole request closes that.
+ */
+export class ShareSession {
+  /** The assigned partitions that this broker leads, by `keyOf`. */
+  wanted: ReadonlyMap<string, SharePartition> = new Map()
+  readonly locks: Locks
+  private readonly context: SessionContext
+  private readonly leader: number
+  private readonly pool: ConnectionPool
+  private connection: Connection | null = null
+  private epoch = OPEN
+  /** The partitions that the broker has in the session. */
+  private joined: ReadonlyMap<string, SharePartition> = new Map()
+  private lockMs = Number.POSITIVE_INFINITY
+  private isBusy = false
+  private isClosed = false
+  private failures = 0
+  /** No fetch is sent before this time. Acknowledgements are. */
+  private notBeforeMs = 0
+
+  constructor(context: SessionContext, leader: number) {
+    this.context = context
+    this.leader = leader
+    this.pool = new ConnectionPool(context.cluster.options)
+    this.locks = new Locks(context.ended)
+  }
+
+  /** Whether it holds no locks and awaits no response. */
+  get isIdle(): boolean {
+    return !this.isBusy && this.locks.survey().expiresMs === Number.POSITIVE_INFINITY
+  }
+
+  /** Sends the request that is due, if there is one. Returns the time at which something is due without another change. */
+  step(demand: Demand | null, nowMs: number): number {
+    this.locks.expire(nowMs)
+    const { expiresMs, takenMs, hasOutcomes } = this.locks.survey()
+    if (this.isBusy) return expiresMs
+    const mayRenew = this.context.config.mayRenew && expiresMs !== Number.POSITIVE_INFINITY
+    const renewMs = mayRenew ? expiresMs - RENEW_AT * this.lockMs : expiresMs
+    const isWanted = demand !== null && this.wanted.size > 0
+    // An outcome cannot be sent while the broker holds a fetch. A job that has run for long is unlikely to end in the next few milliseconds.
+    const waitMs = Math.ceil(Math.min(Math.max(MIN_WAIT_MS, (nowMs - takenMs) / 2), MAX_WAIT_MS, this.lockMs / 6))
+    if (renewMs <= nowMs) void this.acknowledge(this.locks.take({ renews: true }))
+    else if (isWanted && this.notBeforeMs <= nowMs) this.fetchOrAcknowledge(demand, waitMs)
+    else if (hasOutcomes) void this.acknowledge(this.locks.take({ renews: false }))
+    else return isWanted ? Math.min(renewMs, this.notBeforeMs) : renewMs
+    return expiresMs
+  }
+
+  /** Ends an idle session at the broker. Never rejects: the broker also ends it when the connection closes. */
+  async end(): Promise<void> {
+    if (this.epoch === OPEN) return
+    const request = { ...this.context.identity, shareSessionEpoch: CLOSE, isRenewAck: false, topics: [] }
+    await this.connection?.send(ACKNOWLEDGE, request, this.connection.promptMs).catch(() => undefined)
+  }
+
+  close(error: Error): void {
+    this.isClosed = true
+    this.reset(error)
+    this.pool.close()
+  }
+
+  /** Acknowledgements travel with the fetch, unless that would add their partition to the session. */
+  private fetchOrAcknowledge(demand: Demand, waitMs: number): void {
+    const sent = this.locks.take({ renews: false })
+    const fits = sent.every(({ place }) => this.wanted.has(keyOf(place.topicId, place.partition)))
+    void (fits ? this.fetch(sent, demand, waitMs) : this.acknowledge(sent))
+  }
+
+  private fetch(sent: readonly PartitionAcknowledgements[], demand: Demand, waitMs: number): Promise<void> {
+    const { cluster, identity } = this.context
+    const { wanted } = this
+    return this.exchange(sent, waitMs, {
+      send: (connection) => {
+        const forgotten = [...this.joined].flatMap(([key, place]) => (wanted.has(key) ? [] : [place]))
+        const request = {
+          ...identity,
+          ...limitsOf(demand, waitMs),
+          shareSessionEpoch: this.epoch,
+          isRenewAck: false,
+          topics: topicsOf(sent, wanted.values()),
+          forgottenTopicsData: forgottenOf(forgotten),
+        }
+        return connection.send(FETCH, request, cluster.options.requestTimeoutMs + waitMs)
+      },
+      take: (response, sentMs) => {
+        const results = partitionsOf(response.responses)
+        this.joined = wanted
+        this.settle(sent, sentMs, (key) => acknowledgementResult(results.get(key)))
+        this.takeRecords(results, sentMs)
+      },
+    })
+  }
+
+  private acknowledge(sent: readonly PartitionAcknowledgements[]): Promise<void> {
+    const isRenewAck = sent.some(({ renewed }) => renewed.length > 0)
+    const request = { ...this.context.identity, shareSessionEpoch: this.epoch, isRenewAck, topics: topicsOf(sent) }
+    return this.exchange(sent, 0, {
+      send: (connection) => connection.send(ACKNOWLEDGE, request),
+      take: (response, sentMs) => {
+        const results = partitionsOf(response.responses)
+        this.settle(sent, sentMs, (key) => results.get(key))
+      },
+    })
+  }
+
+  /** Sends a request with the session's next epoch. Never rejects. */
+  private async exchange<R extends ErrorFields & { readonly acquisitionLockTimeoutMs: number }>(
+    sent: readonly PartitionAcknowledgements[],
+    holdsMs: number,
+    { send, take }: { send: (connection: Connection) => Promise<R>; take: (response: R, sentMs: number) => void },
+  ): Promise<void> {
+    const { cluster, changed, fail } = this.context
+    const sentMs = cluster.world.now()
+    this.isBusy = true
+    const response = await this.ask(send, holdsMs, sent).catch((error: Error) => this.failed(sent, error))
+    this.isBusy = false
+    if (response !== undefined) {
+      this.epoch = (this.epoch % 0x7fffffff) + 1
+      if (response.acquisitionLockTimeoutMs > 0) this.lockMs = response.acquisitionLockTimeoutMs
+      try {
+        take(response, sentMs)
+      } catch (error) {
+        fail(error)
+      }
+      // The connection may have closed right after the response.
+      if (this.connection?.open === false) this.reset(await this.connection.ended)
+    }
+    changed()
+  }
+
+  private async ask<R extends ErrorFields>(
+    send: (connection: Connection) => Promise<R>,
+    holdsMs: number,
+    sent: readonly PartitionAcknowledgements[],
+  ): Promise<R> {
+    const { cluster, identity } = this.context
+    const partitions = [...this.wanted.values(), ...sent.map(({ place }) => place)]
+    const request = { pool: this.pool, leader: this.leader, partitions, holdsMs }
+    const response = await askLeader(cluster, request, async (connection) => {
+      if (this.connection === null) this.use(connection)
+      else if (this.connection !== connection) this.connection.close()
+      // An earlier connection fails the request with its own error.
+      return send(this.connection ?? connection)
+    })
+    checkResponse(response, `group ${identity.groupId} at broker ${this.leader}`)
+    return response
+  }
+
+  private use(connection: Connection): void {
+    this.connection = connection
+    void connection.ended.then((error) => {
+      if (this.connection !== connection || this.isBusy) return
+      this.reset(error)
+      this.context.changed()
+    })
+  }
+
+  private settle(
+    sent: readonly PartitionAcknowledgements[],
+    sentMs: number,
+    resultOf: (key: string) => ErrorFields | undefined,
+  ): void {
+    const { counts } = this.context.cluster.options.telemetry
+    for (const one of sent) {
+      const error = errorOf(one.place, resultOf(keyOf(one.place.topicId, one.place.partition)))
+      if (one.finished.length > 0) counts[error === null ? 'commits' : 'commitErrors']++
+      if (error === null) this.locks.confirmed(one, sentMs + this.lockMs)
+      else this.locks.failed(one, error)
+    }
+  }
+
+  private takeRecords(results: ReadonlyMap<string, PartitionData>, sentMs: number): void {
+    let hasFailed = false
+    let hasRecords = false
+    for (const [key, data] of results) {
+      const place = this.joined.get(key)
+      if (place === undefined || this.isClosed) continue
+      if (data.errorCode !== ErrorCode.NONE) this.partitionFailed(place, data)
+      else if (data.acquiredRecords.length > 0) this.keep(place, data, sentMs)
+      hasFailed ||= data.errorCode !== ErrorCode.NONE
+      hasRecords ||= data.acquiredRecords.length > 0
+    }
+    if (hasFailed && !hasRecords) this.backOff()
+    else this.failures = 0
+  }
+
+  private keep(place: SharePartition, data: PartitionData, sentMs: number): void {
+    const { world, options } = this.context.cluster
+    const acquired = acquiredOf(place, data)
+    const nowMs = world.now()
+    for (const job of acquired.jobs) {
+      job.takenMs = nowMs
+      job.lockedUntilMs = sentMs + this.lockMs
+    }
+    options.telemetry.counts.bytesRead += data.records?.length ?? 0
+    options.telemetry.counts.recordsRead += acquired.jobs.length
+    this.locks.add(place, acquired)
+    this.context.acquired(acquired.jobs)
+  }
+
+  private partitionFailed(place: SharePartition, data: PartitionData): void {
+    const { cluster, doubted, fail } = this.context
+    const error = errorOf(place, data) as Error
+    // The group's offsets were reset, and the leader loads the new state.
+    const isReset = data.errorCode === ErrorCode.FENCED_STATE_EPOCH
+    if (isReset || isMoved(data.errorCode)) this.locks.lose(error, place)
+    if (!isReset && !mayContinue(error)) return fail(error)
+    cluster.updateLeader(place, data.currentLeader)
+    doubted(place.topic)
+  }
+
+  private failed(sent: readonly PartitionAcknowledgements[], error: Error): undefined {
+    const { cluster, doubted, fail } = this.context
+    cluster.options.telemetry.counts.commitErrors += sent.filter(({ finished }) => finished.length > 0).length
+    for (const one of sent) this.locks.failed(one, error)
+    this.reset(error)
+    if (this.isClosed) return
+    if (!mayContinue(error)) return void fail(error)
+    this.backOff()
+    for (const topic of new Set(Array.from(this.wanted.values(), (place) => place.topic))) doubted(topic)
+  }
+
+  private backOff(): void {
+    const { cluster } = this.context
+    this.notBeforeMs = cluster.world.now() + backoff(cluster.retryPolicy(), this.failures++)
+  }
+
+  private reset(error: Error): void {
+    this.connection?.close()
+    this.connection = null
+    this.epoch = OPEN
+    this.joined = new Map()
+    this.locks.lose(error)
+  }
+}
+
+/** Whether the error means that this broker no longer has the partition, nor its locks. A share coordinator that moves takes no locks along. */
+function isMoved(code: number): boolean {
+  return reactionTo(code) === 'look up' && !COORDINATOR_ERRORS.has(code)
+}
+
+function acknowledgementResult(data: PartitionData | undefined): ErrorFields | undefined {
+  return data && { errorCode: data.acknowledgeErrorCode, errorMessage: data.acknowledgeErrorMessage }
+}

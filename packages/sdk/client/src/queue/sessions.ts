@@ -1,0 +1,122 @@
+import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
+import { ClosedError } from '../errors.ts'
+import type { ClientTimer } from '../world.ts'
+import { keyOf, type SharePartition } from './job.ts'
+import type { Demand } from './requests.ts'
+import { type SessionContext, ShareSession } from './session.ts'
+
+/** What the group has assigned to a worker. Other workers may have the same partitions. */
+export type ShareAssignment = readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
+
+interface SessionsContext extends Omit<SessionContext, 'changed' | 'doubted'> {
+  /** How much the worker wants to take now; null for nothing. */
+  readonly demand: () => Demand | null
+  /** Called after each round of requests. */
+  readonly stepped: () => void
+}
+
+/** The interval of metadata requests while an assigned partition has no known leader. */
+const LOOK_AGAIN_MS = 250
+
+/** A worker's sessions, one with each leader of its partitions. What changes in one turn of the event loop is sent together. */
+export class ShareSessions {
+  private readonly context: SessionsContext
+  private readonly sessions = new Map<number, ShareSession>()
+  private readonly refresher: MetadataRefresher
+  private topics: readonly string[] = []
+  private assignment: ShareAssignment = []
+  private turn: ClientTimer | null = null
+  private timer: ClientTimer | null = null
+  private timerMs = Number.POSITIVE_INFINITY
+  private looking: ClientTimer | null = null
+  private isClosed = false
+
+  constructor(context: SessionsContext) {
+    this.context = context
+    this.refresher = new MetadataRefresher(context.cluster, () => this.route())
+  }
+
+  get isIdle(): boolean {
+    return [...this.sessions.values()].every(({ isIdle }) => isIdle)
+  }
+
+  /** Records of partitions that are no longer assigned keep their locks, and are still acknowledged. */
+  assign(topics: readonly string[], assignment: ShareAssignment): void {
+    const { cluster } = this.context
+    this.topics = topics
+    this.assignment = assignment
+    for (const topic of topics) if (cluster.stale(topic)) this.refresher.ask(topic)
+    this.route()
+  }
+
+  /** Called after anything that can make a request due. */
+  readonly changed = (): void => {
+    if (!this.isClosed) this.turn ??= this.context.cluster.world.afterReading(() => this.step())
+  }
+
+  /** Gives up the locks that may have expired. */
+  expire(nowMs: number): void {
+    for (const { locks } of this.sessions.values()) locks.expire(nowMs)
+  }
+
+  /** Ends the sessions at the brokers. Never rejects. */
+  async end(): Promise<void> {
+    await Promise.all(Array.from(this.sessions.values(), (session) => session.end()))
+  }
+
+  /** Closes the connections, and with them the locks that are left. */
+  close(): void {
+    this.isClosed = true
+    for (const timer of [this.turn, this.timer, this.looking]) timer?.cancel()
+    for (const session of this.sessions.values()) session.close(new ClosedError('the queue was closed'))
+  }
+
+  /** Divides the demand among the brokers, because any of them may have records. */
+  private step(): void {
+    const { cluster, demand, stepped } = this.context
+    const nowMs = cluster.world.now()
+    this.turn = null
+    const all = demand()
+    const count = Math.max(1, [...this.sessions.values()].filter(({ wanted }) => wanted.size > 0).length)
+    const maxBytes = Math.min(all?.maxBytes ?? 0, cluster.options.maxFrameBytes / 2)
+    const each = all && { maxRecords: Math.ceil(all.maxRecords / count), maxBytes: Math.ceil(maxBytes / count) }
+    for (const session of this.sessions.values()) this.wakeAt(session.step(each, nowMs), nowMs)
+    stepped()
+  }
+
+  private wakeAt(dueMs: number, nowMs: number): void {
+    if (dueMs >= this.timerMs || this.isClosed) return
+    this.timer?.cancel()
+    this.timerMs = dueMs
+    this.timer = this.context.cluster.world.after(Math.max(1, Math.ceil(dueMs - nowMs)), () => {
+      this.timerMs = Number.POSITIVE_INFINITY
+      this.changed()
+    })
+  }
+
+  /** Gives each assigned partition to the session of its leader. */
+  private route(): void {
+    const { cluster } = this.context
+    if (this.isClosed) return
+    const names = new Map(this.topics.map((topic) => [cluster.known(topic)?.topicId, topic]))
+    const places = this.assignment.flatMap(({ topicId, partitions }) =>
+      partitions.map((partition): SharePartition => ({ topic: names.get(topicId) ?? '', topicId, partition })),
+    )
+    const byLeader = Map.groupBy(places, ({ topic, partition }) => cluster.leader(topic, partition))
+    if (byLeader.delete(-1)) this.looking ??= cluster.world.after(LOOK_AGAIN_MS, () => this.lookAgain())
+    for (const leader of byLeader.keys()) if (!this.sessions.has(leader)) this.open(leader)
+    for (const [leader, session] of this.sessions)
+      session.wanted = new Map(byLeader.get(leader)?.map((place) => [keyOf(place.topicId, place.partition), place]))
+    this.changed()
+  }
+
+  private lookAgain(): void {
+    this.looking = null
+    for (const topic of this.topics) this.refresher.ask(topic)
+  }
+
+  private open(leader: number): void {
+    const doubted = (topic: string): void => this.refresher.ask(topic)
+    this.sessions.set(leader, new ShareSession({ ...this.context, changed: this.changed, doubted }, leader))
+  }
+}

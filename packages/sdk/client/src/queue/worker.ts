@@ -1,0 +1,178 @@
+import type { ClientTimer, ClientWorld } from '../world.ts'
+import type { Verdict } from './attempts.ts'
+import type { Job } from './job.ts'
+import type { Acknowledgement } from './options.ts'
+import type { Demand } from './requests.ts'
+
+interface WorkerContext {
+  readonly world: ClientWorld
+  readonly concurrency: number
+  readonly prefetchBytes: number
+  /** Rejects if the worker cannot continue. */
+  readonly attempt: (job: Job) => Promise<Verdict>
+  /** Gives up the locks that may have expired. */
+  readonly expire: (nowMs: number) => void
+  /** A job has its outcome. */
+  readonly finished: (job: Job) => void
+  /** The demand may have changed. */
+  readonly changed: () => void
+  readonly fail: (error: unknown) => void
+}
+
+/** Besides filling its slots, a worker takes as many records as it has finished within about this time, which hides the round trips. */
+const AHEAD_MS = 100
+const MAX_AHEAD = 1_000
+/** If jobs turn slow, the records that were taken ahead go back to the other workers after this time. */
+const HOARD_MS = 10_000
+/** As many records may wait merely because several brokers responded at once. */
+const KEPT = 8
+/** Jobs are started for this long before yielding to the event loop, for heartbeats and renewals. */
+const SLICE_MS = 20
+
+/** Runs the jobs that were acquired, at most `concurrency` at a time, and decides how many more to take. A job that waits for a retry has no slot. */
+export class Worker {
+  private readonly context: WorkerContext
+  private readonly waiting = new Set<Job>()
+  private readonly delayed = new Map<Job, ClientTimer>()
+  private running = 0
+  private bytes = 0
+  /** The number of short jobs that have finished recently. It decays exponentially from `countedMs` on. */
+  private pace = 0
+  private countedMs = 0
+  /** `draining`: no more records are taken. `halted`: no more jobs are started. */
+  private state: 'working' | 'draining' | 'halted' = 'working'
+  private slice: { readonly timer: ClientTimer; readonly sinceMs: number } | null = null
+  private readonly hoardCheck: ClientTimer
+
+  constructor(context: WorkerContext) {
+    this.context = context
+    this.hoardCheck = context.world.every(HOARD_MS / 4, () => this.releaseHoard()).unref()
+  }
+
+  get isIdle(): boolean {
+    return this.running === 0 && this.waiting.size === 0 && this.delayed.size === 0
+  }
+
+  /** How much to take now; null for nothing. */
+  demand(): Demand | null {
+    const { world, concurrency, prefetchBytes } = this.context
+    const ahead = Math.min(MAX_AHEAD, Math.floor(this.paceAt(world.now())))
+    const maxRecords = Math.min(concurrency + ahead - this.running - this.waiting.size, 0x7fffffff)
+    const maxBytes = prefetchBytes - this.bytes
+    return this.state === 'working' && maxRecords > 0 && maxBytes > 0 ? { maxRecords, maxBytes } : null
+  }
+
+  add(jobs: readonly Job[]): void {
+    for (const job of jobs) {
+      this.bytes += job.bytes
+      if (this.state === 'halted') this.finish(job, 'release')
+      else this.waiting.add(job)
+    }
+    this.dispatch()
+  }
+
+  /** Forgets a job whose lock is lost. One that is running keeps its slot until its handler returns. */
+  lost(job: Job): void {
+    this.delayed.get(job)?.cancel()
+    if (this.waiting.delete(job) || this.delayed.delete(job)) this.bytes -= job.bytes
+  }
+
+  /** Takes no more records, and releases those that wait for a retry. */
+  drain(): void {
+    if (this.state === 'working') this.state = 'draining'
+    for (const [job, timer] of this.delayed) {
+      timer.cancel()
+      this.delayed.delete(job)
+      this.finish(job, 'release')
+    }
+  }
+
+  /** Also releases the records that have not started. */
+  halt(): void {
+    this.state = 'halted'
+    this.hoardCheck.cancel()
+    this.slice?.timer.cancel()
+    this.drain()
+    for (const job of this.waiting) this.releaseWaiting(job)
+  }
+
+  private dispatch(): void {
+    const { world, concurrency, expire } = this.context
+    for (const job of this.waiting) {
+      if (this.running >= concurrency) return
+      const nowMs = world.now()
+      if (!this.isInSlice(nowMs)) return
+      // The process was paused, and another worker may have the record.
+      if (job.lockedUntilMs <= nowMs) expire(nowMs)
+      if (this.waiting.delete(job)) void this.run(job, nowMs)
+    }
+  }
+
+  private isInSlice(nowMs: number): boolean {
+    const resume = (): void => {
+      this.slice = null
+      this.dispatch()
+    }
+    this.slice ??= { timer: this.context.world.afterReading(resume), sinceMs: nowMs }
+    return nowMs - this.slice.sinceMs < SLICE_MS
+  }
+
+  private async run(job: Job, startMs: number): Promise<void> {
+    const { attempt, changed, fail } = this.context
+    let verdict: Verdict = 'release'
+    this.running++
+    try {
+      verdict = await attempt(job)
+    } catch (error) {
+      if (job.loss === null) fail(error)
+    }
+    this.running--
+    if (verdict === 'accept') this.count(startMs)
+    if (typeof verdict === 'string') this.finish(job, verdict)
+    else if (this.state === 'working' && job.loss === null) this.delay(job, verdict)
+    else this.finish(job, 'release')
+    this.dispatch()
+    changed()
+  }
+
+  private delay(job: Job, { delayMs, next }: Exclude<Verdict, string>): void {
+    const due = (): void => {
+      this.delayed.delete(job)
+      if (next === 'release') return this.finish(job, next)
+      job.attempt++
+      this.waiting.add(job)
+      this.dispatch()
+    }
+    this.delayed.set(job, this.context.world.after(delayMs, due))
+  }
+
+  /** A release uses up a delivery, so only records at their first one are released. */
+  private releaseHoard(): void {
+    const { world, concurrency } = this.context
+    const sinceMs = world.now() - HOARD_MS
+    for (const job of [...this.waiting].slice(Math.max(concurrency, KEPT)))
+      if (job.attempt === 1 && job.takenMs <= sinceMs) this.releaseWaiting(job)
+  }
+
+  private releaseWaiting(job: Job): void {
+    this.waiting.delete(job)
+    this.finish(job, 'release')
+  }
+
+  private finish(job: Job, outcome: Acknowledgement['type']): void {
+    this.bytes -= job.bytes
+    job.outcome = outcome
+    this.context.finished(job)
+  }
+
+  private count(startMs: number): void {
+    const nowMs = this.context.world.now()
+    if (nowMs - startMs > AHEAD_MS) return
+    this.pace = this.paceAt(nowMs) + 1
+    this.countedMs = nowMs
+  }
+
+  private paceAt(nowMs: number): number {
+    return this.pace === 0 ? 0 : this.pace * Math.exp((this.countedMs - nowMs) / AHEAD_MS)
+  }
+}
