@@ -52,6 +52,8 @@ import {
   RemoveRaftVoterApi,
   SaslAuthenticateApi,
   SaslHandshakeApi,
+  ShareAcknowledgeApi,
+  ShareFetchApi,
   ShareGroupHeartbeatApi,
   SyncGroupApi,
   TxnOffsetCommitApi,
@@ -109,6 +111,8 @@ import { consumerGroupDescribe, consumerGroupDescribeAccess } from './apis/69-co
 import { listConfigResources, listConfigResourcesAccess } from './apis/74-list-config-resources.ts'
 import { describeTopicPartitions, describeTopicPartitionsAccess } from './apis/75-describe-topic-partitions.ts'
 import { shareGroupHeartbeat } from './apis/76-share-group-heartbeat.ts'
+import { shareFetch } from './apis/78-share-fetch.ts'
+import { shareAcknowledge } from './apis/79-share-acknowledge.ts'
 import { saslAuthenticate, saslHandshake } from './authentication/sasl-requests.ts'
 import { createAcls, createAclsAccess, deleteAcls, deleteAclsAccess } from './controller/acl-changes.ts'
 import {
@@ -128,6 +132,7 @@ import {
 import { type ErrorResponse, forwardToController } from './controller/forwarding.ts'
 import { groupHeartbeatAccess } from './groups/heartbeats.ts'
 import type { Handler } from './services.ts'
+import { shareAccess } from './share/share-response.ts'
 
 type Versions = readonly [min: number, max: number]
 
@@ -223,6 +228,8 @@ export const API_TABLE: readonly ServedApi[] = [
   served(ListConfigResourcesApi, [0, 1], listConfigResourcesAccess, listConfigResources),
   served(DescribeTopicPartitionsApi, [0, 0], describeTopicPartitionsAccess, describeTopicPartitions),
   served(ShareGroupHeartbeatApi, [1, 1], groupHeartbeatAccess, shareGroupHeartbeat),
+  served(ShareFetchApi, [1, 2], shareAccess, shareFetch),
+  served(ShareAcknowledgeApi, [1, 2], shareAccess, shareAcknowledge),
   forwarded(AddRaftVoterApi, [0, 1], onCluster(Operation.ALTER, onlyError), onlyError),
   forwarded(RemoveRaftVoterApi, [0, 0], onCluster(Operation.ALTER, onlyError), onlyError),
 ]

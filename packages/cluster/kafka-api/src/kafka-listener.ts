@@ -138,6 +138,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   }
 
   closed(connection: Connection): void {
+    this.services.shareSessions.disconnected(connection)
     if (this.connections.delete(connection))
       this.services.connectionQuotas?.closed(this.config.name, connection.caller.host)
   }
@@ -201,6 +202,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     if (this.responseBudget.used > this.responseBudget.limit) this.closeStalled(now)
     if (this.maintenanceCount++ % IDLE_INTERVAL === 0) {
       this.services.watches.removeIdle(now)
+      this.services.shareSessions.removeUnused()
       this.services.clientQuotas?.removeIdle()
       this.services.connectionQuotas?.removeIdle()
       this.services.traffic.removeDeleted()

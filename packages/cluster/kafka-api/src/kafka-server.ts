@@ -1,5 +1,6 @@
 import { assert, type ByteStreams } from '@millrace/base'
 import { type BrokerContext, type BrokerListenerConfig, NODE_LISTENER } from '@millrace/broker'
+import { brokerConfigValue } from '@millrace/settings'
 import { type ListenerSecurity, withoutSecurity } from './authentication/listener-security.ts'
 import { ChangeObserver } from './changes/change-observer.ts'
 import type { ChangeRecord } from './changes/types.ts'
@@ -8,6 +9,7 @@ import { FetchSessions, sessionSlots } from './fetch/fetch-sessions.ts'
 import { type KafkaListener, type ListenerParts, ServingListener } from './kafka-listener.ts'
 import { ClientQuotas } from './quotas/client-quotas.ts'
 import { ConnectionQuotas } from './quotas/connection-quotas.ts'
+import { ShareSessions } from './share/share-sessions.ts'
 import { Traffic } from './traffic/traffic.ts'
 import type { FetchResources, SharedServices } from './services.ts'
 
@@ -37,7 +39,9 @@ export class KafkaServer {
     const { clientQuotas, connectionQuotas, traffic } = this
     const changes = changed === null ? null : new ChangeObserver(broker, changed)
     const sourceClusterId = (): string | null => this.sourceClusterId()
-    this.shared = { ...fetchResources, clientQuotas, connectionQuotas, traffic, changes, sourceClusterId }
+    const shareSlots = Number(brokerConfigValue(broker.config.properties, 'group.share.max.share.sessions'))
+    const shareSessions = new ShareSessions(broker, shareSlots)
+    this.shared = { ...fetchResources, shareSessions, clientQuotas, connectionQuotas, traffic, changes, sourceClusterId }
   }
 
   /** Creates the listener for one address of `listeners`. It is bound by its `start`. Only a listener with the protocol PLAINTEXT can do without `security`. */

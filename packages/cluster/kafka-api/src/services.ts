@@ -15,6 +15,7 @@ import type { PartitionWatches } from './fetch/partition-watches.ts'
 import type { ClientQuotas } from './quotas/client-quotas.ts'
 import type { ConnectionQuotas } from './quotas/connection-quotas.ts'
 import type { EffectiveSettings } from './settings/effective-settings.ts'
+import type { ShareSessions } from './share/share-sessions.ts'
 import type { Traffic } from './traffic/traffic.ts'
 import type { TimingWheel } from './timing-wheel.ts'
 
@@ -43,6 +44,7 @@ export interface SharedServices extends FetchResources {
   readonly clientQuotas: ClientQuotas | null
   readonly connectionQuotas: ConnectionQuotas | null
   readonly traffic: Traffic
+  readonly shareSessions: ShareSessions
   /** Null if changes are not observed. */
   readonly changes: ChangeObserver | null
   /** The id of the source cluster of mirror topics; null if it is not known. */

@@ -1,6 +1,6 @@
 import { ErrorCode, type Uuid } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
-import { FetchApi, JoinGroupApi, ProduceApi, SyncGroupApi } from '@millrace/protocol'
+import { FetchApi, JoinGroupApi, ProduceApi, ShareFetchApi, SyncGroupApi } from '@millrace/protocol'
 import { batchBytes, recordCount } from '@millrace/records'
 import type { Exchange } from '../connections/exchange.ts'
 import type { FetchPartition } from '../fetch/fetch-partition.ts'
@@ -8,6 +8,13 @@ import type { ProducePartition } from '../produce/produce-partition.ts'
 import { BEFORE_AUTHENTICATION } from '../quotas/client-quotas.ts'
 import { ClientTable } from './client-table.ts'
 import { type ClientTraffic, type RequestKind, TrafficCounts } from './counts.ts'
+
+/** What a share fetch has acquired in one partition. */
+interface Delivery {
+  readonly topicId: Uuid
+  readonly bytes: number
+  readonly records: number
+}
 
 /**
  * Counts what each client and each topic reads and writes, and how long the node takes for it. The counts cover all listeners. Topics are keyed by id, so
@@ -77,6 +84,24 @@ export class Traffic {
     }
   }
 
+  /** These records are sent to a member of a share group. The bytes are those of whole batches, of which only the acquired records count. */
+  delivered(exchange: Exchange, deliveries: readonly Delivery[]): void {
+    const client = this.clientOf(exchange)
+    const topics = new Set<TrafficCounts>()
+    for (const { topicId, bytes, records } of deliveries) {
+      const topic = this.topicOf(topicId)
+      topics.add(topic)
+      topic.bytesOut += bytes
+      topic.recordsOut += records
+      client.bytesOut += bytes
+      client.recordsOut += records
+    }
+    for (const { fetch } of topics) {
+      fetch.count++
+      fetch.us += this.nowUs - exchange.startUs
+    }
+  }
+
   /** The topics that exist and were in use since the start, with their names. */
   *topics(): Iterable<readonly [name: string, counts: TrafficCounts]> {
     for (const [id, counts] of this.byTopic) {
@@ -117,7 +142,7 @@ export class Traffic {
 
 function kindOf(apiKey: number): RequestKind {
   if (apiKey === ProduceApi.key) return 'produce'
-  if (apiKey === FetchApi.key) return 'fetch'
+  if (apiKey === FetchApi.key || apiKey === ShareFetchApi.key) return 'fetch'
   return apiKey === JoinGroupApi.key || apiKey === SyncGroupApi.key ? 'rebalance' : 'other'
 }
 

@@ -1,0 +1,146 @@
+import { ErrorCode } from '@millrace/base'
+import type { ShareFetchRequest, ShareFetchResponse } from '@millrace/protocol'
+import type { Failure } from '../access/access.ts'
+import type { Exchange } from '../connections/exchange.ts'
+import type { Services } from '../services.ts'
+import { Acknowledgements, hasAcknowledgements, SUCCEEDED } from '../share/acknowledgements.ts'
+import { PendingShareFetch } from '../share/pending-share-fetch.ts'
+import { failedResponse, leaderHint, shareResponse } from '../share/share-response.ts'
+import { CLOSING_EPOCH, OPENING_EPOCH, ShareSession } from '../share/share-session.ts'
+import { invalidRequest } from '../share/share-sessions.ts'
+import { Deadline } from '../timing-wheel.ts'
+
+const BATCH_OPTIMIZED = 0
+const RECORD_LIMIT = 1
+const NO_RECORDS = new Uint8Array(0)
+/** Java's share consumer treats any other fetch error of a partition as a bug, and throws. */
+const KNOWN_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  ErrorCode.NONE,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.FENCED_LEADER_EPOCH,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+  ErrorCode.CORRUPT_MESSAGE,
+  ErrorCode.UNKNOWN_SERVER_ERROR,
+])
+
+/** A request that its session has accepted. */
+interface Call {
+  readonly exchange: Exchange<ShareFetchResponse>
+  readonly session: ShareSession
+  readonly services: Services
+  readonly acknowledgements: Acknowledgements
+}
+
+/**
+ * Applies the acknowledgements of a member of a share group, and acquires records for it in the partitions of its session (KIP-932). The
+ * response is sent when the acknowledgements are committed. It has whole batches, and says which of their offsets the member has acquired.
+ *
+ * Every partition that a request names joins the session, also if it is named only for an acknowledgement. A request that closes the session
+ * or renews locks (version 2, KIP-1222) acquires nothing.
+ */
+export function shareFetch(exchange: Exchange<ShareFetchResponse>, request: ShareFetchRequest, services: Services): void {
+  const session = problemOf(request) ?? services.shareSessions.admit(exchange.connection, request)
+  exchange.releaseRequest()
+  if (!(session instanceof ShareSession)) return reject(exchange, session, { services, maxWaitMs: request.maxWaitMs })
+  // Not in `startFetch`: acknowledgements count in the order of the requests, and also if the client has disconnected.
+  const acknowledgements = new Acknowledgements(exchange, session, services)
+  acknowledgements.apply(request)
+  for (const partition of acknowledgements.outcomes.keys()) session.startFetching(partition)
+  for (const { topicId, partitions } of request.forgottenTopicsData)
+    for (const index of partitions) session.forget(topicId, index)
+  if (request.shareSessionEpoch === CLOSING_EPOCH) services.shareSessions.close(session)
+  const call = { exchange, session, services, acknowledgements }
+  if (!session.isClosed && request.maxRecords > 0) acquire(call, request)
+  else acknowledgements.whenCommitted(() => exchange.respond(responseOf(call, null)))
+}
+
+/** These checks come before the session is looked up, so that an invalid request leaves it as it is. */
+function problemOf(request: ShareFetchRequest): Failure | null {
+  const { maxWaitMs, minBytes, maxBytes, maxRecords, shareAcquireMode: mode } = request
+  if (request.shareSessionEpoch === OPENING_EPOCH && hasAcknowledgements(request.topics))
+    return invalidRequest('a request that opens a share session cannot have acknowledgements')
+  if (request.isRenewAck && [maxWaitMs, minBytes, maxBytes, maxRecords].some((limit) => limit !== 0))
+    return invalidRequest('a request that renews locks cannot fetch; set MaxWaitMs, MinBytes, MaxBytes and MaxRecords to 0')
+  if (mode !== BATCH_OPTIMIZED && mode !== RECORD_LIMIT)
+    return invalidRequest(`the acquire mode ${mode} is unknown; use ${BATCH_OPTIMIZED} or ${RECORD_LIMIT}`)
+  return null
+}
+
+/** Clients that find no room for their session retry at once, so that response takes as long as an empty fetch. */
+function reject(
+  exchange: Exchange<ShareFetchResponse>,
+  failure: Failure,
+  { services, maxWaitMs }: { readonly services: Services; readonly maxWaitMs: number },
+): void {
+  const respond = (): void => exchange.respond(failedResponse(failure))
+  if (failure.errorCode !== ErrorCode.SHARE_SESSION_LIMIT_REACHED || maxWaitMs <= 0) return respond()
+  const delay = new Delay(() => exchange.connection.guard(respond))
+  exchange.onDisconnect = () => delay.cancel()
+  services.wheel.add(delay, maxWaitMs)
+}
+
+class Delay extends Deadline {
+  readonly expire: () => void
+
+  constructor(expire: () => void) {
+    super()
+    this.expire = expire
+  }
+}
+
+function acquire(call: Call, { maxWaitMs, maxBytes, maxRecords, shareAcquireMode }: ShareFetchRequest): void {
+  const { exchange, session, services, acknowledgements } = call
+  const isRecordLimit = shareAcquireMode === RECORD_LIMIT
+  const fetch = new PendingShareFetch(exchange, session, services, { maxWaitMs, maxBytes, maxRecords, isRecordLimit })
+  acknowledgements.whenCommitted(() => {
+    if (acknowledgements.hasFailed) fetch.stopWaiting()
+  })
+  exchange.connection.startFetch(exchange, () => fetch.start(() => acknowledgements.whenCommitted(() => deliver(call, fetch))))
+}
+
+/** A client that has exceeded its quota gets no records and is throttled (KIP-219). */
+function deliver(call: Call, fetch: PendingShareFetch): void {
+  const { exchange, session, services } = call
+  if (exchange.finished) return
+  // Closing the session has released them.
+  if (session.isClosed) fetch.giveBack()
+  const { waitMs = 0, isSent = true } = exchange.usage?.fetched(fetch.bytes) ?? {}
+  exchange.throttleTimeMs = waitMs
+  if (!isSent) fetch.giveBack()
+  const [first] = fetch.deliveries.keys()
+  if (first !== undefined) session.moveToEnd(first)
+  services.traffic.delivered(
+    exchange,
+    Array.from(fetch.deliveries, ([{ topicId }, { batches, records }]) => ({ topicId, bytes: batches.length, records })),
+  )
+  fetch.releaseBudget()
+  exchange.respond(responseOf(call, fetch))
+}
+
+/** Has the partitions that the request names, and those with records or an error. */
+function responseOf({ session, services, acknowledgements }: Call, fetch: PendingShareFetch | null): ShareFetchResponse {
+  const { outcomes } = acknowledgements
+  const partitions = new Set([...outcomes.keys(), ...(fetch?.deliveries.keys() ?? []), ...(fetch?.errors.keys() ?? [])])
+  const results = Array.from(partitions, (partition) => {
+    const error = fetch?.errors.get(partition) ?? ErrorCode.NONE
+    const errorCode = KNOWN_ERRORS.has(error) ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    const outcome = outcomes.get(partition) ?? SUCCEEDED
+    const delivery = fetch?.deliveries.get(partition)
+    partition.reportedError = error
+    const result = {
+      partitionIndex: partition.index,
+      errorCode,
+      errorMessage: null,
+      acknowledgeErrorCode: outcome.errorCode,
+      acknowledgeErrorMessage: outcome.errorMessage,
+      currentLeader: leaderHint(services, partition, [error, outcome.errorCode]),
+      records: delivery?.batches ?? NO_RECORDS,
+      acquiredRecords: delivery?.ranges ?? [],
+    }
+    return [partition, result] as const
+  })
+  return shareResponse(services, session, results)
+}

@@ -1,0 +1,208 @@
+import { ErrorCode, LIMITS } from '@millrace/base'
+import type { Acquired, AcquiredRange, ShareReader } from '@millrace/broker'
+import type { Exchange } from '../connections/exchange.ts'
+import { maxResponseBytes } from '../fetch/fetch-memory.ts'
+import type { Services } from '../services.ts'
+import { Deadline } from '../timing-wheel.ts'
+import type { SessionFetch, SessionPartition, ShareSession } from './share-session.ts'
+
+export interface ShareFetchLimits {
+  readonly maxWaitMs: number
+  readonly maxBytes: number
+  readonly maxRecords: number
+  readonly isRecordLimit: boolean
+}
+
+/** What a fetch has acquired in one partition. */
+export interface Delivery {
+  readonly batches: Uint8Array
+  readonly ranges: readonly AcquiredRange[]
+  /** The number of acquired offsets. */
+  readonly records: number
+}
+
+/** `ready`: a partition may have records, and is read at the end of this turn. */
+type State = 'new' | 'waiting' | 'ready' | 'acquiring' | 'ended'
+
+/**
+ * A share fetch from its start until it has acquired its records. It reads one partition after the other, because each gets what the
+ * earlier ones have left of the limits. It waits only while it has nothing, whatever `min_bytes` says: the locks of records run from the
+ * moment when they are acquired.
+ */
+export class PendingShareFetch extends Deadline implements SessionFetch {
+  /** In the order in which they were acquired. */
+  readonly deliveries = new Map<SessionPartition, Delivery>()
+  readonly errors = new Map<SessionPartition, ErrorCode>()
+  /** The size of the deliveries. */
+  bytes = 0
+  private readonly exchange: Exchange
+  private readonly session: ShareSession
+  private readonly services: Services
+  private readonly limits: ShareFetchLimits
+  /** The partitions that may have records. */
+  private readonly candidates: Set<SessionPartition>
+  private state: State = 'new'
+  private records = 0
+  private maxBytes = 0
+  /** The bytes charged to the response budget until the response exists. */
+  private chargedBytes = 0
+  private mayWait: boolean
+  private mayAcquire = true
+  private done: () => void = () => {}
+
+  // oxlint-disable-next-line max-params -- three collaborators and the limits.
+  constructor(exchange: Exchange, session: ShareSession, services: Services, limits: ShareFetchLimits) {
+    super()
+    this.exchange = exchange
+    this.session = session
+    this.services = services
+    this.limits = limits
+    this.mayWait = limits.maxWaitMs > 0
+    this.candidates = new Set(session.fetched)
+    exchange.onDisconnect = () => this.abort()
+    session.currentFetch = this
+  }
+
+  /** Calls `done` once, unless the client disconnects. */
+  start(done: () => void): void {
+    this.done = done
+    if (this.mayWait) this.services.wheel.add(this, this.limits.maxWaitMs)
+    this.acquire()
+  }
+
+  partitionReady(partition: SessionPartition): void {
+    this.candidates.add(partition)
+    if (this.state !== 'waiting') return
+    this.state = 'ready'
+    this.services.broker.world.timers.endOfTurn(() => {
+      if (this.state === 'ready') this.resume()
+    })
+  }
+
+  expire(): void {
+    this.stopWaiting()
+  }
+
+  interrupt(): void {
+    this.mayAcquire = false
+    this.leaveSession()
+    this.stopWaiting()
+  }
+
+  /** Ends the fetch as soon as it has read the partitions that are ready. */
+  stopWaiting(): void {
+    this.mayWait = false
+    if (this.state === 'waiting' || this.state === 'ready') this.resume()
+  }
+
+  /** The records are not sent. Other members can have them, and this does not count as a delivery. */
+  giveBack(): void {
+    for (const [{ reader }, { ranges }] of this.deliveries) reader?.giveBack(ranges)
+    this.deliveries.clear()
+    this.bytes = 0
+  }
+
+  /** Call it before the response, which is then charged itself. */
+  releaseBudget(): void {
+    this.charge(0)
+  }
+
+  private abort(): void {
+    this.end()
+    this.giveBack()
+    this.releaseBudget()
+  }
+
+  private resume(): void {
+    this.exchange.startUs = this.services.broker.world.clock.monotonicUs()
+    this.exchange.connection.guard(() => this.acquire())
+  }
+
+  private acquire(): void {
+    const { responseBudget, settings } = this.services
+    const maxBytes = Math.min(
+      this.limits.maxBytes,
+      Number(settings.broker('fetch.max.bytes')),
+      this.exchange.usage?.maxFetchBytes ?? Infinity,
+      maxResponseBytes(),
+    )
+    this.maxBytes = responseBudget.allowance(Math.max(1, maxBytes))
+    this.state = 'acquiring'
+    this.acquireNext()
+  }
+
+  private acquireNext(): void {
+    for (const partition of this.candidates) {
+      if (!this.mayAcquire || this.records >= this.limits.maxRecords || this.bytes >= this.maxBytes) break
+      this.candidates.delete(partition)
+      if (this.deliveries.has(partition)) continue
+      this.errors.delete(partition)
+      const reader = this.session.readerOf(partition, this.exchange.topicError)
+      if (typeof reader === 'number') this.fail(partition, reader)
+      else if (reader.isReady && !this.acquireFrom(partition, reader)) return
+    }
+    this.charge(this.bytes)
+    if (this.deliveries.size > 0 || !this.mayWait) {
+      this.end()
+      return this.done()
+    }
+    this.state = 'waiting'
+  }
+
+  /** Returns false if the result comes later; its callback then continues. */
+  private acquireFrom(partition: SessionPartition, reader: ShareReader): boolean {
+    const { limits } = this
+    const maxBytes = Math.min(this.maxBytes - this.bytes, LIMITS.fetchPieceBytes)
+    const maxRecords = limits.maxRecords - this.records
+    let isLate = false
+    let isDone = false
+    this.charge(this.bytes + maxBytes)
+    reader.acquire({ maxRecords, maxBytes, isRecordLimit: limits.isRecordLimit }, (acquired) => {
+      isDone = true
+      this.add(partition, acquired)
+      if (isLate && this.state !== 'ended') this.exchange.connection.guard(() => this.acquireNext())
+    })
+    isLate = true
+    return isDone
+  }
+
+  private add(partition: SessionPartition, { error, records: batches, ranges }: Acquired): void {
+    if (error !== ErrorCode.NONE) return this.fail(partition, error)
+    if (batches === null || ranges.length === 0) return
+    // Only the first batch of a response may exceed the limit.
+    const isTooLarge = this.bytes > 0 && this.bytes + batches.length > this.maxBytes
+    if (isTooLarge || !partition.isFetched || this.state === 'ended') {
+      this.mayAcquire = false
+      return partition.reader?.giveBack(ranges)
+    }
+    const records = ranges.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0)
+    this.deliveries.set(partition, { batches, ranges, records })
+    this.bytes += batches.length
+    this.records += records
+    this.session.locked(partition)
+  }
+
+  /** A client that already knows the error waits for it, or it would fetch in a tight loop for as long as the error lasts. */
+  private fail(partition: SessionPartition, error: ErrorCode): void {
+    // Clients expect this error only for a whole request, and get it for their next one.
+    if (error === ErrorCode.GROUP_AUTHORIZATION_FAILED) this.mayAcquire = false
+    else this.errors.set(partition, error)
+    if (error !== partition.reportedError) this.mayWait = false
+  }
+
+  private charge(bytes: number): void {
+    this.services.responseBudget.charge(bytes - this.chargedBytes)
+    this.chargedBytes = bytes
+  }
+
+  private end(): void {
+    this.state = 'ended'
+    this.mayAcquire = false
+    this.cancel()
+    this.leaveSession()
+  }
+
+  private leaveSession(): void {
+    if (this.session.currentFetch === this) this.session.currentFetch = null
+  }
+}

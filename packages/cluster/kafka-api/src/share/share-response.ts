@@ -1,0 +1,62 @@
+import { ErrorCode, type Uuid } from '@millrace/base'
+import { NO_LEADER } from '@millrace/protocol'
+import { Operation } from '@millrace/security'
+import { type Call, type Failure, GROUP_DENIED } from '../access/access.ts'
+import { type ClientEndpoint, endpointsOf } from '../cluster/endpoints.ts'
+import type { TopicError } from '../connections/exchange.ts'
+import type { CurrentLeader } from '../fetch/fetch-response.ts'
+import type { Services } from '../services.ts'
+import type { SessionPartition, ShareSession } from './share-session.ts'
+import type { SessionRequest } from './share-sessions.ts'
+
+/** The responses of ShareFetch and ShareAcknowledge differ only in their partitions. */
+export interface ShareResponse<Partition> {
+  readonly throttleTimeMs: number
+  readonly errorCode: ErrorCode
+  readonly errorMessage: string | null
+  readonly acquisitionLockTimeoutMs: number
+  readonly responses: readonly { readonly topicId: Uuid; readonly partitions: readonly Partition[] }[]
+  readonly nodeEndpoints: readonly ClientEndpoint[]
+}
+
+export function failedResponse(failure: Failure): ShareResponse<never> {
+  return { throttleTimeMs: 0, ...failure, acquisitionLockTimeoutMs: 0, responses: [], nodeEndpoints: [] }
+}
+
+/** Groups the results by topic, and adds the addresses of the leaders that they name. */
+export function shareResponse<Partition extends { readonly currentLeader: CurrentLeader }>(
+  services: Services,
+  session: ShareSession,
+  results: readonly (readonly [SessionPartition, Partition])[],
+): ShareResponse<Partition> {
+  const byTopic = Map.groupBy(results, ([{ topicId }]) => topicId)
+  const leaders = results.map(([, { currentLeader }]) => currentLeader).filter((leader) => leader !== NO_LEADER)
+  return {
+    throttleTimeMs: 0,
+    errorCode: ErrorCode.NONE,
+    errorMessage: null,
+    acquisitionLockTimeoutMs: session.lockDurationMs,
+    responses: Array.from(byTopic, ([topicId, all]) => ({ topicId, partitions: all.map(([, result]) => result) })),
+    nodeEndpoints: endpointsOf(services, leaders),
+  }
+}
+
+/** The leader to which the client should turn after these errors, if one is known to be alive (KIP-951). */
+export function leaderHint({ broker }: Services, { topicId, index }: SessionPartition, errors: readonly ErrorCode[]): CurrentLeader {
+  if (!errors.includes(ErrorCode.NOT_LEADER_OR_FOLLOWER) && !errors.includes(ErrorCode.FENCED_LEADER_EPOCH)) return NO_LEADER
+  const known = broker.image.partition(topicId, index)
+  if (known === null || broker.failures.liveness(known.leader) !== 'alive') return NO_LEADER
+  return { leaderId: known.leader, leaderEpoch: known.leaderEpoch }
+}
+
+/** READ on the group and on each topic. Both are checked again whenever a partition is used, because a fetch can wait long. */
+export function shareAccess({ request, permissions }: Call<SessionRequest>): { readonly response: ShareResponse<never> } | { readonly topicError: TopicError } {
+  const groupId = request.groupId ?? ''
+  if (!permissions.mayGroup(Operation.READ, groupId)) return { response: failedResponse(GROUP_DENIED) }
+  return {
+    topicError(name) {
+      if (!permissions.mayGroup(Operation.READ, groupId)) return ErrorCode.GROUP_AUTHORIZATION_FAILED
+      return permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    },
+  }
+}

@@ -1,0 +1,183 @@
+import { ErrorCode, type Uuid } from '@millrace/base'
+import type { BrokerContext, ShareReader } from '@millrace/broker'
+import type { ShareAcknowledgeRequest } from '@millrace/protocol'
+import type { Connection } from '../connections/connection.ts'
+import type { TopicError } from '../connections/exchange.ts'
+
+/** The session epoch of the request that opens a session, and of the one that closes it. */
+export const OPENING_EPOCH = 0
+export const CLOSING_EPOCH = -1
+const MAX_EPOCH = 0x7fff_ffff
+
+export type ShareBroker = Pick<BrokerContext, 'world' | 'image' | 'sharePartitions'>
+
+/** The partitions that a request names, with their acknowledgements. */
+export type RequestedTopics = ShareAcknowledgeRequest['topics']
+
+/** The fetch that acquires records for a session. */
+export interface SessionFetch {
+  /** The partition may have records now. */
+  partitionReady(partition: SessionPartition): void
+  /** The fetch must acquire nothing more, and respond. */
+  interrupt(): void
+}
+
+/** A partition that a session fetches, or in which its member may still hold records. */
+export class SessionPartition {
+  readonly topicId: Uuid
+  readonly index: number
+  isFetched = false
+  /** Until then the member may hold records of this partition. */
+  lockedUntilUs = 0
+  /** The fetch error in the last response. */
+  reportedError: ErrorCode = ErrorCode.NONE
+  /** Null until the partition is known to exist, and the client may read it. */
+  reader: ShareReader | null = null
+
+  constructor(topicId: Uuid, index: number) {
+    this.topicId = topicId
+    this.index = index
+  }
+}
+
+export interface SessionOwner {
+  readonly groupId: string
+  readonly memberId: string
+  /** Only this principal may use the session. */
+  readonly principal: string
+  /** The session ends with the connection that opened it. */
+  readonly connection: Connection
+}
+
+/** What one member of a share group reads from this broker (KIP-932). ShareFetch and ShareAcknowledge count its epoch together. */
+export class ShareSession {
+  readonly owner: SessionOwner
+  /** The epoch that the next request must have. */
+  nextEpoch = OPENING_EPOCH
+  lastUseUs = 0
+  isClosed = false
+  currentFetch: SessionFetch | null = null
+  private readonly broker: ShareBroker
+  /** In the order in which they are read. */
+  private readonly partitions = new Map<string, SessionPartition>()
+  /** The partitions that are not fetched. */
+  private readonly lingering = new Set<SessionPartition>()
+
+  constructor(broker: ShareBroker, owner: SessionOwner) {
+    this.broker = broker
+    this.owner = owner
+  }
+
+  get size(): number {
+    return this.partitions.size
+  }
+
+  get fetched(): SessionPartition[] {
+    return [...this.partitions.values()].filter(({ isFetched }) => isFetched)
+  }
+
+  get lockDurationMs(): number {
+    return this.broker.sharePartitions.lockDurationMs(this.owner.groupId)
+  }
+
+  get mayHoldRecords(): boolean {
+    const { nowUs } = this
+    return [...this.partitions.values()].some(({ lockedUntilUs }) => lockedUntilUs > nowUs)
+  }
+
+  /** A request with this epoch was accepted. It ends the wait of an earlier fetch, which would delay its response. */
+  advance(epoch: number): void {
+    this.currentFetch?.interrupt()
+    this.nextEpoch = epoch === MAX_EPOCH ? 1 : epoch + 1
+    this.lastUseUs = this.nowUs
+    if (epoch === OPENING_EPOCH) for (const partition of this.partitions.values()) this.stopFetching(partition)
+  }
+
+  /** How many of these partitions the session does not have. */
+  countNew(topics: RequestedTopics): number {
+    let count = 0
+    for (const { topicId, partitions } of topics)
+      for (const { partitionIndex } of partitions) if (!this.partitions.has(partitionKey(topicId, partitionIndex))) count++
+    return count
+  }
+
+  /** The partition, which is added if the session does not have it. That does not make it fetched. */
+  partition(topicId: Uuid, index: number): SessionPartition {
+    const key = partitionKey(topicId, index)
+    let partition = this.partitions.get(key)
+    if (partition === undefined) {
+      this.partitions.set(key, (partition = new SessionPartition(topicId, index)))
+      this.lingering.add(partition)
+    }
+    return partition
+  }
+
+  startFetching(partition: SessionPartition): void {
+    partition.isFetched = true
+    this.lingering.delete(partition)
+  }
+
+  /** The member keeps the records that it holds: a partition can be reassigned while they are processed. */
+  forget(topicId: Uuid, index: number): void {
+    const partition = this.partitions.get(partitionKey(topicId, index))
+    if (partition !== undefined) this.stopFetching(partition)
+  }
+
+  /** The partition's reader, or the reason why this request cannot use it. */
+  readerOf(partition: SessionPartition, topicError: TopicError | null): ShareReader | ErrorCode {
+    const { topicId, index } = partition
+    const topic = this.broker.image.topics.get(topicId)
+    if (topic === undefined) return ErrorCode.UNKNOWN_TOPIC_ID
+    const denied = topicError?.(topic.name) ?? ErrorCode.NONE
+    if (denied !== ErrorCode.NONE) return denied
+    if (topic.partitions[index] === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    const { groupId, memberId } = this.owner
+    return (partition.reader ??= this.broker.sharePartitions.open({ groupId, topicId, partition: index }, memberId, () => {
+      if (partition.isFetched) this.currentFetch?.partitionReady(partition)
+    }))
+  }
+
+  /** The member has acquired records of the partition, or renewed their locks. */
+  locked(partition: SessionPartition): void {
+    partition.lockedUntilUs = Math.max(partition.lockedUntilUs, this.nowUs + this.lockDurationMs * 1000)
+  }
+
+  /** Makes later fetches read the partition last, so that it does not starve the others. */
+  moveToEnd(partition: SessionPartition): void {
+    const key = partitionKey(partition.topicId, partition.index)
+    if (this.partitions.get(key) !== partition) return
+    this.partitions.delete(key)
+    this.partitions.set(key, partition)
+  }
+
+  /** Removes the partitions that are not fetched, once their locks have expired. */
+  removeUnused(): void {
+    for (const partition of this.lingering) {
+      if (partition.lockedUntilUs > this.nowUs) continue
+      this.lingering.delete(partition)
+      this.partitions.delete(partitionKey(partition.topicId, partition.index))
+      partition.reader?.close()
+    }
+  }
+
+  /** Releases all records that the member holds. */
+  close(): void {
+    this.isClosed = true
+    this.currentFetch?.interrupt()
+    for (const { reader } of this.partitions.values()) reader?.close()
+    this.partitions.clear()
+    this.lingering.clear()
+  }
+
+  private stopFetching(partition: SessionPartition): void {
+    partition.isFetched = false
+    partition.reportedError = ErrorCode.NONE
+    this.lingering.add(partition)
+  }
+
+  private get nowUs(): number {
+    return this.broker.world.clock.monotonicUs()
+  }
+}
+
+const partitionKey = (topicId: Uuid, index: number): string => `${topicId} ${index}`
