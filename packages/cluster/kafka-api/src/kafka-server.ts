@@ -41,7 +41,15 @@ export class KafkaServer {
     const sourceClusterId = (): string | null => this.sourceClusterId()
     const shareSlots = Number(brokerConfigValue(broker.config.properties, 'group.share.max.share.sessions'))
     const shareSessions = new ShareSessions(broker, shareSlots)
-    this.shared = { ...fetchResources, shareSessions, clientQuotas, connectionQuotas, traffic, changes, sourceClusterId }
+    this.shared = {
+      ...fetchResources,
+      shareSessions,
+      clientQuotas,
+      connectionQuotas,
+      traffic,
+      changes,
+      sourceClusterId,
+    }
   }
 
   /** Creates the listener for one address of `listeners`. It is bound by its `start`. Only a listener with the protocol PLAINTEXT can do without `security`. */

@@ -5,6 +5,7 @@ import type { BrokerConfig, BrokerContext, ControllerLink, ForwardRequest, Group
 import { BufferPool } from '../src/fetch/buffer-pool.ts'
 import { FetchSessions, sessionSlots } from '../src/fetch/fetch-sessions.ts'
 import { FakeImage } from './fake-image.ts'
+import { FakeSharePartitions } from './fake-share-partitions.ts'
 import { FakeTransactions } from './fake-transactions.ts'
 import { FakeReplica } from './fake-replica.ts'
 import { brokerConfig } from '../../broker/test/broker-config.ts'
@@ -68,9 +69,9 @@ export class FakeBroker implements BrokerContext {
   groups: Groups = NO_GROUPS
   /** Tests of share groups set this. */
   shareStates!: BrokerContext['shareStates']
-  sharePartitions!: BrokerContext['sharePartitions']
   readonly transactions = new FakeTransactions()
   readonly producerIds: ProducerIdBlocks
+  readonly sharePartitions: FakeSharePartitions
   /** Returned buffers are overwritten, so that a late access makes a test fail. */
   readonly buffers: BufferPool
   readonly fetchSessions: FetchSessions
@@ -90,6 +91,7 @@ export class FakeBroker implements BrokerContext {
     this.config = brokerConfig(1, { properties: new Map(Object.entries(properties)), ...change })
     this.image.addBroker(1)
     this.clock = world.clock
+    this.sharePartitions = new FakeSharePartitions(world)
     this.failures = new BrokerFailures(this)
   }
 

@@ -41,7 +41,11 @@ interface Call {
  * Every partition that a request names joins the session, also if it is named only for an acknowledgement. A request that closes the session
  * or renews locks (version 2, KIP-1222) acquires nothing.
  */
-export function shareFetch(exchange: Exchange<ShareFetchResponse>, request: ShareFetchRequest, services: Services): void {
+export function shareFetch(
+  exchange: Exchange<ShareFetchResponse>,
+  request: ShareFetchRequest,
+  services: Services,
+): void {
   const session = problemOf(request) ?? services.shareSessions.admit(exchange.connection, request)
   exchange.releaseRequest()
   if (!(session instanceof ShareSession)) return reject(exchange, session, { services, maxWaitMs: request.maxWaitMs })
@@ -63,7 +67,9 @@ function problemOf(request: ShareFetchRequest): Failure | null {
   if (request.shareSessionEpoch === OPENING_EPOCH && hasAcknowledgements(request.topics))
     return invalidRequest('a request that opens a share session cannot have acknowledgements')
   if (request.isRenewAck && [maxWaitMs, minBytes, maxBytes, maxRecords].some((limit) => limit !== 0))
-    return invalidRequest('a request that renews locks cannot fetch; set MaxWaitMs, MinBytes, MaxBytes and MaxRecords to 0')
+    return invalidRequest(
+      'a request that renews locks cannot fetch; set MaxWaitMs, MinBytes, MaxBytes and MaxRecords to 0',
+    )
   if (mode !== BATCH_OPTIMIZED && mode !== RECORD_LIMIT)
     return invalidRequest(`the acquire mode ${mode} is unknown; use ${BATCH_OPTIMIZED} or ${RECORD_LIMIT}`)
   return null
@@ -98,7 +104,9 @@ function acquire(call: Call, { maxWaitMs, maxBytes, maxRecords, shareAcquireMode
   acknowledgements.whenCommitted(() => {
     if (acknowledgements.hasFailed) fetch.stopWaiting()
   })
-  exchange.connection.startFetch(exchange, () => fetch.start(() => acknowledgements.whenCommitted(() => deliver(call, fetch))))
+  exchange.connection.startFetch(exchange, () =>
+    fetch.start(() => acknowledgements.whenCommitted(() => deliver(call, fetch))),
+  )
 }
 
 /** A client that has exceeded its quota gets no records and is throttled (KIP-219). */
@@ -114,14 +122,21 @@ function deliver(call: Call, fetch: PendingShareFetch): void {
   if (first !== undefined) session.moveToEnd(first)
   services.traffic.delivered(
     exchange,
-    Array.from(fetch.deliveries, ([{ topicId }, { batches, records }]) => ({ topicId, bytes: batches.length, records })),
+    Array.from(fetch.deliveries, ([{ topicId }, { batches, records }]) => ({
+      topicId,
+      bytes: batches.length,
+      records,
+    })),
   )
   fetch.releaseBudget()
   exchange.respond(responseOf(call, fetch))
 }
 
 /** Has the partitions that the request names, and those with records or an error. */
-function responseOf({ session, services, acknowledgements }: Call, fetch: PendingShareFetch | null): ShareFetchResponse {
+function responseOf(
+  { session, services, acknowledgements }: Call,
+  fetch: PendingShareFetch | null,
+): ShareFetchResponse {
   const { outcomes } = acknowledgements
   const partitions = new Set([...outcomes.keys(), ...(fetch?.deliveries.keys() ?? []), ...(fetch?.errors.keys() ?? [])])
   const results = Array.from(partitions, (partition) => {

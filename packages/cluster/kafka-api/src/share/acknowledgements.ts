@@ -40,7 +40,7 @@ export class Acknowledgements {
   }
 
   get hasFailed(): boolean {
-    return this.outcomes.values().some((outcome) => outcome !== SUCCEEDED)
+    return [...this.outcomes.values()].some((outcome) => outcome !== SUCCEEDED)
   }
 
   /** Applies them before it returns. */
@@ -107,7 +107,8 @@ function problemOf(batches: readonly Acknowledgement[], isRenewAck: boolean): st
     if (types.length !== 1 && types.length !== lastOffset - firstOffset + 1)
       return `offsets ${firstOffset} to ${lastOffset} have ${types.length} acknowledge types; send one for all, or one for each offset`
     if (types.some((type) => type < GAP || type > RENEW)) return `acknowledge types must be between ${GAP} and ${RENEW}`
-    if (!isRenewAck && types.includes(RENEW)) return 'renewing a lock needs version 2 of the request, with IsRenewAck set'
+    if (!isRenewAck && types.includes(RENEW))
+      return 'renewing a lock needs version 2 of the request, with IsRenewAck set'
     previousOffset = lastOffset
   }
   return null

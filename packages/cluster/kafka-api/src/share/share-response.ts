@@ -42,15 +42,23 @@ export function shareResponse<Partition extends { readonly currentLeader: Curren
 }
 
 /** The leader to which the client should turn after these errors, if one is known to be alive (KIP-951). */
-export function leaderHint({ broker }: Services, { topicId, index }: SessionPartition, errors: readonly ErrorCode[]): CurrentLeader {
-  if (!errors.includes(ErrorCode.NOT_LEADER_OR_FOLLOWER) && !errors.includes(ErrorCode.FENCED_LEADER_EPOCH)) return NO_LEADER
+export function leaderHint(
+  { broker }: Services,
+  { topicId, index }: SessionPartition,
+  errors: readonly ErrorCode[],
+): CurrentLeader {
+  if (!errors.includes(ErrorCode.NOT_LEADER_OR_FOLLOWER) && !errors.includes(ErrorCode.FENCED_LEADER_EPOCH))
+    return NO_LEADER
   const known = broker.image.partition(topicId, index)
   if (known === null || broker.failures.liveness(known.leader) !== 'alive') return NO_LEADER
   return { leaderId: known.leader, leaderEpoch: known.leaderEpoch }
 }
 
 /** READ on the group and on each topic. Both are checked again whenever a partition is used, because a fetch can wait long. */
-export function shareAccess({ request, permissions }: Call<SessionRequest>): { readonly response: ShareResponse<never> } | { readonly topicError: TopicError } {
+export function shareAccess({
+  request,
+  permissions,
+}: Call<SessionRequest>): { readonly response: ShareResponse<never> } | { readonly topicError: TopicError } {
   const groupId = request.groupId ?? ''
   if (!permissions.mayGroup(Operation.READ, groupId)) return { response: failedResponse(GROUP_DENIED) }
   return {

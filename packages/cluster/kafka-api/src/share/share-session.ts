@@ -97,7 +97,8 @@ export class ShareSession {
   countNew(topics: RequestedTopics): number {
     let count = 0
     for (const { topicId, partitions } of topics)
-      for (const { partitionIndex } of partitions) if (!this.partitions.has(partitionKey(topicId, partitionIndex))) count++
+      for (const { partitionIndex } of partitions)
+        if (!this.partitions.has(partitionKey(topicId, partitionIndex))) count++
     return count
   }
 
@@ -132,9 +133,13 @@ export class ShareSession {
     if (denied !== ErrorCode.NONE) return denied
     if (topic.partitions[index] === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     const { groupId, memberId } = this.owner
-    return (partition.reader ??= this.broker.sharePartitions.open({ groupId, topicId, partition: index }, memberId, () => {
-      if (partition.isFetched) this.currentFetch?.partitionReady(partition)
-    }))
+    return (partition.reader ??= this.broker.sharePartitions.open(
+      { groupId, topicId, partition: index },
+      memberId,
+      () => {
+        if (partition.isFetched) this.currentFetch?.partitionReady(partition)
+      },
+    ))
   }
 
   /** The member has acquired records of the partition, or renewed their locks. */

@@ -20,7 +20,10 @@ export interface SessionRequest {
   readonly topics: RequestedTopics
 }
 
-export const invalidRequest = (errorMessage: string): Failure => ({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage })
+export const invalidRequest = (errorMessage: string): Failure => ({
+  errorCode: ErrorCode.INVALID_REQUEST,
+  errorMessage,
+})
 
 const NO_IDS = invalidRequest(`the request needs a group id, and a member id of 1 to ${MAX_MEMBER_ID} characters`)
 const NOT_FOUND: Failure = {
