@@ -4,7 +4,7 @@ import { CALM_DISK, CALM_NETWORK } from './calm.ts'
 import type { Plan } from './plan.ts'
 
 /** Faults of a whole node. They hit the active controller, or a broker that is not. */
-const OF_NODE = [
+export const OF_NODE = [
   'dead',
   'frozen',
   'crash-loop',

@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describeConsumers } from '../workload/consumers/plan.ts'
+import { describeQueues } from '../workload/queues/plan.ts'
 import { describeLasting } from './lasting-plan.ts'
 import { hasCaseTwins } from './names.ts'
 import { describeAct } from './act.ts'
@@ -66,6 +67,8 @@ export function describePlan(plan: Plan): string {
     ...(hasCaseTwins(plan) ? ['topics have names that differ only in case, and disks ignore case'] : []),
     ...(plan.lasting === undefined ? [] : [describeLasting(plan.lasting)]),
     ...(plan.consumers === undefined ? [] : [describeConsumers(plan.consumers)]),
+    ...(plan.queues === undefined ? [] : [describeQueues(plan.queues)]),
+    ...(plan.queues?.lasting ? [`lasting ${plan.queues.lasting}`] : []),
     ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,

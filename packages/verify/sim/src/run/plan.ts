@@ -5,12 +5,12 @@ import { type Act, type ActKind, FAULT_KINDS } from './act.ts'
 import type { TransactionsShape, WorkloadOptions, WorkloadRates } from '../workload/shape.ts'
 import type { LastingPlan } from './lasting-plan.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { shapesOf } from './cluster-shapes.ts'
 import { drawDisk, drawNetwork } from './fault-rates.ts'
 import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
 import type { ForeignFile } from './foreign-files.ts'
-import { losesElection } from './real-clients.ts'
+import type { QueuesRunPlan } from './queues-plan.ts'
 import { drawOperation, type ScenarioName } from './scenarios.ts'
-import { isControllerSpared } from './lasting-plan.ts'
 import { type SmallLimits, withSmallLimits } from './small-limits.ts'
 import { scenarioOfMixed, varied } from './variations.ts'
 import { drawWrongClocks, hasGoodClocks } from './wrong-clocks.ts'
@@ -82,6 +82,8 @@ export interface Plan {
   readonly lasting?: LastingPlan
   /** Random consumer programs, which have faults of their own. Absent in plans without them. */
   readonly consumers?: ConsumersPlan
+  /** A share group. Absent in plans without one. */
+  readonly queues?: QueuesRunPlan
   /** Absent in plans with the limits of production. */
   readonly limits?: SmallLimits
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */
@@ -138,32 +140,10 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
   'wrong-clock': { recurring: 1 },
 }
 
-/** How often each kind of cluster is chosen. */
-const SHAPES = { one: 6, three: 70, five: 14, split: 10 }
-/** A broker can be removed only if there are more than a topic needs. The real client meets the same in small clusters, which run faster. */
-const ONLY_THREE = { one: 0, three: 100, five: 0, split: 0 }
-const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
-  operations: { one: 0, three: 40, five: 45, split: 15 },
-  'real-clients': { one: 5, three: 85, five: 5, split: 5 },
-  'lasting-fault': { one: 0, three: 85, five: 5, split: 10 },
-  'unclean-elections': ONLY_THREE,
-  'damaged-files': ONLY_THREE,
-  'restored-backups': { one: 0, three: 50, five: 0, split: 50 },
-  'held-back': { one: 100, three: 0, five: 0, split: 0 },
-  consumers: { one: 70, three: 30, five: 0, split: 0 },
-  migration: { one: 5, three: 90, five: 0, split: 5 },
-}
-
 /** Creates the random plan of a seed. With a scenario its faults are only that one, repeated. */
 export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
   if (scenario === 'mixed') return drawPlan(seed, scenarioOfMixed(seed))
   return withSmallLimits(varied(drawBasicPlan(seed, scenario), scenario))
-}
-
-function shapesOf(seed: number, scenario?: ScenarioName): typeof SHAPES | undefined {
-  if (scenario === 'migration' && losesElection(seed)) return ONLY_THREE
-  if (scenario === 'lasting-fault' && isControllerSpared(seed)) return { one: 0, three: 0, five: 0, split: 100 }
-  return SHAPES_OF[scenario ?? 'random']
 }
 
 function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
@@ -269,7 +249,7 @@ function forbiddenKinds(properties: Plan['properties']): readonly ActKind[] {
   return properties['flush.mode'] === 'pagecache' ? ['power-cut', 'dead-directory', 'restore', 'unmount'] : []
 }
 
-function drawNodes(draw: Draw, shapes = SHAPES): readonly NodePlan[] {
+function drawNodes(draw: Draw, shapes: ReturnType<typeof shapesOf>): readonly NodePlan[] {
   const shape = draw.weighted(shapes)
   const clocks = () => ({
     driftPpm: draw.chance(50) ? 0 : draw.between(-500, 500),

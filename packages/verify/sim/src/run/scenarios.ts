@@ -281,6 +281,7 @@ const SCENARIOS = {
   'lasting-fault': none,
   'held-back': none,
   consumers: none,
+  queues: none,
   mixed: none,
 }
 

@@ -25,9 +25,10 @@ export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): 
   await ddmin(Object.entries(best.limits ?? {}), (kept) => attempt({ ...best, limits: Object.fromEntries(kept) }))
   await reduceClients(() => best, attempt)
   await reducePrograms(() => best, attempt)
-  const { consumers } = best
+  const { consumers, queues } = best
   if (consumers !== undefined)
     await ddmin(consumers.steps, (steps) => attempt({ ...best, consumers: { ...consumers, steps } }))
+  if (queues !== undefined) await ddmin(queues.steps, (steps) => attempt({ ...best, queues: { ...queues, steps } }))
   const acts = await ddmin(best.acts, (kept) => attempt({ ...best, acts: kept }))
   await attempt({ ...best, acts })
   return best

@@ -13,7 +13,6 @@ import {
 import { ClusterIds } from '../invariants/cluster-ids.ts'
 import { createInvariants, type Invariants } from '../invariants/invariants.ts'
 import { LimitChecks } from '../invariants/limit-checks.ts'
-import { LastingRun } from './lasting-run.ts'
 import type { Workload } from '../workload/types.ts'
 import { clientsEndUs, compactedTopicsOf } from './move-plan.ts'
 import { type UserLoadParts, UserWorkload } from '../user/user-workload.ts'
@@ -24,7 +23,7 @@ import { AcceptedLosses } from './accepted-loss.ts'
 import { hostOf, isOfOperator } from './act.ts'
 import { Backups } from './backups.ts'
 import { Cluster } from './cluster.ts'
-import { ConsumersRun } from './consumers-run.ts'
+import { type Course, courseOf } from './course.ts'
 import { addForeignFile, checkForeignFiles } from './foreign-files.ts'
 import { leftoverDirectory } from './leftover-directories.ts'
 import { Judge } from './judge.ts'
@@ -33,6 +32,7 @@ import { Operator } from './operator.ts'
 import { newMachine } from './machines.ts'
 import { Operations } from './operations.ts'
 import { lowestMinInSync, type Plan, shapeOf } from './plan.ts'
+import { compactedQueueTopics } from './queues-plan.ts'
 import { Recovery } from './recovery.ts'
 import { checkResponses } from './responses.ts'
 import { countOperations, type RunReport } from './report.ts'
@@ -75,8 +75,8 @@ export class Simulation implements NodeWatcher {
   /** The node of each running process. */
   private readonly processes = new Map<Life, number>()
   private readonly losses: AcceptedLosses
-  private lasting: LastingRun | null = null
-  private consumers: ConsumersRun | null = null
+  /** The programs of a scenario that has a course of its own. */
+  private course: Course | null = null
 
   /** `load` is a user's workload, which replaces the clients of the plan. */
   constructor(plan: Plan, load: UserLoadParts['run'] | null = null) {
@@ -163,6 +163,7 @@ export class Simulation implements NodeWatcher {
   }
 
   private async phases(): Promise<void> {
+    if (this.plan.queues !== undefined) this.course = this.newCourse()
     this.cluster.startAll()
     this.nemesis.start()
     for (const file of this.plan.foreign ?? [])
@@ -176,7 +177,8 @@ export class Simulation implements NodeWatcher {
     const lost = this.mayLose()
     this.story.tell('nemesis', `no more faults${lost.length > 0 ? `; ${lost.map(hostOf).join(', ')} stays down` : ''}`)
     this.cluster.heal(lost)
-    await this.outlast()
+    // No operator helps meanwhile.
+    await (this.course ??= this.newCourse())?.run()
     this.operate()
     await this.settling.converge(lost)
     for (const id of lost) this.cluster.bringBack(id)
@@ -195,16 +197,6 @@ export class Simulation implements NodeWatcher {
     await this.judge.until('final-reads-come-to-an-end', (done) => this.workload.readAll(done))
     const isDamaged = this.nemesis.done.has('damage')
     checkResponses(this.workload, { losses: this.losses.byPartition, isDamaged, lives: this.invariants.topicLives })
-  }
-
-  /** Runs the lasting fault or the consumer programs of the plan, if it has any. No operator helps meanwhile. */
-  private async outlast(): Promise<void> {
-    const { plan, schedule, network, cluster, judge, workload, story } = this
-    if (plan.lasting === undefined && plan.consumers === undefined) return
-    const parts = { bench: { schedule, network, random: this.random.fork('lasting') }, cluster, judge, story }
-    if (plan.lasting !== undefined) this.lasting = new LastingRun({ ...parts, plan: plan.lasting, workload })
-    if (plan.consumers !== undefined) this.consumers = new ConsumersRun({ ...parts, plan: plan.consumers })
-    await (this.lasting ?? this.consumers)?.run()
   }
 
   /** Whether a cluster exists that any disk must know of. */
@@ -277,7 +269,8 @@ export class Simulation implements NodeWatcher {
   spawned(node: SimNode, life: Life, world: World): World {
     this.story.tell(hostOf(node.id), `${life.name} starts`)
     this.processes.set(life, node.id)
-    return this.invariants.nodeSpawned(node.id, life.name, this.limits.spawned(life, world))
+    const limited = this.limits.spawned(life, this.course?.spawned?.(node, life, world) ?? world)
+    return this.invariants.nodeSpawned(node.id, life.name, limited)
   }
 
   started(node: SimNode, running: Node): void {
@@ -294,7 +287,7 @@ export class Simulation implements NodeWatcher {
     const how = end.how === 'fatal' ? 'by-itself' : end.how === 'power-cut' ? end.how : 'killed'
     this.invariants.nodeEnded(node.id, how)
     this.story.tell(hostOf(node.id), describeEnd(end))
-    const violation = forbiddenEnd(end, this.nemesis.mayHaveFailed(node.id, end) || this.lasting?.mayEnd(node) === true)
+    const violation = forbiddenEnd(end, this.nemesis.mayHaveFailed(node.id, end) || this.course?.mayEnd?.(node) === true)
     if (violation !== null) this.judge.broken(violation)
     if (this.judge.violation === null) this.cluster.ended(node, end)
   }
@@ -307,12 +300,17 @@ export class Simulation implements NodeWatcher {
 
   // Setup and report.
 
+  private newCourse(): Course | null {
+    const { plan, schedule, network, random, cluster, judge, workload, story } = this
+    return courseOf(plan, { schedule, network, random, cluster, judge, workload, story })
+  }
+
   private newInvariants(): Invariants {
     return createInvariants({
       peek: (node, path, at, into) => this.cluster.node(node).machine.storage.peek(path, at, into),
       damaged: (node) => this.faultBudget.isRotten(node),
       wipes: (node) => this.faultBudget.wipesOf(node),
-      compacted: compactedTopicsOf(this.plan),
+      compacted: [...compactedTopicsOf(this.plan), ...compactedQueueTopics(this.plan.queues)],
       fsync: !this.losses.inPageCache,
       nowUs: () => this.schedule.nowUs,
       allowedLoss: (partition) => this.losses.allow(partition),
@@ -386,11 +384,11 @@ export class Simulation implements NodeWatcher {
         ...this.rarePaths.tell(this.invariants.counts, workload.history),
         ...workload.ledger?.pathCounts(),
         ...workload.recurring?.pathCounts(),
-        ...this.consumers?.paths,
+        ...this.course?.paths,
       },
       counts: {
         ...countOperations(workload.history),
-        ...this.consumers?.counts,
+        ...this.course?.counts,
         incarnations: this.cluster.nodes.reduce((sum, node) => sum + node.incarnations, 0),
       },
       story: lines === 0 ? [] : this.story.last(lines, [...workload.history, ...(workload.recurring?.history ?? [])]),

@@ -6,6 +6,7 @@ import { withDamagedFiles } from './damaged-files.ts'
 import { withForeignFiles } from './foreign-files.ts'
 import { withDrawnNames } from './names.ts'
 import type { Plan, TopicPlan } from './plan.ts'
+import { withQueues } from './queues-plan.ts'
 import { withConsumers, withMove, withPrograms } from './real-clients.ts'
 import { withRestores, withSlowBackups } from './restore-plans.ts'
 import type { ScenarioName } from './scenarios.ts'
@@ -27,6 +28,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   migration: withMove,
   'real-clients': withPrograms,
   consumers: withConsumers,
+  queues: withQueues,
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
   'new-topics': withNewTopics,

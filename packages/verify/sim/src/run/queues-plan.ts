@@ -1,0 +1,70 @@
+import { Draw, SHARE_STATE_TOPIC } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
+import { drawQueues, type QueuesPlan, SESSION_MS } from '../workload/queues/plan.ts'
+import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { drawFaultSequence } from './fault-sequence.ts'
+import { type LastingKind, OF_NODE } from './lasting-plan.ts'
+import type { Plan } from './plan.ts'
+
+const S = 1_000_000
+const HORIZON_US = 22 * S
+
+/** The plan of a share group, and the fault that a node has during all its steps. */
+export interface QueuesRunPlan extends QueuesPlan {
+  readonly lasting: LastingKind | null
+}
+
+/** Every fourth seed has a lasting fault. They cycle through the kinds. */
+export function lastingKindOf(seed: number): LastingKind | null {
+  return seed % 4 === 0 ? (OF_NODE[(seed / 4) % OF_NODE.length] as LastingKind) : null
+}
+
+/** Turns a plan into one whose clients are the members of a share group. */
+export function withQueues(plan: Plan): Plan {
+  const random = new SeededRandom(`queues/${plan.seed}`)
+  const queues = { ...drawQueues(new Draw(random.fork('group'))), lasting: lastingKindOf(plan.seed) }
+  const properties = { ...plan.properties, ...propertiesOf(plan, queues) }
+  const calm = { ...plan, properties, queues, clients: { count: 0, topics: [] }, lost: [] }
+  if (queues.lasting !== null) return { ...calm, network: CALM_NETWORK, disk: CALM_DISK, horizonUs: 0, acts: [] }
+  const acts = drawFaultSequence(new Draw(random.fork('acts')), {
+    nodes: plan.nodes.map(({ id }) => id),
+    clients: queues.workers.map(({ name }) => name),
+    fromUs: 4 * S,
+    toUs: HORIZON_US - 2 * S,
+    // Damage can cost records without anybody noticing, and the checks need every record.
+    without: ['damage'],
+  })
+  return { ...calm, horizonUs: HORIZON_US, acts: acts.filter(({ atUs }) => atUs < HORIZON_US) }
+}
+
+/** The topics whose replicas compact their logs. The state of the group is compacted if any of its topics is. */
+export function compactedQueueTopics(plan: QueuesPlan | undefined): readonly string[] {
+  const names = plan?.topics.filter(({ isCompacted }) => isCompacted).map(({ name }) => name) ?? []
+  return names.length === 0 ? [] : [...names, SHARE_STATE_TOPIC]
+}
+
+function propertiesOf({ nodes }: Plan, queues: QueuesRunPlan): Plan['properties'] {
+  const replicas = Math.min(3, nodes.filter(({ broker }) => broker).length)
+  const internal = (prefix: string, partitions: number): Plan['properties'] => ({
+    [`${prefix}.num.partitions`]: String(partitions),
+    [`${prefix}.replication.factor`]: String(replicas),
+    [`${prefix}.min.isr`]: String(Math.max(1, replicas - 1)),
+  })
+  return {
+    ...internal('transaction.state.log', 1),
+    ...internal('share.coordinator.state.topic', 2),
+    ...(queues.lasting === 'first-disk-hangs' ? { 'log.dirs': '/data,/more' } : {}),
+    'flush.mode': 'fsync',
+    'log.retention.ms': '-1',
+    'log.cleaner.enable': String(compactedQueueTopics(queues).length > 0),
+    'log.cleaner.min.cleanable.ratio': '1',
+    'log.cleaner.backoff.ms': '1500',
+    'offsets.topic.num.partitions': '1',
+    'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
+    'group.share.session.timeout.ms': String(SESSION_MS),
+    'group.share.heartbeat.interval.ms': '700',
+    'group.share.record.lock.duration.ms': String(queues.lockMs),
+    'group.share.delivery.count.limit': String(queues.deliveryLimit),
+    'group.share.partition.max.record.locks': String(queues.maxLocks),
+  }
+}

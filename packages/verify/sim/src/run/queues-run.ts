@@ -1,0 +1,246 @@
+import { Draw, errorName, type World } from '@millrace/base'
+import { Violation } from '@millrace/history-checker'
+import { type Life, type Network, SimClock } from '@millrace/sim-world'
+import type { ClientProcess } from '../workload/programs/client-process.ts'
+import { tapStreams } from '../workload/queues/broker-tap.ts'
+import { checkDeadLetters } from '../workload/queues/dead-letters.ts'
+import { GroupAdmin } from '../workload/queues/group-admin.ts'
+import { GroupModel } from '../workload/queues/group-model.ts'
+import { acknowledgedEnd, JobWriter } from '../workload/queues/job-writer.ts'
+import { type JobLog, Jobs } from '../workload/queues/jobs.ts'
+import { Machines } from '../workload/queues/machines.ts'
+import { GROUP, type JobTopic, type QueueStep, type WorkerPlan } from '../workload/queues/plan.ts'
+import type { QueueStage } from '../workload/queues/stage.ts'
+import { Workers } from '../workload/queues/workers.ts'
+import type { Bench } from '../workload/types.ts'
+import type { Cluster } from './cluster.ts'
+import { activeController, unsettled } from './convergence.ts'
+import { stackOf } from './ends.ts'
+import type { Judge } from './judge.ts'
+import { LastingFault } from './lasting-fault.ts'
+import type { LastingKind } from './lasting-plan.ts'
+import { compactedQueueTopics, type QueuesRunPlan } from './queues-plan.ts'
+import type { RunCounts } from './report.ts'
+import type { SimNode } from './sim-node.ts'
+import type { Story } from './story.ts'
+
+const S = 1_000_000
+/** The timeout for each part of a run, once the faults have ended or only a lasting one is left. */
+const BOUND_US = 120 * S
+const WATCH_MS = 700
+/** The writer stops at this many records, so that a run with long outages stays cheap. */
+const MAX_JOBS = 500
+
+export interface QueuesParts {
+  readonly plan: QueuesRunPlan
+  readonly bench: Bench & { readonly network: Network }
+  readonly cluster: Cluster
+  readonly judge: Judge
+  readonly story: Story
+}
+
+/**
+ * Runs a share group. While nodes fail, or one stays faulty, jobs are written and the steps of the plan disturb the workers, the topics and the group. Then the
+ * group must finish every record. After a lasting fault it must do so before and after the repair.
+ */
+export class QueuesRun {
+  /** How often rare situations arose. */
+  readonly paths: Record<string, number> = {}
+  private readonly parts: QueuesParts
+  private readonly draw: Draw
+  private readonly stage: QueueStage
+  private readonly model: GroupModel
+  private readonly process: ClientProcess
+  private readonly writer: JobWriter
+  private readonly workers: Workers
+  private readonly admin: GroupAdmin
+  private readonly observer: GroupAdmin
+  private starts: ReadonlyMap<JobLog, number> = new Map()
+  private fault: LastingFault | null = null
+  /** Describes what the program waits for; null when it has ended. */
+  private missing: (() => string) | null = () => 'the topics are not created'
+
+  constructor(parts: QueuesParts) {
+    const { plan, bench, cluster, judge, story } = parts
+    const brokers = cluster.nodes.filter(({ machine }) => machine.config.broker)
+    this.parts = parts
+    this.draw = new Draw(bench.random.fork('steps'))
+    this.stage = {
+      plan,
+      bench,
+      bootstrap: brokers.map(({ machine }) => ({ host: machine.host, port: 9092 })),
+      epochMs: new SimClock({ nowUs: 0 }).wallMs(),
+      jobs: new Jobs(),
+      isCalm: false,
+      tell: (who, text) => story.tell(who, text),
+      count: (what) => void (this.paths[what] = (this.paths[what] ?? 0) + 1),
+      broken: (invariant, detail) => judge.broken(new Violation(invariant, detail)),
+    }
+    const machines = new Machines(this.stage)
+    this.model = new GroupModel(this.stage)
+    this.process = machines.process('writer', 'writer')
+    this.writer = new JobWriter(this.stage, this.model, this.process)
+    this.workers = new Workers(this.stage, machines)
+    this.admin = new GroupAdmin(this.stage, machines.wire('admin', 'admin'))
+    this.observer = new GroupAdmin(this.stage, machines.wire('admin', 'observer'))
+    this.launch(() => this.disturbed())
+  }
+
+  get counts(): Pick<RunCounts, 'acked' | 'valuesRead'> {
+    const acked = this.stage.jobs.all.filter(({ offset }) => offset !== null).length
+    return { acked, valuesRead: this.model.deliveries }
+  }
+
+  /** A process of a node starts. Give it the returned world. */
+  spawned(node: SimNode, life: Life, world: World): World {
+    const termOf = ({ topicId, partition }: JobLog): string => {
+      const known = node.running?.broker?.context.image.topics.get(topicId)?.partitions[partition]
+      return `${life.name}/${known?.leader}/${known?.leaderEpoch}`
+    }
+    return { ...world, streams: tapStreams(world.streams, life, this.model.watcherOf(node.id, termOf)) }
+  }
+
+  /** Whether a lasting fault is a reason for this node to stop itself. */
+  mayEnd(node: SimNode): boolean {
+    return this.fault?.mayEnd(node) === true
+  }
+
+  /** Call it when the faults of the plan have ended. */
+  async run(): Promise<void> {
+    const { plan, judge, story } = this.parts
+    await this.finished()
+    this.stage.isCalm = true
+    await this.finished(() => this.drain())
+    if (this.fault !== null) {
+      story.tell('nemesis', `node ${this.fault.victim.id} is repaired`)
+      judge.after(0, () => this.fault?.repair())
+      await judge.waitUntil('liveness', () => unsettled(this.parts.cluster.nodes, []))
+      await this.finished(() => this.drain())
+    }
+    await this.finished(() => this.stopWorkers())
+    this.missing = () => 'the dead letters cannot be read'
+    if (plan.deadLetters !== 'none')
+      await this.finished(() => checkDeadLetters(this.stage, this.model, this.writer.client))
+    judge.after(0, () => this.process.kill())
+  }
+
+  /** The part of the program in which things go wrong. */
+  private async disturbed(): Promise<void> {
+    const { plan } = this.parts
+    const { writer, model, draw } = this
+    await writer.prepare()
+    await this.until('not all brokers know the settings of the group', () => this.isConfigured())
+    model.begin()
+    for (const topic of plan.topics) await writer.write(topic, draw.pick([1, 10, 120]))
+    this.workers.start()
+    void this.watch()
+    await this.until('the group has no start offsets', () => this.starts.size > 0)
+    if (compactedQueueTopics(plan).length > 0) await writer.compactState()
+    if (plan.lasting !== null) await this.inject(plan.lasting)
+    const steps = { areDone: false }
+    const writing = this.write(steps)
+    for (const step of plan.steps) await this.step(step)
+    steps.areDone = true
+    this.missing = () => 'the writer does not finish'
+    await writing
+  }
+
+  private async write(steps: { readonly areDone: boolean }): Promise<void> {
+    const { plan, jobs } = this.stage
+    while (!steps.areDone && jobs.all.length < MAX_JOBS) {
+      await this.writer.write(this.draw.pick(plan.topics))
+      await this.process.sleep(this.draw.between(50, 700))
+    }
+  }
+
+  /** Reads the start offsets for the rest of the run. */
+  private async watch(): Promise<void> {
+    for (;;) {
+      const { era } = this.model
+      const starts = await this.observer.starts()
+      if (era !== null && era === this.model.era) for (const [log, start] of starts) this.model.reached(era, log, start)
+      this.starts = era === this.model.era ? starts : new Map()
+      await this.process.sleep(starts.size === 0 ? WATCH_MS / 4 : WATCH_MS)
+    }
+  }
+
+  private async step({ do: what, on, waitMs }: QueueStep): Promise<void> {
+    const { topics, workers } = this.parts.plan
+    const topic = topics[on % topics.length] as JobTopic
+    await this.process.sleep(waitMs)
+    this.missing = () => `the step ${what} does not complete`
+    if (what === 'delete-records') return this.writer.deleteRecords(topic)
+    // A new partition needs all its brokers.
+    if (what === 'add-partition') return this.fault === null ? this.writer.addPartition(topic) : undefined
+    if (what === 'reset-offsets' || what === 'delete-offsets' || what === 'delete-group') return this.reset(what)
+    this.workers.disturb(workers[on % workers.length] as WorkerPlan, what)
+  }
+
+  private async reset(how: 'reset-offsets' | 'delete-offsets' | 'delete-group'): Promise<void> {
+    const { admin, draw, stage } = this
+    await this.stopWorkers()
+    const logs = how === 'reset-offsets' ? stage.jobs.logs : []
+    const starts = new Map(logs.map((log) => [log, draw.between(0, acknowledgedEnd(log))]))
+    this.missing = () => `${how} fails with ${admin.errors.map((error) => errorName(error)).join(', ')}`
+    if (how === 'reset-offsets') await admin.reset(starts)
+    else await (how === 'delete-offsets' ? admin.deleteOffsets() : admin.deleteGroup())
+    stage.tell('admin', `${how} ${[...starts].map(([log, start]) => `${log.name}@${start}`).join(' ')}`)
+    stage.count(`share group: ${how}`)
+    this.model.begin(starts)
+    this.workers.start()
+  }
+
+  private stopWorkers(): Promise<void> {
+    this.workers.stop()
+    return this.until('the workers do not close', () => this.workers.haveExited)
+  }
+
+  /** Writes to each partition, and waits until the start offsets have reached the ends. */
+  private async drain(): Promise<void> {
+    this.missing = () => 'the writer does not finish'
+    for (const topic of this.parts.plan.topics) await this.writer.write(topic, 2)
+    const ends = await this.writer.ends()
+    const behind = (): string[] =>
+      [...ends].flatMap(([log, end]) => {
+        const start = this.starts.get(log) ?? -1
+        return start < end ? [`the start offset of ${log.name} is ${start}, its end ${end}`] : []
+      })
+    this.missing = () => behind().join('; ')
+    while (behind().length > 0) await this.process.sleep(100)
+  }
+
+  private async inject(kind: LastingKind): Promise<void> {
+    const { bench, cluster, judge, story } = this.parts
+    await this.until('the cluster does not settle', () => unsettled(cluster.nodes, []) === null)
+    const victim = this.draw.pick(cluster.nodes)
+    const plan = { kind, restarts: kind === 'syncs-fail', sparesController: false }
+    const fault = new LastingFault({ plan, cluster, judge, draw: this.draw, network: bench.network }, victim, undefined)
+    this.fault = fault
+    story.tell('nemesis', `node ${victim.id}: lasting ${kind}`)
+    judge.after(0, () => fault.inject())
+  }
+
+  /** A broker that does not know the settings yet would rightly use the defaults. */
+  private isConfigured(): boolean {
+    const { nodes } = this.parts.cluster
+    const images = [activeController(nodes)?.image, ...nodes.map(({ running }) => running?.broker?.context.image)]
+    return images.every((image) => image === undefined || image.configs({ kind: 'group', name: GROUP }).size > 0)
+  }
+
+  private async until(missing: string, isReached: () => boolean): Promise<void> {
+    this.missing = () => missing
+    while (!isReached()) await this.process.sleep(100)
+  }
+
+  private launch(work: () => Promise<void>): void {
+    const failed = (error: unknown): void => this.parts.judge.broken(new Violation('workload', stackOf(error)))
+    this.missing ??= () => 'the program does not start'
+    this.process.run(work).then(() => (this.missing = null), failed)
+  }
+
+  /** Waits for the end of `work`, or of what runs already. */
+  private finished(work?: () => Promise<void>): Promise<void> {
+    if (work !== undefined) this.launch(work)
+    return this.parts.judge.waitUntil('queue-progress', () => this.missing?.() ?? null, BOUND_US)
+  }
+}

@@ -1,0 +1,100 @@
+import { ErrorCode } from '@millrace/base'
+import {
+  AlterShareGroupOffsetsApi,
+  type Api,
+  DeleteGroupsApi,
+  DeleteShareGroupOffsetsApi,
+  DescribeShareGroupOffsetsApi,
+} from '@millrace/protocol'
+import type { SimClient } from '../client.ts'
+import { Coordinator } from '../groups/coordinator.ts'
+import type { JobLog } from './jobs.ts'
+import { GROUP } from './plan.ts'
+import type { QueueStage } from './stage.ts'
+
+const AGAIN_US = 200_000
+/** A change waits for the share coordinator. One that is given up early could take effect after its retry. */
+const CHANGE_US = 12_000_000
+/** The group or its state is gone already. */
+const ABSENT: ReadonlySet<number> = new Set([ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
+
+/** Reads and changes the offsets of the share group. Changes are retried until they succeed. */
+export class GroupAdmin {
+  /** The errors of the last attempt to change something. */
+  errors: readonly number[] = []
+  private readonly stage: QueueStage
+  private readonly client: SimClient
+  private readonly coordinator: Coordinator
+
+  constructor(stage: QueueStage, client: SimClient) {
+    this.stage = stage
+    this.client = client
+    this.coordinator = new Coordinator(client, GROUP)
+    client.begin({ wake: () => undefined })
+  }
+
+  /** The start offsets that the coordinator can tell now. */
+  async starts(): Promise<ReadonlyMap<JobLog, number>> {
+    const response = await this.ask(DescribeShareGroupOffsetsApi, { groups: [{ groupId: GROUP, topics: null }] }, 0)
+    const starts = new Map<JobLog, number>()
+    const [group] = response?.groups ?? []
+    if (group !== undefined && group.errorCode !== ErrorCode.NONE) this.coordinator.doubt()
+    for (const { topicId, partitions } of group?.topics ?? [])
+      for (const { partitionIndex, startOffset, errorCode } of partitions) {
+        const log = this.stage.jobs.logOf(topicId, partitionIndex)
+        if (log !== undefined && errorCode === ErrorCode.NONE) starts.set(log, startOffset)
+      }
+    return starts
+  }
+
+  reset(starts: ReadonlyMap<JobLog, number>): Promise<void> {
+    const topics = [...Map.groupBy(starts, ([log]) => log.topic)].map(([topicName, own]) => ({
+      topicName,
+      partitions: own.map(([log, startOffset]) => ({ partitionIndex: log.partition, startOffset })),
+    }))
+    return this.change(AlterShareGroupOffsetsApi, { groupId: GROUP, topics }, ({ errorCode, responses }) => [
+      errorCode,
+      ...responses.flatMap(({ partitions }) => partitions.map((one) => one.errorCode)),
+    ])
+  }
+
+  deleteOffsets(): Promise<void> {
+    const topics = this.stage.plan.topics.map(({ name }) => ({ topicName: name }))
+    return this.change(DeleteShareGroupOffsetsApi, { groupId: GROUP, topics }, (response) =>
+      [response, ...response.responses].map(({ errorCode }) => errorCode).filter((error) => !ABSENT.has(error)),
+    )
+  }
+
+  deleteGroup(): Promise<void> {
+    return this.change(DeleteGroupsApi, { groupsNames: [GROUP] }, ({ results }) =>
+      results.map(({ errorCode }) => errorCode).filter((error) => !ABSENT.has(error)),
+    )
+  }
+
+  private async change<Q, R>(api: Api<Q, R>, request: Q, errorsOf: (response: R) => number[]): Promise<void> {
+    for (;;) {
+      const response = await this.ask(api, request, CHANGE_US)
+      this.errors = response === null ? [ErrorCode.NETWORK_EXCEPTION] : errorsOf(response).filter(Boolean)
+      if (this.errors.length === 0) return
+      if (response !== null) this.coordinator.doubt()
+      await new Promise<void>((resolve) => this.client.after(AGAIN_US, resolve))
+    }
+  }
+
+  /** Resolves with null if there is no connection or no response. */
+  private ask<Q, R>(api: Api<Q, R>, request: Q, moreUs: number): Promise<R | null> {
+    const { client, coordinator } = this
+    return new Promise((resolve) => {
+      const answered = (response: R | null): void => {
+        if (response === null) coordinator.doubt()
+        resolve(response)
+      }
+      client.after(0, () => {
+        const connection = coordinator.connection()
+        if (connection !== null) return connection.ask(api, connection.version(api), request, answered, moreUs)
+        if (client.draw.chance(20)) coordinator.doubt()
+        resolve(null)
+      })
+    })
+  }
+}

@@ -1,0 +1,31 @@
+import { Draw } from '@millrace/base'
+import { type Crowd, SimClient } from '../client.ts'
+import { ClientProcess } from '../programs/client-process.ts'
+import { drawRates } from '../shape.ts'
+import type { QueueStage } from './stage.ts'
+
+/** Creates the processes of clients. */
+export class Machines {
+  private readonly stage: QueueStage
+  private readonly crowd: Crowd
+
+  constructor(stage: QueueStage) {
+    const { bench, bootstrap, epochMs } = stage
+    const rates = { ...drawRates(new Draw(bench.random.fork('rates'))), requestTimeoutUs: 3_000_000 }
+    const ignore = (): void => undefined
+    this.stage = stage
+    this.crowd = { bench, bootstrap, epochMs, rates, topics: [], recurring: null, quiet: false, begun: ignore, ended: ignore }
+  }
+
+  /** A process that sends its own requests. */
+  wire(host: string, name: string): SimClient {
+    return new SimClient(this.crowd, { host, name, random: this.stage.bench.random.fork(name), firstConnection: 0 })
+  }
+
+  /** A process for the real client. */
+  process(host: string, name: string): ClientProcess {
+    const { bench, bootstrap, epochMs } = this.stage
+    const tell = (text: string): void => this.stage.tell(name, text)
+    return new ClientProcess({ bench, bootstrap, epochMs, host, name, errorsPer1000: () => 0, tell, connecting: () => undefined })
+  }
+}

@@ -1,0 +1,104 @@
+import { ErrorCode } from '@millrace/base'
+import type {
+  ShareAcknowledgeRequest,
+  ShareAcknowledgeResponse,
+  ShareFetchRequest,
+  ShareFetchResponse,
+} from '@millrace/protocol'
+import { isControl, splitBatches } from '@millrace/records'
+import { openBatch } from '../fetched.ts'
+import type { TappedConnection } from './broker-tap.ts'
+import type { Job, JobLog, Jobs } from './jobs.ts'
+
+/** The types of acknowledgements, in the order of their numbers on the wire. */
+export const ACK_TYPES = ['gap', 'accept', 'release', 'reject', 'renew'] as const
+export type AckType = (typeof ACK_TYPES)[number]
+
+export type ShareRequest = ShareFetchRequest | ShareAcknowledgeRequest
+export type ShareResponse = ShareFetchResponse | ShareAcknowledgeResponse
+
+export interface Ack {
+  readonly log: JobLog
+  readonly offset: number
+  readonly type: AckType
+}
+
+/** An offset that a response has acquired. */
+export interface Delivery {
+  readonly log: JobLog
+  readonly offset: number
+  readonly count: number
+  /** Null if the response has no record at this offset, or only a transaction marker. */
+  readonly job: Job | null
+}
+
+/** The share session of a member on a broker. */
+export interface Session {
+  readonly name: string
+  /** Rises whenever the broker may release the member's records without an acknowledgement. */
+  generation: number
+  readonly connections: Set<TappedConnection>
+  /** The requests without a response. */
+  readonly calls: Set<ShareCall>
+}
+
+/** A ShareFetch or ShareAcknowledge request that a broker has read. */
+export interface ShareCall {
+  readonly request: ShareRequest
+  readonly clientId: string
+  readonly readUs: number
+  readonly session: Session
+  readonly generation: number
+  readonly acks: readonly Ack[]
+  /** The leadership of each partition on this broker, at that time and now. Locks do not outlast it. */
+  readonly terms: ReadonlyMap<JobLog, string>
+  termOf(log: JobLog): string
+}
+
+export function acksOf({ topics }: ShareRequest, jobs: Jobs): Ack[] {
+  const acks: Ack[] = []
+  for (const { topicId, partitions } of topics)
+    for (const { partitionIndex, acknowledgementBatches } of partitions) {
+      const log = jobs.logOf(topicId, partitionIndex)
+      if (log === undefined) continue
+      for (const { firstOffset, lastOffset, acknowledgeTypes } of acknowledgementBatches)
+        for (let offset = firstOffset; offset <= lastOffset; offset++) {
+          const type = acknowledgeTypes[acknowledgeTypes.length === 1 ? 0 : offset - firstOffset] as number
+          acks.push({ log, offset, type: ACK_TYPES[type] as AckType })
+        }
+    }
+  return acks
+}
+
+/** The result of the acknowledgements for one partition. */
+export function ackErrorOf({ errorCode, responses }: ShareResponse, log: JobLog): number {
+  if (errorCode !== ErrorCode.NONE) return errorCode
+  const partition = responses
+    .find(({ topicId }) => topicId === log.topicId)
+    ?.partitions.find(({ partitionIndex }) => partitionIndex === log.partition)
+  if (partition === undefined) return ErrorCode.UNKNOWN_SERVER_ERROR
+  return 'acknowledgeErrorCode' in partition ? (partition.acknowledgeErrorCode as number) : partition.errorCode
+}
+
+export function deliveriesOf({ responses }: ShareFetchResponse, jobs: Jobs): Delivery[] {
+  const deliveries: Delivery[] = []
+  for (const { topicId, partitions } of responses)
+    for (const { partitionIndex, records, acquiredRecords } of partitions) {
+      const log = jobs.logOf(topicId, partitionIndex)
+      if (log === undefined || acquiredRecords.length === 0) continue
+      const sent = jobsIn(records, jobs)
+      for (const { firstOffset, lastOffset, deliveryCount: count } of acquiredRecords)
+        for (let offset = firstOffset; offset <= lastOffset; offset++)
+          deliveries.push({ log, offset, count, job: sent.get(offset) ?? null })
+    }
+  return deliveries
+}
+
+function jobsIn(records: Uint8Array | null, jobs: Jobs): ReadonlyMap<number, Job | undefined> {
+  const found = new Map<number, Job | undefined>()
+  for (const batch of records === null ? [] : splitBatches(records)) {
+    const reader = isControl(batch, 0) ? 'a marker' : openBatch(batch)
+    if (typeof reader !== 'string') while (reader.next()) found.set(reader.offset, jobs.of(reader.value))
+  }
+  return found
+}

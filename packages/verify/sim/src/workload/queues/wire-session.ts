@@ -1,0 +1,178 @@
+import { ErrorCode } from '@millrace/base'
+import { ShareAcknowledgeApi, ShareFetchApi, type ShareFetchResponse } from '@millrace/protocol'
+import type { SimClient } from '../client.ts'
+import type { Connections } from '../connections.ts'
+import type { WireConnection } from '../wire.ts'
+import type { JobLog } from './jobs.ts'
+import { GROUP, type WorkerPlan } from './plan.ts'
+import { type Ack, ACK_TYPES, deliveriesOf, type ShareRequest, type ShareResponse } from './share-calls.ts'
+import type { QueueStage } from './stage.ts'
+import { drawVerdict } from './worker.ts'
+
+const MAX_WAIT_MS = 500
+const RENEW_SINCE = 2
+const NO_FETCH = { maxWaitMs: 0, minBytes: 0, maxBytes: 0, maxRecords: 0, batchSize: 0, shareAcquireMode: 0 }
+
+export interface SessionParts {
+  readonly stage: QueueStage
+  readonly plan: WorkerPlan
+  readonly client: SimClient
+  readonly connections: Connections
+  readonly broker: number
+}
+
+/** A record that the worker has, with the acknowledgement that it will send. */
+interface Held extends Ack {
+  readonly doneUs: number
+  renewUs: number
+}
+
+/** The share session of a wire worker with one broker. It has one request in flight. */
+export class WireSession {
+  private readonly parts: SessionParts
+  private readonly held = new Map<string, Held>()
+  private wanted: readonly JobLog[] = []
+  /** The partitions in the broker's session. */
+  private readonly joined = new Set<JobLog>()
+  private connection: WireConnection | null = null
+  private epoch = 0
+  private isBusy = false
+  private isClosing = false
+
+  constructor(parts: SessionParts) {
+    this.parts = parts
+  }
+
+  /** Call it regularly, with the assigned partitions that the broker leads. */
+  want(logs: readonly JobLog[]): void {
+    this.wanted = logs
+    this.next()
+  }
+
+  close(): void {
+    this.isClosing = true
+  }
+
+  private next(): void {
+    const { client, connections, broker } = this.parts
+    const isNeeded = this.epoch > 0 || (this.wanted.length > 0 && !this.isClosing)
+    const address = client.view.addressOf(broker)
+    const connection = this.isBusy || !isNeeded || address === null ? null : connections.to(address)
+    if (connection === null) return
+    if (connection !== this.connection) this.restart()
+    this.connection = connection
+    const acks = this.epoch === 0 ? [] : this.takeAcks(connection.version(ShareFetchApi))
+    const isRenewing = acks.some(({ type }) => type === 'renew')
+    const mayFetch = !isRenewing && !this.isClosing && this.wanted.length > 0 && this.held.size < this.parts.plan.records
+    if (this.epoch > 0 && acks.length === 0 && !mayFetch && !this.isClosing) return
+    if (this.epoch === 0 || (mayFetch && acks.length === 0) || client.draw.chance(60))
+      this.fetch(connection, acks, mayFetch)
+    else this.acknowledge(connection, acks)
+  }
+
+  /** The locks are gone. Some acknowledgements are sent all the same, and must not take the records from their new holders. */
+  private restart(): void {
+    this.epoch = 0
+    this.joined.clear()
+    if (this.parts.client.draw.chance(70)) this.held.clear()
+  }
+
+  private takeAcks(version: number): Ack[] {
+    const { client, stage } = this.parts
+    const acks: Ack[] = []
+    for (const [name, held] of this.held)
+      if (held.doneUs <= client.nowUs) {
+        this.held.delete(name)
+        acks.push(held)
+      } else if (held.renewUs <= client.nowUs && version >= RENEW_SINCE) {
+        held.renewUs = client.nowUs + stage.plan.lockMs * 300
+        acks.push({ ...held, type: 'renew' })
+      }
+    return acks.sort((a, b) => a.offset - b.offset)
+  }
+
+  private fetch(connection: WireConnection, acks: readonly Ack[], mayFetch: boolean): void {
+    const { plan, client } = this.parts
+    const version = connection.version(ShareFetchApi)
+    const isUsed = (log: JobLog): boolean =>
+      this.wanted.includes(log) || [...acks, ...this.held.values()].some((ack) => ack.log === log)
+    const forgotten = mayFetch ? [...this.joined].filter((log) => !isUsed(log)) : []
+    const added = this.isClosing ? [] : this.wanted.filter((log) => !this.joined.has(log))
+    const base = this.requestOf(acks, added)
+    const limits = {
+      maxWaitMs: this.held.size > 0 ? MAX_WAIT_MS / 5 : MAX_WAIT_MS,
+      minBytes: 1,
+      maxBytes: client.draw.pick([1, 2_000, 1_000_000]),
+      maxRecords: plan.records,
+      batchSize: plan.records,
+      shareAcquireMode: plan.isRecordLimit ? 1 : 0,
+    }
+    const forgottenTopicsData = forgotten.map(({ topicId, partition }) => ({ topicId, partitions: [partition] }))
+    for (const log of [...added, ...acks.map((ack) => ack.log)]) this.joined.add(log)
+    for (const log of forgotten) this.joined.delete(log)
+    const request = { ...base, ...(mayFetch ? limits : NO_FETCH), forgottenTopicsData }
+    connection.ask(ShareFetchApi, version, request, (response) => {
+      if (response !== null) this.hold(response)
+      this.answered(request, response)
+    })
+  }
+
+  private acknowledge(connection: WireConnection, acks: readonly Ack[]): void {
+    const request = this.requestOf(acks, [])
+    const version = connection.version(ShareAcknowledgeApi, request.isRenewAck ? RENEW_SINCE : 0)
+    connection.ask(ShareAcknowledgeApi, version, request, (response) => this.answered(request, response))
+  }
+
+  private requestOf(acks: readonly Ack[], added: readonly JobLog[]): ShareRequest {
+    const { client } = this.parts
+    const logs = [...new Set([...added, ...acks.map(({ log }) => log)])]
+    const partitionOf = (log: JobLog) => ({
+      partitionIndex: log.partition,
+      acknowledgementBatches: batchesOf(acks.filter((ack) => ack.log === log)),
+    })
+    this.isBusy = true
+    return {
+      groupId: GROUP,
+      memberId: client.name,
+      shareSessionEpoch: this.isClosing && this.epoch > 0 ? -1 : this.epoch,
+      isRenewAck: acks.some(({ type }) => type === 'renew'),
+      topics: [...Map.groupBy(logs, ({ topicId }) => topicId)].map(([topicId, own]) => ({
+        topicId,
+        partitions: own.map(partitionOf),
+      })),
+    }
+  }
+
+  private hold(response: ShareFetchResponse): void {
+    const { stage, client } = this.parts
+    const { nowUs, draw } = client
+    for (const { log, offset, job } of deliveriesOf(response, stage.jobs)) {
+      const { type, workMs, stalls } =
+        job === null ? ({ type: 'gap', workMs: 0, stalls: false } as const) : drawVerdict(stage, draw, job)
+      if (type === 'accept') job?.handledBy.add(client.name)
+      const renewUs = stalls ? Number.POSITIVE_INFINITY : nowUs + stage.plan.lockMs * 300
+      this.held.set(`${log.name}@${offset}`, { log, offset, type, doneUs: nowUs + workMs * 1_000, renewUs })
+    }
+  }
+
+  private answered({ shareSessionEpoch }: ShareRequest, response: ShareResponse | null): void {
+    this.isBusy = false
+    if (response?.errorCode === ErrorCode.NONE && shareSessionEpoch >= 0) this.epoch++
+    else this.restart()
+    const errors = response?.responses.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode)) ?? []
+    // After an error the next request waits for the worker's timer.
+    if (response?.errorCode !== ErrorCode.NONE || errors.some(Boolean)) this.parts.client.view.doubt()
+    else if (this.held.size > 0) this.next()
+  }
+}
+
+/** Consecutive offsets share a batch, which has one type if all are equal. */
+function batchesOf(acks: readonly Ack[]): { firstOffset: number; lastOffset: number; acknowledgeTypes: number[] }[] {
+  const runs = Map.groupBy(acks, ({ offset }, at) => offset - at).values()
+  return Array.from(runs, (run) => {
+    const types = run.map(({ type }) => ACK_TYPES.indexOf(type))
+    const firstOffset = (run[0] as Ack).offset
+    const acknowledgeTypes = new Set(types).size === 1 ? types.slice(0, 1) : types
+    return { firstOffset, lastOffset: firstOffset + run.length - 1, acknowledgeTypes }
+  })
+}
