@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { planFaults } from '../src/faults/orders/fault-plan.ts'
+import { planFaults } from '../src/harness/cluster/fault-plan.ts'
 
 const OPTIONS = { seed: 7, durationMs: 600_000, workers: 3, brokers: 3, sessionMs: 6_000 }
 

@@ -1,7 +1,7 @@
 // A group handles orders while its workers and the brokers are killed. Checks whether each order was handled, in order, and before its commit.
 // Takes ten minutes.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Fault, planFaults } from './fault-plan.ts'
+import { describeFault, planFaults } from '../../harness/cluster/fault-plan.ts'
 import { ORDER_CLIENTS } from './order-clients.ts'
 import { OrderRun, type Outcome } from './order-run.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
@@ -36,17 +36,6 @@ function positive(name: string, text: string): number {
   const value = Number(text)
   if (!(value > 0)) throw new Error(`--${name} ${text}: use a number above 0`)
   return value
-}
-
-function textOf({ kind, workers, brokers, forMs }: Fault): string {
-  const list = (what: string, numbers: readonly number[]): string[] =>
-    numbers.length === 0 ? [] : [`${what} ${numbers.map((at) => at + 1).join(', ')}`]
-  const [stopped, killed] = [list('worker', workers), list('broker', brokers)]
-  const what =
-    kind === 'pause'
-      ? [`paused ${stopped.join()}`, ...killed.map((text) => `killed ${text}`)]
-      : [`killed ${[...stopped, ...killed].join(' and ')}`]
-  return `${what.join(' and ')} for ${(forMs / 1000).toFixed(1)} s`
 }
 
 function lines(outcome: Outcome): string[] {
@@ -96,7 +85,7 @@ async function main(): Promise<boolean> {
     for (const fault of faults) {
       await sleep(fault.afterMs)
       say(
-        `${new Date().toISOString().slice(11, 19)} ${run.acknowledged} written, ${run.committed} committed; ${textOf(fault)}`,
+        `${new Date().toISOString().slice(11, 19)} ${run.acknowledged} written, ${run.committed} committed; ${describeFault(fault)}`,
       )
       await run.fail(fault)
     }

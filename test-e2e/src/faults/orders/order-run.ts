@@ -1,7 +1,6 @@
 // Workers of one group handle orders while a producer writes them and processes fail.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { type Client, createClient } from '@millrace/client'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
@@ -9,7 +8,7 @@ import { CommitMonitor } from '../../harness/cluster/members/commit-monitor.ts'
 import { PacedWriter } from '../../harness/cluster/members/paced-writer.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { checkOrders, type Verdict } from './check-orders.ts'
-import type { Fault } from './fault-plan.ts'
+import { type Fault, inject } from '../../harness/cluster/fault-plan.ts'
 import { type Order, readHandlings } from './handlings.ts'
 import type { OrderClient, WorkerOptions } from './order-clients.ts'
 import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
@@ -97,17 +96,8 @@ export class OrderRun {
   }
 
   /** Lets the processes fail, and starts them again. */
-  async fail({ kind, workers, brokers, forMs }: Fault): Promise<void> {
-    const failing = workers.map((at) => this.workers[at] as SupervisedProcess)
-    const nodes = brokers.map((at) => this.cluster.nodes[at] as ProcessCluster['nodes'][number])
-    if (kind === 'pause') for (const worker of failing) if (worker.running) await worker.exchange({}, 'pauses')
-    const killed = kind === 'pause' ? [] : failing.map((worker) => worker.stop())
-    await Promise.all([...killed, ...nodes.map((node) => node.kill('SIGKILL'))])
-    await sleep(forMs)
-    for (const node of nodes) node.start()
-    for (const worker of failing)
-      if (kind === 'pause') await worker.kill('SIGCONT')
-      else worker.start()
+  fail(fault: Fault): Promise<void> {
+    return inject(fault, this.workers, this.cluster)
   }
 
   /** Waits until all orders are written and committed, stops the workers, and checks what they did. */

@@ -27,4 +27,3 @@ export function shapesOf(seed: number, scenario?: ScenarioName): typeof SHAPES {
   if (scenario === 'lasting-fault' && isControllerSpared(seed)) return { one: 0, three: 0, five: 0, split: 100 }
   return SHAPES_OF[scenario ?? 'random'] ?? SHAPES
 }
-

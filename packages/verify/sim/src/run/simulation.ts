@@ -287,7 +287,10 @@ export class Simulation implements NodeWatcher {
     const how = end.how === 'fatal' ? 'by-itself' : end.how === 'power-cut' ? end.how : 'killed'
     this.invariants.nodeEnded(node.id, how)
     this.story.tell(hostOf(node.id), describeEnd(end))
-    const violation = forbiddenEnd(end, this.nemesis.mayHaveFailed(node.id, end) || this.course?.mayEnd?.(node) === true)
+    const violation = forbiddenEnd(
+      end,
+      this.nemesis.mayHaveFailed(node.id, end) || this.course?.mayEnd?.(node) === true,
+    )
     if (violation !== null) this.judge.broken(violation)
     if (this.judge.violation === null) this.cluster.ended(node, end)
   }

@@ -9,10 +9,11 @@ export async function checkDeadLetters(stage: QueueStage, model: GroupModel, cli
   const { plan, jobs, broken } = stage
   const letters = new Map<Job, number>()
   for await (const { value, headers } of client.consumer({ assign: [{ topic: DEAD_LETTERS }], until: 'end' })) {
-    const header = (name: string): string => String(headers.text(`__dlq.errors.${name}`))
+    const header = (name: string): string => Buffer.from(headers.find(({ key }) => key === `__dlq.errors.${name}`)?.value ?? []).toString()
     const name = `${header('topic')}-${header('partition')}@${header('offset')}`
     const job = jobs.all.find(({ log, offset }) => `${log.name}@${offset}` === name)
-    if (header('group') !== GROUP) broken('dead-letters', `the dead letter of ${name} names the group ${header('group')}`)
+    if (header('group') !== GROUP)
+      broken('dead-letters', `the dead letter of ${name} names the group ${header('group')}`)
     // The writer does not know the offsets of records whose response was lost.
     if (job === undefined) continue
     if (model.isAccepted(job)) broken('dead-letters', `${name} was accepted, and has a dead letter`)

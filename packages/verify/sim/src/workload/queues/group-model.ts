@@ -123,15 +123,18 @@ export class GroupModel {
     return held.length + this.lostFetchesUs.filter((atUs) => atUs >= sinceUs).length
   }
 
-  private callOf(broker: number, { body, clientId, connection }: TappedRequest, termOf: ShareCall['termOf']): ShareCall {
+  private callOf(
+    broker: number,
+    { body, clientId, connection }: TappedRequest,
+    termOf: ShareCall['termOf'],
+  ): ShareCall {
     const { jobs } = this.stage
     const request = body as ShareRequest
     const id = `${broker}/${request.memberId}`
     const name = `${clientId} at broker ${broker}`
     const session = this.sessions.get(id) ?? { name, generation: 0, connections: new Set(), calls: new Set() }
     this.sessions.set(id, session)
-    if (request.shareSessionEpoch <= 0 || (isFetch(request) && request.forgottenTopicsData.length > 0))
-      session.generation++
+    if (request.shareSessionEpoch <= 0) session.generation++
     if (request.shareSessionEpoch === 0) session.connections.clear()
     session.connections.add(connection)
     const terms = new Map(jobs.logs.map((log) => [log, termOf(log)]))

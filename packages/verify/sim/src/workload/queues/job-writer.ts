@@ -71,7 +71,9 @@ export class JobWriter {
     const logs = count !== undefined || draw.chance(50) ? all : [draw.pick(all)]
     const length = count === undefined ? draw.pick([1, 1, 4, 12]) : count * logs.length
     const isInTransaction = topic.isTransactional && draw.chance(85)
-    const jobs = Array.from({ length }, (_, at) => this.newJob(topic, logs[at % logs.length] as JobLog, isInTransaction))
+    const jobs = Array.from({ length }, (_, at) =>
+      this.newJob(topic, logs[at % logs.length] as JobLog, isInTransaction),
+    )
     const writing = isInTransaction ? this.transact(jobs) : this.send(jobs, this.plain)
     await writing.catch((error: unknown) => this.stage.tell('writer', `is refused: ${String(error)}`))
   }
@@ -135,7 +137,10 @@ export class JobWriter {
   }
 
   private async create(name: string, partitions: number, configs: Record<string, string>): Promise<void> {
-    await this.untilDone(() => this.client.admin.createTopic({ name, partitions, configs }, CALL), 'TOPIC_ALREADY_EXISTS')
+    await this.untilDone(
+      () => this.client.admin.createTopic({ name, partitions, configs }, CALL),
+      'TOPIC_ALREADY_EXISTS',
+    )
   }
 
   /** Retries a call until it has succeeded. The error `done` shows that an earlier attempt has. */

@@ -14,7 +14,17 @@ export class Machines {
     const rates = { ...drawRates(new Draw(bench.random.fork('rates'))), requestTimeoutUs: 3_000_000 }
     const ignore = (): void => undefined
     this.stage = stage
-    this.crowd = { bench, bootstrap, epochMs, rates, topics: [], recurring: null, quiet: false, begun: ignore, ended: ignore }
+    this.crowd = {
+      bench,
+      bootstrap,
+      epochMs,
+      rates,
+      topics: [],
+      recurring: null,
+      quiet: false,
+      begun: ignore,
+      ended: ignore,
+    }
   }
 
   /** A process that sends its own requests. */
@@ -26,6 +36,15 @@ export class Machines {
   process(host: string, name: string): ClientProcess {
     const { bench, bootstrap, epochMs } = this.stage
     const tell = (text: string): void => this.stage.tell(name, text)
-    return new ClientProcess({ bench, bootstrap, epochMs, host, name, errorsPer1000: () => 0, tell, connecting: () => undefined })
+    return new ClientProcess({
+      bench,
+      bootstrap,
+      epochMs,
+      host,
+      name,
+      errorsPer1000: () => 0,
+      tell,
+      connecting: () => undefined,
+    })
   }
 }

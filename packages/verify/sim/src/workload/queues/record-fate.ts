@@ -39,7 +39,10 @@ export class RecordFate {
     const { finished, lock: before, nowUs } = this
     const what = `${this.name} is delivered to ${call.session.name}`
     if (finished !== null && finished.atUs < call.readUs)
-      broken('finished-stays-finished', `${what}, although its ${finished.type} was confirmed at ${finished.atUs / 1e6} s`)
+      broken(
+        'finished-stays-finished',
+        `${what}, although its ${finished.type} was confirmed at ${finished.atUs / 1e6} s`,
+      )
     const lock = { call, delivery, writtenUs: nowUs, untilUs: this.endOf(call) }
     if (before !== null && this.isLive(lock) && this.isLive(before) && haveOneLeader(call, before))
       broken('one-lock', `${what}, while ${describe(before)}`)
@@ -88,7 +91,10 @@ export class RecordFate {
   private countBefore(call: ShareCall): number {
     const { lock, released } = this
     const inMemory = lock !== null && lock.writtenUs < call.readUs && haveOneLeader(call, lock)
-    return Math.max(inMemory ? lock.delivery.count : 0, released !== null && released.atUs < call.readUs ? released.count : 0)
+    return Math.max(
+      inMemory ? lock.delivery.count : 0,
+      released !== null && released.atUs < call.readUs ? released.count : 0,
+    )
   }
 
   private isLive({ call, delivery: { log, offset }, untilUs }: Lock): boolean {

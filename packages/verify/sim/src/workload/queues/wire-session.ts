@@ -63,7 +63,8 @@ export class WireSession {
     this.connection = connection
     const acks = this.epoch === 0 ? [] : this.takeAcks(connection.version(ShareFetchApi))
     const isRenewing = acks.some(({ type }) => type === 'renew')
-    const mayFetch = !isRenewing && !this.isClosing && this.wanted.length > 0 && this.held.size < this.parts.plan.records
+    const mayFetch =
+      !isRenewing && !this.isClosing && this.wanted.length > 0 && this.held.size < this.parts.plan.records
     if (this.epoch > 0 && acks.length === 0 && !mayFetch && !this.isClosing) return
     if (this.epoch === 0 || (mayFetch && acks.length === 0) || client.draw.chance(60))
       this.fetch(connection, acks, mayFetch)

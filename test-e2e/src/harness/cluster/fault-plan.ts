@@ -1,5 +1,8 @@
 // The faults of a run, determined by a seed.
-import { chanceOf } from '../../harness/cluster/chance.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { chanceOf } from './chance.ts'
+import type { ProcessCluster } from './process-cluster.ts'
+import type { SupervisedProcess } from './supervised-process.ts'
 
 /** Some processes that fail together, and come back together. */
 export interface Fault {
@@ -58,6 +61,31 @@ export function planFaults(options: PlanOptions): Fault[] {
       brokers: some(brokers, options.brokers),
     })
   }
+}
+
+/** Lets the processes fail, and starts them again. A worker that is to pause gets a message, and must respond with `pauses` and stop itself. */
+export async function inject({ kind, workers, brokers, forMs }: Fault, processes: readonly SupervisedProcess[], cluster: ProcessCluster): Promise<void> {
+    const failing = workers.map((at) => processes[at] as SupervisedProcess)
+    const nodes = brokers.map((at) => cluster.nodes[at] as ProcessCluster['nodes'][number])
+    if (kind === 'pause') for (const worker of failing) if (worker.running) await worker.exchange({}, 'pauses')
+    const killed = kind === 'pause' ? [] : failing.map((worker) => worker.stop())
+    await Promise.all([...killed, ...nodes.map((node) => node.kill('SIGKILL'))])
+    await sleep(forMs)
+    for (const node of nodes) node.start()
+    for (const worker of failing)
+      if (kind === 'pause') await worker.kill('SIGCONT')
+      else worker.start()
+  }
+
+export function describeFault({ kind, workers, brokers, forMs }: Fault): string {
+  const list = (what: string, numbers: readonly number[]): string[] =>
+    numbers.length === 0 ? [] : [`${what} ${numbers.map((at) => at + 1).join(', ')}`]
+  const [stopped, killed] = [list('worker', workers), list('broker', brokers)]
+  const what =
+    kind === 'pause'
+      ? [`paused ${stopped.join()}`, ...killed.map((text) => `killed ${text}`)]
+      : [`killed ${[...stopped, ...killed].join(' and ')}`]
+  return `${what.join(' and ')} for ${(forMs / 1000).toFixed(1)} s`
 }
 
 function range(length: number): number[] {

@@ -1,0 +1,55 @@
+import type { Entry } from './journal.ts'
+
+/** What the journals show. */
+export interface Verdict {
+  readonly done: number
+  /** The other acknowledgements lost their response, or their process was killed before it arrived. */
+  readonly confirmed: number
+  /** How often a job was done once more, which is allowed until its acknowledgement is confirmed. */
+  readonly repeated: number
+  readonly activeWorkers: number
+  readonly neverDone: readonly number[]
+  /** Describes each handler that began, and each acknowledgement that was confirmed, after the first confirmation. */
+  readonly doneAgain: readonly string[]
+}
+
+/** Collects the entries of all journals, in any order. */
+export class Tally {
+  /** The numbers of the jobs. */
+  readonly done = new Set<number>()
+  private readonly workers = new Set<number>()
+  /** The beginnings and confirmations of each record. */
+  private readonly places = new Map<string, Entry[]>()
+  private completions = 0
+
+  add(entry: Entry): void {
+    const { event, place, job = -1, worker } = entry
+    if (event !== 'done') return void this.places.set(place, [...(this.places.get(place) ?? []), entry])
+    this.done.add(job)
+    this.workers.add(worker)
+    this.completions++
+  }
+
+  /** `written` are the numbers of the jobs that the brokers have acknowledged. */
+  verdict(written: readonly number[]): Verdict {
+    const tails = [...this.places.values()].map(fromConfirmation).filter(({ length }) => length > 0)
+    return {
+      done: this.done.size,
+      confirmed: tails.length,
+      repeated: this.completions - this.done.size,
+      activeWorkers: this.workers.size,
+      neverDone: written.filter((job) => !this.done.has(job)),
+      doneAgain: tails.flatMap(([first, ...later]) => later.map((entry) => describeLate(entry, first as Entry))),
+    }
+  }
+}
+
+function fromConfirmation(entries: readonly Entry[]): Entry[] {
+  const sorted = entries.toSorted((a, b) => a.atUs - b.atUs)
+  const first = sorted.findIndex(({ event }) => event === 'confirmed')
+  return first < 0 ? [] : sorted.slice(first)
+}
+
+function describeLate({ place, event, worker, atUs }: Entry, first: Entry): string {
+  return `${place}: ${event} at worker ${worker}, ${(atUs - first.atUs) / 1_000} ms after worker ${first.worker} got its confirmation`
+}
