@@ -18,7 +18,8 @@ export function openJournal(path: string): (entry: Omit<Entry, 'atUs'>) => void 
   const file = openSync(path, 'a')
   // A kill may have left half a line.
   writeSync(file, '\n')
-  return (entry) => void writeSync(file, `${JSON.stringify({ ...entry, atUs: Number(process.hrtime.bigint() / 1_000n) })}\n`)
+  return (entry) =>
+    void writeSync(file, `${JSON.stringify({ ...entry, atUs: Number(process.hrtime.bigint() / 1_000n) })}\n`)
 }
 
 /** Follows a journal while it grows. */

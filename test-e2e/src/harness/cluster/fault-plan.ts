@@ -64,18 +64,22 @@ export function planFaults(options: PlanOptions): Fault[] {
 }
 
 /** Lets the processes fail, and starts them again. A worker that is to pause gets a message, and must respond with `pauses` and stop itself. */
-export async function inject({ kind, workers, brokers, forMs }: Fault, processes: readonly SupervisedProcess[], cluster: ProcessCluster): Promise<void> {
-    const failing = workers.map((at) => processes[at] as SupervisedProcess)
-    const nodes = brokers.map((at) => cluster.nodes[at] as ProcessCluster['nodes'][number])
-    if (kind === 'pause') for (const worker of failing) if (worker.running) await worker.exchange({}, 'pauses')
-    const killed = kind === 'pause' ? [] : failing.map((worker) => worker.stop())
-    await Promise.all([...killed, ...nodes.map((node) => node.kill('SIGKILL'))])
-    await sleep(forMs)
-    for (const node of nodes) node.start()
-    for (const worker of failing)
-      if (kind === 'pause') await worker.kill('SIGCONT')
-      else worker.start()
-  }
+export async function inject(
+  { kind, workers, brokers, forMs }: Fault,
+  processes: readonly SupervisedProcess[],
+  cluster: ProcessCluster,
+): Promise<void> {
+  const failing = workers.map((at) => processes[at] as SupervisedProcess)
+  const nodes = brokers.map((at) => cluster.nodes[at] as ProcessCluster['nodes'][number])
+  if (kind === 'pause') for (const worker of failing) if (worker.running) await worker.exchange({}, 'pauses')
+  const killed = kind === 'pause' ? [] : failing.map((worker) => worker.stop())
+  await Promise.all([...killed, ...nodes.map((node) => node.kill('SIGKILL'))])
+  await sleep(forMs)
+  for (const node of nodes) node.start()
+  for (const worker of failing)
+    if (kind === 'pause') await worker.kill('SIGCONT')
+    else worker.start()
+}
 
 export function describeFault({ kind, workers, brokers, forMs }: Fault): string {
   const list = (what: string, numbers: readonly number[]): string[] =>

@@ -8,6 +8,7 @@ import { IDENTITY_BUGS } from './identity-bugs.ts'
 import { LIMIT_BUGS } from './limit-bugs.ts'
 import { MIGRATION_BUGS } from './migration-bugs.ts'
 import { PRODUCER_BUGS } from './producer-bugs.ts'
+import { QUEUE_BUGS } from './queue-bugs.ts'
 import { RAFT_BUGS } from './raft-bugs.ts'
 import { REPLICATION_BUGS } from './replication-bugs.ts'
 import { RESILIENCE_BUGS } from './resilience-bugs.ts'
@@ -27,6 +28,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['transaction', TRANSACTION_BUGS],
   ['client', CLIENT_BUGS],
   ['consumers', CONSUMER_BUGS],
+  ['queues', QUEUE_BUGS],
   ['migration', MIGRATION_BUGS],
   ['resilience', RESILIENCE_BUGS],
   ['limits', LIMIT_BUGS],

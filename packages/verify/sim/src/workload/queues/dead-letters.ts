@@ -9,7 +9,8 @@ export async function checkDeadLetters(stage: QueueStage, model: GroupModel, cli
   const { plan, jobs, broken } = stage
   const letters = new Map<Job, number>()
   for await (const { value, headers } of client.consumer({ assign: [{ topic: DEAD_LETTERS }], until: 'end' })) {
-    const header = (name: string): string => Buffer.from(headers.find(({ key }) => key === `__dlq.errors.${name}`)?.value ?? []).toString()
+    const header = (name: string): string =>
+      Buffer.from(headers.find(({ key }) => key === `__dlq.errors.${name}`)?.value ?? []).toString()
     const name = `${header('topic')}-${header('partition')}@${header('offset')}`
     const job = jobs.all.find(({ log, offset }) => `${log.name}@${offset}` === name)
     if (header('group') !== GROUP)

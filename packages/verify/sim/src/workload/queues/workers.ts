@@ -1,4 +1,5 @@
 import { Draw } from '@millrace/base'
+import { ClientWorker } from './client-worker.ts'
 import type { Machines } from './machines.ts'
 import type { QueueStep, WorkerPlan } from './plan.ts'
 import type { QueueStage } from './stage.ts'
@@ -66,7 +67,7 @@ export class Workers {
       if (this.isStopped || this.running.has(plan)) return
       const { stage, machines } = this
       const name = `${plan.name}.${++this.lives}`
-      const worker = new WireWorker(stage, plan, machines.wire(plan.name, name))
+      const worker = plan.kind === 'wire' ? new WireWorker(stage, plan, machines.wire(plan.name, name)) : new ClientWorker(stage, plan, machines.process(plan.name, name))
       this.running.set(plan, worker)
       worker.life.atEnd(() => this.exited(plan, worker))
     })

@@ -1,0 +1,73 @@
+import { bug, type PlantedBug, rare } from './bug.ts'
+
+const MACHINE = 'cluster/share/src/partition/delivery-machine.ts'
+const SNAPSHOT = 'cluster/share/src/partition/snapshot.ts'
+const DISPATCHER = 'cluster/broker/src/share/dispatcher.ts'
+const SLICES = 'cluster/broker/src/share/log-slices.ts'
+
+/** Bugs in share groups, for the invariants of the scenario `queues`. */
+export const QUEUE_BUGS: readonly PlantedBug[] = [
+  ...[
+    bug('an acknowledgement is confirmed before its state is committed', [
+      DISPATCHER,
+      'if (machine.revision === revision) committed(',
+      'if (machine.revision >= revision) committed(',
+    ]),
+    bug('a new leader forgets accepted records above the start offset', [
+      SNAPSHOT,
+      "if (deliveryState === STORED.acknowledged) return 'acknowledged'",
+      '',
+    ]),
+    bug('a locked record is stored as accepted', [SNAPSHOT, '  acquired: 0,', '  acquired: 2,']),
+    bug('a new leader forgets delivery counts', [
+      SNAPSHOT,
+      'run.deliveryCount = batch.deliveryCount',
+      'run.deliveryCount = 0',
+    ]),
+    bug('a renewal does not extend the lock', [MACHINE, '        return this.startLock(run, nowMs)', '        return']),
+    bug('a session that ends releases the records of all members', [
+      MACHINE,
+      "run.state === 'acquired' && run.holder === member",
+      "run.state === 'acquired'",
+    ]),
+    bug('a member may acknowledge a record that another one holds', [
+      'cluster/share/src/partition/runs.ts',
+      "run.state !== 'acquired' || run.holder !== member",
+      "run.state !== 'acquired'",
+    ]),
+    bug('a record is exhausted one delivery early', [
+      MACHINE,
+      'run.deliveryCount < this.rules.deliveryCountLimit',
+      'run.deliveryCount < this.rules.deliveryCountLimit - 1',
+    ]),
+    bug('deleted records stay available', [MACHINE, 'this.logStart = logStart', ''], [
+      DISPATCHER,
+      'this.machine.advanceLogStart(start)',
+      '',
+    ]),
+  ].map((one) => rare('queues', one)),
+  ...[
+    bug('a share group delivers aborted records', [SLICES, 'hasRecords && !isAborted', 'hasRecords']),
+    bug('transaction markers keep the start offset from moving', [
+      MACHINE,
+      'for (const range of selection.skipped) this.runs.update(range, this.archive)',
+      '',
+    ]),
+  ].map((one) => rare(['queues', 'transactional)'], one)),
+  rare(
+    ['queues', 'dead letters: copies'],
+    bug('an exhausted record gets no dead letter', [
+      MACHINE,
+      'this.rules.hasDeadLetters ? cause',
+      "this.rules.hasDeadLetters && cause === 'rejected' ? cause",
+    ]),
+  ),
+  rare(
+    ['queues', 'reset-offsets'],
+    bug('a leader overwrites offsets that were reset', [
+      'cluster/share/src/state/state-shard.ts',
+      'if (stateEpoch !== before.stateEpoch) return ErrorCode.FENCED_STATE_EPOCH',
+      '',
+    ]),
+  ),
+]
