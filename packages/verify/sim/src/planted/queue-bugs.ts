@@ -40,11 +40,11 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       'run.deliveryCount < this.rules.deliveryCountLimit',
       'run.deliveryCount < this.rules.deliveryCountLimit - 1',
     ]),
-    bug('deleted records stay available', [MACHINE, 'this.logStart = logStart', ''], [
-      DISPATCHER,
-      'this.machine.advanceLogStart(start)',
-      '',
-    ]),
+    bug(
+      'deleted records stay available',
+      [MACHINE, 'this.logStart = logStart', ''],
+      [DISPATCHER, 'this.machine.advanceLogStart(start)', ''],
+    ),
   ].map((one) => rare('queues', one)),
   ...[
     bug('a share group delivers aborted records', [SLICES, 'hasRecords && !isAborted', 'hasRecords']),

@@ -67,7 +67,10 @@ export class Workers {
       if (this.isStopped || this.running.has(plan)) return
       const { stage, machines } = this
       const name = `${plan.name}.${++this.lives}`
-      const worker = plan.kind === 'wire' ? new WireWorker(stage, plan, machines.wire(plan.name, name)) : new ClientWorker(stage, plan, machines.process(plan.name, name))
+      const worker =
+        plan.kind === 'wire'
+          ? new WireWorker(stage, plan, machines.wire(plan.name, name))
+          : new ClientWorker(stage, plan, machines.process(plan.name, name))
       this.running.set(plan, worker)
       worker.life.atEnd(() => this.exited(plan, worker))
     })
