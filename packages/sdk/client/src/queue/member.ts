@@ -86,6 +86,7 @@ export class ShareMember {
     const { topics } = this
     const response = await this.ask(this.epoch, signal)
     if (response.errorCode === ErrorCode.UNSUPPORTED_VERSION) throw unsupported(identity.groupId)
+    if (response.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && !this.hasJoined) throw ofOtherType(identity.groupId)
     if (this.epoch !== JOIN && reactionTo(response.errorCode) === 'join') {
       this.epoch = JOIN
       return 0
@@ -121,4 +122,9 @@ function unsupported(group: string): KafkaError {
   const fix =
     'Upgrade all brokers (Apache Kafka: to 4.2 or newer), and check that the feature share.version is enabled.'
   return Object.assign(error, { fix })
+}
+
+function ofOtherType(group: string): KafkaError {
+  const error = new KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, `group ${group}`, 'it exists, and is not a share group')
+  return Object.assign(error, { fix: 'Use another group name, or delete that group first.' })
 }

@@ -1,0 +1,109 @@
+import { ErrorCode } from '@millrace/base'
+import { expect, inject, test } from 'vitest'
+import { type Acknowledgement, type Client, NonRetriableError, text } from '../../src/index.ts'
+import { TOPIC } from '../cluster/model-cluster.ts'
+import type { Slot } from './share-log.ts'
+import { ShareModel } from './share-model.ts'
+
+const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
+const SEEDS = Array.from({ length: 8 * inject('depth') }, (_, at) => FIRST + at)
+const BROKERS = 3
+const STEPS = 60
+
+/** Workers whose handlers succeed, fail and take their time at random, and what they were told. */
+class Program {
+  readonly model: ShareModel
+  readonly clients: Client[] = []
+  readonly runs: Promise<void>[] = []
+  readonly handled = new Set<Slot>()
+  /** The records whose accept or reject the broker has confirmed. */
+  readonly confirmed = new Map<Slot, Acknowledgement['type']>()
+  readonly problems: string[] = []
+  /** Until when a worker may take a lock of a former leader for valid: it learns of an election only with its next request. */
+  private readonly staleUntil = new Map<Slot, number>()
+
+  constructor(seed: number) {
+    this.model = new ShareModel({ seed, brokers: BROKERS, lockMs: 1_500, deliveryLimit: 2 + (seed % 5) })
+  }
+
+  step(): void {
+    const { model, clients } = this
+    const { time } = model
+    const choice = time.random()
+    const values = Array.from({ length: time.pick([1, 5, 20]) }, () => (time.random() < 0.1 ? null : 'job'))
+    if (choice < 0.4) model.append(values, time.pick([0, 1, 2]))
+    else if (choice < 0.55 && clients.length < 4) this.startWorker()
+    else if (choice < 0.62) void clients.shift()?.close({ timeoutMs: time.pick([0, 300, 30_000]) })
+    else if (choice < 0.8 && model.links.size > 0) model.disconnect(time.pick([...model.links]))
+    else if (choice < 0.88) this.elect(time.pick([0, 1, 2]))
+    else if (choice < 0.92) model.assigned = [0, 1, 2].filter(() => time.random() < 0.7)
+    else if (choice < 0.95) model.errors.set('ShareFetch', ErrorCode.SHARE_SESSION_NOT_FOUND)
+    else model.errors.clear()
+  }
+
+  startWorker(): void {
+    const { model, problems } = this
+    const { time } = model
+    const client = model.client()
+    const concurrency = time.pick([1, 3, 10])
+    const onAcknowledged = (one: Acknowledgement): void => this.acknowledged(one)
+    const queue = client.queue({ group: 'workers', topics: [TOPIC], value: text, onAcknowledged })
+    const retry = { attempts: time.pick([1, 3, 8]), delayMs: time.pick([0, 100]), maxDelayMs: 2_000 }
+    let running = 0
+    const run = queue.run({ concurrency, retry }, async (record) => {
+      const slot = this.slotOf(record)
+      if (++running > concurrency) problems.push('more handlers than slots')
+      if (this.confirmed.has(slot) && time.nowMs > (this.staleUntil.get(slot) ?? 0))
+        problems.push(`${record.partition}:${record.offset} came back`)
+      if (time.random() < 0.3) await model.sleep(time.pick([1, 20, 20, 200, 2_000]))
+      running--
+      if (time.random() < 0.2) throw time.random() < 0.1 ? new NonRetriableError('never') : new Error('not now')
+      this.handled.add(slot)
+    })
+    this.clients.push(client)
+    this.runs.push(run)
+  }
+
+  private elect(partition: number): void {
+    const { logs, time } = this.model
+    for (const slot of logs[partition]?.slots ?? [])
+      if (slot.state === 'acquired') this.staleUntil.set(slot, slot.untilMs)
+    logs[partition]?.elect(time.pick(time.view.brokers))
+  }
+
+  private acknowledged(one: Acknowledgement): void {
+    const slot = this.slotOf(one)
+    if (one.error !== null || one.type === 'release') return
+    if (this.confirmed.has(slot) || slot.state !== `${one.type}ed`) this.problems.push(`a false ${one.type}`)
+    this.confirmed.set(slot, one.type)
+  }
+
+  private slotOf({ partition, offset }: { readonly partition: number; readonly offset: number }): Slot {
+    return this.model.logs[partition]?.slots[offset] as Slot
+  }
+}
+
+test.each(SEEDS)('every job is done or reported, and none returns after its confirmation (seed %i)', async (seed) => {
+  const program = new Program(seed)
+  const { model, clients, runs, handled } = program
+  program.startWorker()
+  for (let step = 0; step < STEPS; step++) {
+    program.step()
+    await model.pass(model.time.pick([1, 3, 50, 500]))
+  }
+  model.errors.clear()
+  model.assigned = [0, 1, 2]
+  program.startWorker()
+  await model.until(() => model.slots.every(({ state }) => state !== 'available' && state !== 'acquired'))
+  await model.time.within(30_000, Promise.all([...clients.map((client) => client.close()), ...runs]))
+  await model.until(() => model.links.size === 0, 1_000)
+
+  expect(program.problems).toEqual([])
+  for (const [partition, { slots }] of model.logs.entries())
+    for (const [offset, slot] of slots.entries()) {
+      const isReported = model.warnings.some(({ message }) => message.includes(`${partition} offset ${offset} `))
+      if (slot.state === 'accepted') expect(handled).toContain(slot)
+      // No worker learns of a last delivery whose response is lost.
+      else if (slot.value !== null) expect(isReported || model.wasCutOff(slot), `${partition}:${offset}`).toBe(true)
+    }
+})

@@ -1,0 +1,95 @@
+import { ErrorCode } from '@millrace/base'
+import { encodeBatch } from '@millrace/records'
+import type { OffsetRange } from '../../src/queue/acquired.ts'
+
+const BATCH_RECORDS = 5
+const RENEW = 4
+const FINAL_STATES = ['gap', 'accepted', null, 'rejected'] as const
+
+/** The delivery state of one offset. */
+export interface Slot {
+  /** Null if compaction has removed the record. */
+  readonly value: string | null
+  state: 'available' | 'acquired' | 'accepted' | 'rejected' | 'exhausted' | 'gap'
+  deliveries: number
+  /** The session that has, or last had, the lock. */
+  owner: unknown
+  untilMs: number
+}
+
+interface Rules {
+  readonly lockMs: number
+  readonly deliveryLimit: number
+  readonly mayRenew: boolean
+}
+
+/** A partition as a share group sees it, by Kafka's rules. */
+export class ShareLog {
+  readonly slots: Slot[] = []
+  leader: number
+  leaderEpoch = 0
+  private readonly rules: Rules
+
+  constructor(leader: number, rules: Rules) {
+    this.leader = leader
+    this.rules = rules
+  }
+
+  append(values: readonly (string | null)[]): void {
+    for (const value of values) this.slots.push({ value, state: 'available', deliveries: 0, owner: null, untilMs: 0 })
+  }
+
+  release(isReleased: (slot: Slot) => boolean): void {
+    for (const slot of this.slots)
+      if (slot.state === 'acquired' && isReleased(slot))
+        slot.state = slot.deliveries >= this.rules.deliveryLimit ? 'exhausted' : 'available'
+  }
+
+  /** A new leader knows nothing of the locks, nor of the deliveries that they were for. */
+  elect(leader: number): void {
+    this.leader = leader
+    this.leaderEpoch++
+    for (const slot of this.slots.filter(({ state }) => state === 'acquired')) {
+      slot.state = 'available'
+      slot.deliveries--
+    }
+  }
+
+  acquire(owner: unknown, maxRecords: number, nowMs: number) {
+    const offsets = [...this.slots.keys()].filter((at) => this.slots[at]?.state === 'available').slice(0, maxRecords)
+    const acquiredRecords = offsets.map((offset) => {
+      const slot = Object.assign(this.slots[offset] as Slot, { owner, untilMs: nowMs + this.rules.lockMs })
+      slot.state = 'acquired'
+      return { firstOffset: offset, lastOffset: offset, deliveryCount: ++slot.deliveries }
+    })
+    const bases = new Set(offsets.map((offset) => offset - (offset % BATCH_RECORDS)))
+    return { acquiredRecords, records: Buffer.concat(Array.from(bases, (base) => this.batchAt(base))) }
+  }
+
+  /** Applies all or nothing. Throws for what no client may send. */
+  acknowledge(owner: unknown, ranges: readonly OffsetRange[], nowMs: number): number {
+    const typed = ranges.flatMap(({ firstOffset, lastOffset, acknowledgeTypes: [type] }, at) => {
+      if (firstOffset <= (ranges[at - 1]?.lastOffset ?? -1)) throw new Error('the acknowledgements do not ascend')
+      return this.slots.slice(firstOffset, lastOffset + 1).map((slot) => ({ slot, type }))
+    })
+    if (typed.some(({ slot, type }) => (type === 0) !== (slot.value === null))) throw new Error('a wrong gap')
+    if (typed.some(({ type }) => type === RENEW && !this.rules.mayRenew)) throw new Error('a forbidden renewal')
+    if (typed.some(({ slot }) => slot.state !== 'acquired' || slot.owner !== owner))
+      return ErrorCode.INVALID_RECORD_STATE
+    for (const { slot, type } of typed) {
+      const state = FINAL_STATES[type]
+      if (type === RENEW) slot.untilMs = nowMs + this.rules.lockMs
+      else if (state) slot.state = state
+      else this.release((one) => one === slot)
+    }
+    return ErrorCode.NONE
+  }
+
+  private batchAt(baseOffset: number): Uint8Array {
+    const slots = this.slots.slice(baseOffset, baseOffset + BATCH_RECORDS)
+    const records = slots.flatMap(({ value }, offsetDelta) =>
+      value === null ? [] : [{ key: null, value: Buffer.from(value), timestamp: 0, offsetDelta }],
+    )
+    return encodeBatch(records, { baseOffset, lastOffsetDelta: slots.length - 1 })
+  }
+}

@@ -1,0 +1,246 @@
+import { ErrorCode } from '@millrace/base'
+import { decodeRequest, encodeResponse, type ShareFetchRequest } from '@millrace/protocol'
+import { type Client, createClientIn } from '../../src/client.ts'
+import type { OffsetRange } from '../../src/queue/acquired.ts'
+import type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from '../../src/world.ts'
+import { ModelCluster, TOPIC, topicIdOf } from '../cluster/model-cluster.ts'
+import { versions } from '../fake-answers.ts'
+import { ShareLog, type Slot } from './share-log.ts'
+
+const TOPIC_ID = topicIdOf(1)
+const FINE = { throttleTimeMs: 0, errorCode: 0, errorMessage: null }
+const DEFAULTS = { seed: 1, brokers: 1, lockMs: 30_000, deliveryLimit: 5, mayRenew: true }
+
+/** A connection, with the share session that it has opened. */
+interface Link {
+  readonly broker: number
+  readonly handler: SocketHandler
+  readonly partitions: Set<number>
+  epoch: number
+  isBusy: boolean
+  closedMs?: number
+  /** Retries a fetch that waits for records. */
+  waiting: (() => void) | null
+}
+
+type Respond = (response: object) => void
+
+/** Brokers with one topic and one share group, in virtual time. Each leads one partition at first. They throw if a client breaks the protocol. */
+export class ShareModel {
+  readonly time: ModelCluster
+  readonly logs: readonly ShareLog[]
+  readonly links = new Set<Link>()
+  readonly warnings: { readonly code: string; readonly message: string }[] = []
+  readonly requests: { readonly api: string; readonly request: unknown }[] = []
+  /** The error code of every response of an API. */
+  readonly errors = new Map<string, number>()
+  /** The group's own `share.auto.offset.reset`. */
+  offsetReset: string | null = null
+  /** The partitions that members are assigned. */
+  assigned: readonly number[]
+  private readonly rules: typeof DEFAULTS
+  private readonly world: ClientWorld
+  private members = 0
+
+  constructor(rules: Partial<typeof DEFAULTS> = {}) {
+    this.rules = { ...DEFAULTS, ...rules }
+    const brokers = Array.from({ length: this.rules.brokers }, (_, at) => at + 1)
+    this.time = new ModelCluster(brokers, this.rules.seed)
+    this.logs = brokers.map((leader) => new ShareLog(leader, this.rules))
+    this.assigned = [...brokers.keys()]
+    this.world = {
+      ...this.time.world,
+      uuid: () => topicIdOf(++this.members),
+      every: (ms, run) => this.every(ms, run),
+      warn: (code, message) => void this.warnings.push({ code, message }),
+      connect: ({ port }, _tls, handler) => this.connect(port, handler),
+    }
+    this.every(100, () => this.changed())
+  }
+
+  get slots(): readonly Slot[] {
+    return this.logs.flatMap(({ slots }) => slots)
+  }
+
+  client(): Client {
+    return createClientIn(this.world, { bootstrap: ['model:1'] })
+  }
+
+  append(values: readonly (string | null)[], partition = 0): void {
+    this.logs[partition]?.append(values)
+    this.changed()
+  }
+
+  count(api: string): number {
+    return this.requests.filter((one) => one.api === api).length
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.world.after(ms, resolve))
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.time.within(ms, this.sleep(ms))
+  }
+
+  /** Lets time pass until the condition holds. */
+  async until(holds: () => boolean, limitMs = 600_000): Promise<void> {
+    const reached = Promise.withResolvers<void>()
+    this.time.check = () => {
+      if (!holds()) return
+      this.time.check = () => undefined
+      // A timer keeps the clock from moving on to the next event.
+      this.world.after(0, reached.resolve)
+    }
+    await this.time.within(limitMs, reached.promise)
+  }
+
+  disconnect(link: Link): void {
+    if (!this.links.delete(link)) return
+    for (const log of this.logs) log.release(({ owner }) => owner === link)
+    link.closedMs = this.time.nowMs
+    this.world.after(1, () => link.handler.closed())
+  }
+
+  /** Whether the record was dropped because the response with its last delivery never arrived. */
+  wasCutOff({ state, owner, untilMs }: Slot): boolean {
+    const { closedMs = Number.POSITIVE_INFINITY } = owner as Link
+    return state === 'exhausted' && closedMs <= untilMs - this.rules.lockMs + 1
+  }
+
+  private every(ms: number, run: () => void): ClientTimer {
+    const tick = (): void => {
+      next = this.time.world.after(ms, tick)
+      run()
+    }
+    let next = this.time.world.after(ms, tick)
+    const timer: ClientTimer = { cancel: () => next.cancel(), unref: () => timer }
+    return timer
+  }
+
+  private changed(): void {
+    for (const log of this.logs) log.release(({ untilMs }) => untilMs <= this.time.nowMs)
+    for (const { waiting } of this.links) waiting?.()
+  }
+
+  private connect(broker: number, handler: SocketHandler): ClientSocket {
+    const link: Link = { broker, handler, partitions: new Set(), epoch: 0, isBusy: false, waiting: null }
+    const soon = (run: () => void): unknown => this.world.after(1, () => this.links.has(link) && run())
+    const write: ClientSocket['write'] = (parts) => {
+      const { header, value } = decodeRequest(Buffer.concat(parts).subarray(4))
+      const { api, apiVersion, correlationId } = header
+      const respond: Respond = (response) => {
+        const bytes = Buffer.concat(encodeResponse(api, apiVersion, correlationId, response))
+        for (let at = 0; at < bytes.length; at += 1_024)
+          soon(() => handler.take(handler.room().subarray(0, bytes.copy(handler.room(), 0, at, at + 1_024))))
+      }
+      this.requests.push({ api: api.name, request: value })
+      soon(() =>
+        api.name === 'ShareFetch' || api.name === 'ShareAcknowledge'
+          ? this.inSession(link, value as ShareFetchRequest, respond)
+          : respond(this.answer(api.name, value)),
+      )
+    }
+    this.links.add(link)
+    soon(() => handler.opened())
+    return { write, destroy: () => this.disconnect(link) }
+  }
+
+  private inSession(link: Link, request: ShareFetchRequest, respond: Respond): void {
+    const { shareSessionEpoch: epoch, topics, isRenewAck, maxRecords = 0, maxWaitMs = 0 } = request
+    const named = topics.flatMap(({ partitions }) => partitions)
+    const types = named.flatMap((one) => one.acknowledgementBatches.flatMap((range) => range.acknowledgeTypes))
+    const errorCode = this.errors.get(maxRecords > 0 ? 'ShareFetch' : 'ShareAcknowledge') ?? 0
+    const top = { ...FINE, errorCode, acquisitionLockTimeoutMs: this.rules.lockMs, nodeEndpoints: [] }
+    if (link.isBusy || (epoch !== -1 && epoch !== link.epoch++)) throw new Error(`a wrong session epoch ${epoch}`)
+    if (epoch === 0 && (types.length > 0 || maxRecords === 0)) throw new Error('an acknowledgement without a session')
+    if (types.includes(4) !== isRenewAck || (isRenewAck && maxRecords > 0)) throw new Error('a wrong renewal')
+    if (errorCode !== 0) return respond({ ...top, responses: [] })
+    const results = new Map(named.map((one) => [one.partitionIndex, this.acknowledge(link, one)]))
+    if (maxRecords > 0) for (const partition of results.keys()) link.partitions.add(partition)
+    for (const { partitions } of request.forgottenTopicsData ?? [])
+      for (const at of partitions) link.partitions.delete(at)
+    const dueMs = this.time.nowMs + maxWaitMs
+    const attempt = (): void => {
+      const partitions = this.acquire(link, results, maxRecords)
+      const hasNews = partitions.some((one) => one.errorCode !== 0 || one.acquiredRecords.length > 0)
+      link.isBusy = !hasNews && this.time.nowMs < dueMs
+      link.waiting = link.isBusy ? attempt : null
+      if (!link.isBusy) respond({ ...top, responses: [{ topicId: TOPIC_ID, partitions }] })
+    }
+    attempt()
+    if (link.isBusy) this.world.after(maxWaitMs, () => this.changed())
+    this.changed()
+  }
+
+  private acknowledge(link: Link, named: ShareFetchRequest['topics'][number]['partitions'][number]): number {
+    const log = this.logs[named.partitionIndex] as ShareLog
+    if (log.leader !== link.broker) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    return log.acknowledge(link, named.acknowledgementBatches as OffsetRange[], this.time.nowMs)
+  }
+
+  private acquire(link: Link, results: ReadonlyMap<number, number>, maxRecords: number) {
+    let left = maxRecords
+    return Array.from(maxRecords > 0 ? link.partitions : results.keys(), (partitionIndex) => {
+      const log = this.logs[partitionIndex] as ShareLog
+      const acknowledgeErrorCode = results.get(partitionIndex) ?? 0
+      const moved = log.leader === link.broker ? 0 : ErrorCode.NOT_LEADER_OR_FOLLOWER
+      const acquired = log.acquire(link, moved === 0 ? left : 0, this.time.nowMs)
+      left -= acquired.acquiredRecords.length
+      return {
+        partitionIndex,
+        errorCode: maxRecords > 0 ? moved : acknowledgeErrorCode,
+        errorMessage: null,
+        acknowledgeErrorCode,
+        acknowledgeErrorMessage: null,
+        currentLeader: { leaderId: -1, leaderEpoch: -1 },
+        ...acquired,
+      }
+    })
+  }
+
+  private answer(api: string, request: unknown): object {
+    const fields = { ...FINE, errorCode: this.errors.get(api) ?? 0 }
+    const group = { ...fields, resourceType: 32, resourceName: 'workers' }
+    const coordinator = { ...FINE, key: 'workers', nodeId: 1, host: 'model', port: 1 }
+    if (api === 'ApiVersions') return versions(new Map()) as object
+    if (api === 'Metadata') return this.metadata()
+    if (api === 'FindCoordinator') return { ...FINE, nodeId: 0, host: '', port: 0, coordinators: [coordinator] }
+    if (api === 'DescribeConfigs') return { ...FINE, results: [{ ...group, configs: this.configs() }] }
+    if (api === 'IncrementalAlterConfigs') {
+      if (fields.errorCode === 0) this.offsetReset = 'earliest'
+      return { ...FINE, responses: [group] }
+    }
+    if (api !== 'ShareGroupHeartbeat') throw new Error(`the model has no answer to ${api}`)
+    const assignment = { topicPartitions: [{ topicId: TOPIC_ID, partitions: this.assigned }] }
+    const { memberId } = request as { readonly memberId: string }
+    return { ...fields, memberId, memberEpoch: 1, heartbeatIntervalMs: 5_000, assignment }
+  }
+
+  private configs(): readonly object[] {
+    const { deliveryLimit, mayRenew } = this.rules
+    const rest = { readOnly: false, isSensitive: false, synonyms: [], configType: 0, documentation: null }
+    return [
+      { name: 'share.auto.offset.reset', value: this.offsetReset ?? 'latest', configSource: this.offsetReset ? 8 : 5 },
+      { name: 'share.delivery.count.limit', value: `${deliveryLimit}`, configSource: 5 },
+      { name: 'share.renew.acknowledge.enable', value: `${mayRenew}`, configSource: 5 },
+    ].map((config) => ({ ...config, ...rest }))
+  }
+
+  private metadata(): object {
+    const ids = this.time.view.brokers
+    const partitions = this.logs.map(({ leader: leaderId, leaderEpoch }, partitionIndex) => {
+      const replicas = { replicaNodes: ids, isrNodes: ids, offlineReplicas: [] }
+      return { errorCode: 0, partitionIndex, leaderId, leaderEpoch, ...replicas }
+    })
+    const topic = { errorCode: 0, name: TOPIC, topicId: TOPIC_ID, isInternal: false, partitions }
+    return {
+      ...FINE,
+      brokers: ids.map((nodeId) => ({ nodeId, host: 'model', port: nodeId, rack: null })),
+      clusterId: 'a',
+      controllerId: 1,
+      topics: [{ ...topic, topicAuthorizedOperations: -2147483648 }],
+      clusterAuthorizedOperations: -2147483648,
+    }
+  }
+}
