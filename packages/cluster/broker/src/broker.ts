@@ -18,6 +18,7 @@ import { UsedProducerIds } from './directories/used-producer-ids.ts'
 import { IgnoredSettings } from './ignored-settings.ts'
 import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
+import { CurrentShareOffsets } from './lag/share-offsets.ts'
 import type { GroupLags } from './lag/types.ts'
 import { Lifecycle, type LifecycleParts } from './lifecycle.ts'
 import { brokerCounters, type BrokerStatus } from './metrics.ts'
@@ -118,7 +119,7 @@ class BrokerNode implements Broker, BrokerInspection {
       rebalanced: (rebalance) => this.lags.rebalanced(rebalance),
     })
     this.nodeStreams = new NodeStreams(world, membership)
-    this.lags = new LagService({ ...shared, groups })
+    this.lags = new LagService({ ...shared, groups, shareStates })
     const served = new ServedReplicas(replicas, membership, disks.directories)
     const producerIds = new ProducerIdBlocks(membership, () =>
       firstProducerId(image.configs({ kind: 'broker', name: '' })),
@@ -167,6 +168,7 @@ class BrokerNode implements Broker, BrokerInspection {
       transactions: transactions.coordinator,
       shareStates,
       sharePartitions: this.sharePartitions,
+      shareOffsets: new CurrentShareOffsets({ ...shared, shareStates }),
       producerIds,
       failures: membership.failures,
     }

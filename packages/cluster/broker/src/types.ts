@@ -8,6 +8,7 @@ import type { BrokerFailures } from './controller-link/broker-failures.ts'
 import type { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
 import type { AppendCallback } from './replicas/append-responses.ts'
 import type { SharePartitions, ShareStates } from './share/types.ts'
+import type { ShareOffsets } from './lag/types.ts'
 import type { ProducedTransaction, ReplicaTransactions, Transactions } from './transactions/types.ts'
 
 /** The configuration of a broker. Values are validated already; times are in milliseconds. */
@@ -291,6 +292,7 @@ export interface BrokerContext {
   readonly groups: Groups
   readonly transactions: Transactions
   readonly shareStates: ShareStates
+  readonly shareOffsets: ShareOffsets
   readonly sharePartitions: SharePartitions
   readonly producerIds: ProducerIdBlocks
   readonly failures: BrokerFailures

@@ -6,6 +6,7 @@ import {
   AlterConfigsApi,
   AlterPartitionReassignmentsApi,
   AlterReplicaLogDirsApi,
+  AlterShareGroupOffsetsApi,
   AlterUserScramCredentialsApi,
   type Api,
   ApiVersionsApi,
@@ -17,6 +18,7 @@ import {
   DeleteAclsApi,
   DeleteGroupsApi,
   DeleteRecordsApi,
+  DeleteShareGroupOffsetsApi,
   DeleteTopicsApi,
   DescribeAclsApi,
   DescribeClientQuotasApi,
@@ -26,6 +28,7 @@ import {
   DescribeLogDirsApi,
   DescribeProducersApi,
   DescribeQuorumApi,
+  DescribeShareGroupOffsetsApi,
   DescribeTopicPartitionsApi,
   DescribeTransactionsApi,
   DescribeUserScramCredentialsApi,
@@ -54,6 +57,7 @@ import {
   SaslHandshakeApi,
   ShareAcknowledgeApi,
   ShareFetchApi,
+  ShareGroupDescribeApi,
   ShareGroupHeartbeatApi,
   SyncGroupApi,
   TxnOffsetCommitApi,
@@ -111,8 +115,12 @@ import { consumerGroupDescribe, consumerGroupDescribeAccess } from './apis/69-co
 import { listConfigResources, listConfigResourcesAccess } from './apis/74-list-config-resources.ts'
 import { describeTopicPartitions, describeTopicPartitionsAccess } from './apis/75-describe-topic-partitions.ts'
 import { shareGroupHeartbeat } from './apis/76-share-group-heartbeat.ts'
+import { shareGroupDescribe, shareGroupDescribeAccess } from './apis/77-share-group-describe.ts'
 import { shareFetch } from './apis/78-share-fetch.ts'
 import { shareAcknowledge } from './apis/79-share-acknowledge.ts'
+import { describeShareGroupOffsets, describeShareGroupOffsetsAccess } from './apis/90-describe-share-group-offsets.ts'
+import { alterShareGroupOffsets, alterShareGroupOffsetsAccess } from './apis/91-alter-share-group-offsets.ts'
+import { deleteShareGroupOffsets, deleteShareGroupOffsetsAccess } from './apis/92-delete-share-group-offsets.ts'
 import { saslAuthenticate, saslHandshake } from './authentication/sasl-requests.ts'
 import { createAcls, createAclsAccess, deleteAcls, deleteAclsAccess } from './controller/acl-changes.ts'
 import {
@@ -228,10 +236,14 @@ export const API_TABLE: readonly ServedApi[] = [
   served(ListConfigResourcesApi, [0, 1], listConfigResourcesAccess, listConfigResources),
   served(DescribeTopicPartitionsApi, [0, 0], describeTopicPartitionsAccess, describeTopicPartitions),
   served(ShareGroupHeartbeatApi, [1, 1], groupHeartbeatAccess, shareGroupHeartbeat),
+  served(ShareGroupDescribeApi, [1, 1], shareGroupDescribeAccess, shareGroupDescribe),
   served(ShareFetchApi, [1, 2], shareAccess, shareFetch),
   served(ShareAcknowledgeApi, [1, 2], shareAccess, shareAcknowledge),
   forwarded(AddRaftVoterApi, [0, 1], onCluster(Operation.ALTER, onlyError), onlyError),
   forwarded(RemoveRaftVoterApi, [0, 0], onCluster(Operation.ALTER, onlyError), onlyError),
+  served(DescribeShareGroupOffsetsApi, [0, 1], describeShareGroupOffsetsAccess, describeShareGroupOffsets),
+  served(AlterShareGroupOffsetsApi, [0, 0], alterShareGroupOffsetsAccess, alterShareGroupOffsets),
+  served(DeleteShareGroupOffsetsApi, [0, 0], deleteShareGroupOffsetsAccess, deleteShareGroupOffsets),
 ]
 
 function served<Request, Response>(

@@ -68,6 +68,7 @@ export class FakeBroker implements BrokerContext {
   readonly controller: FakeController
   groups: Groups = NO_GROUPS
   /** Tests of share groups set this. */
+  shareOffsets!: BrokerContext['shareOffsets']
   shareStates!: BrokerContext['shareStates']
   readonly transactions = new FakeTransactions()
   readonly producerIds: ProducerIdBlocks

@@ -1,13 +1,6 @@
-import {
-  type CommittedOffset,
-  type GroupMemberView,
-  type GroupView,
-  type LagStatus,
-  type LogHistory,
-  worstStatus,
-} from '@millrace/groups'
+import { type GroupMemberView, type GroupView, type LagStatus, type LogHistory, worstStatus } from '@millrace/groups'
 import { NO_REBALANCES } from './rebalance-tally.ts'
-import type { GroupLag, PartitionLag } from './types.ts'
+import type { GroupLag, PartitionLag, Position } from './types.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
 /** The retention of a topic, in milliseconds and bytes; -1 is unlimited. */
@@ -34,17 +27,23 @@ export function positionOf(
   return next < logStart ? { next: firstRecord(logStart), hasLost: true } : { next, hasLost: false }
 }
 
+/** How many offsets from the position on are no lag: those before the next record, or those that a share group has finished. The two may overlap. */
+export function offsetsPassed({ offset, share }: Position, next: number): number {
+  return Math.max(next - offset, share?.finished ?? 0)
+}
+
 interface Sources {
+  readonly positions: Iterable<Position>
   readonly watched: WatchedGroup | null
   readonly nowMs: number
   facts(topic: string, partition: number): LogFacts | null
 }
 
 /** The current lag of a group: its committed offsets, compared with the ends of the logs. Those of other brokers are from the last survey. */
-export function reportOf(group: GroupView, { watched, nowMs, facts }: Sources): GroupLag {
+export function reportOf(group: GroupView, { positions, watched, nowMs, facts }: Sources): GroupLag {
   const owners = ownersOf(group)
   const partitions: PartitionLag[] = []
-  for (const commit of group.offsets()) {
+  for (const commit of positions) {
     const { topic, partition } = commit
     const window = watched?.window(topic, partition) ?? null
     const member = owners.get(topic)?.get(partition) ?? null
@@ -70,7 +69,7 @@ export function reportOf(group: GroupView, { watched, nowMs, facts }: Sources): 
 }
 
 interface CommitFacts {
-  readonly commit: CommittedOffset
+  readonly commit: Position
   readonly facts: LogFacts | null
   readonly status: LagStatus
   readonly member: GroupMemberView | null
@@ -83,11 +82,12 @@ function partitionLag({ commit, facts, status, member, nowMs }: CommitFacts): Pa
   const known = { topic, partition, offset, commitMs, status, member }
   const nothing = { logStart: null, logEnd: null, lag: null, lagSeconds: null, secondsToRetention: null }
   if (facts === null || facts.history === null || last === null) return { ...known, ...nothing }
-  const { logStart, logEnd } = last
+  const { logStart } = last
+  const logEnd = commit.share?.logEnd ?? last.logEnd
   // Clients commit -1 for a partition in which they have no position.
   if (offset < 0) return { ...known, ...nothing, logStart, logEnd }
   const { next, hasLost } = positionOf(offset, logStart, facts.firstRecord)
-  const lag = Math.max(0, logEnd - next)
+  const lag = Math.max(0, logEnd - offset - offsetsPassed(commit, next))
   const seconds = lag === 0 ? 0 : facts.history.lagSeconds(next)
   // The record has become older since the survey.
   const lagSeconds = seconds === null || lag === 0 ? seconds : seconds + Math.max(0, nowMs - last.nowMs) / 1000

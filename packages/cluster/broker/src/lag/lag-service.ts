@@ -1,6 +1,6 @@
 import { type Accepted, LIMITS, type PeerStream, type Refusal, type Timer, type World } from '@millrace/base'
 import { brokerConfigValue, parseWhole } from '@millrace/settings'
-import type { CommittedOffset, GroupView, Rebalance } from '@millrace/groups'
+import type { GroupView, Rebalance } from '@millrace/groups'
 import type { TopicImage } from '@millrace/metadata'
 import type { Hello } from '@millrace/rpc'
 import type { LogSlice } from '@millrace/storage'
@@ -9,9 +9,10 @@ import type { BrokerConfig } from '../types.ts'
 import { brokerProperties, topicSettings } from '../replicas/topic-settings.ts'
 import { FirstRecords } from './first-records.ts'
 import { LogReads, timeWithin } from './log-reads.ts'
-import { type LogFacts, positionOf, reportOf, type Retention } from './lag-report.ts'
+import { type LogFacts, offsetsPassed, positionOf, reportOf, type Retention } from './lag-report.ts'
 import { acceptOffsetRequests, type OffsetStreamsParts } from './offset-streams.ts'
-import type { GroupLag, GroupLags } from './types.ts'
+import type { GroupLag, GroupLags, Position } from './types.ts'
+import { SharePositions, type SharePositionsParts } from './share-positions.ts'
 import { Slices } from './slices.ts'
 import { Survey } from './survey.ts'
 import { WatchedGroup } from './watched-group.ts'
@@ -22,11 +23,9 @@ const MAX_CLOCK_ERROR_MS = 60_000
 /** How many record timestamps one survey reads from the logs. */
 const MAX_TIMES = 100
 
-export interface LagServiceParts extends OffsetStreamsParts {
+export interface LagServiceParts extends OffsetStreamsParts, SharePositionsParts {
   readonly world: World
   readonly config: BrokerConfig
-  /** The groups that this broker coordinates. */
-  readonly groups: { views(): Iterable<GroupView> }
 }
 
 /**
@@ -40,6 +39,7 @@ export class LagService implements GroupLags {
   private readonly intervalMs: number
   private readonly survey: Survey
   private readonly slices: Slices
+  private readonly positions: SharePositions
   private readonly times: LogReads
   private readonly firstRecords: FirstRecords
   private readonly groups = new Map<string, WatchedGroup>()
@@ -52,6 +52,7 @@ export class LagService implements GroupLags {
     this.parts = parts
     this.intervalMs = parseWhole(brokerConfigValue(parts.config.properties, 'group.lag.interval.ms'))
     this.slices = new Slices(parts.world.timers)
+    this.positions = new SharePositions(parts)
     this.times = new LogReads(parts.world.log)
     this.firstRecords = new FirstRecords(parts.world, Math.max(60_000, 3 * this.intervalMs))
     this.time = new SteadyTime(parts.world.clock)
@@ -71,6 +72,7 @@ export class LagService implements GroupLags {
   end(): void {
     this.timer?.cancel()
     this.slices.end()
+    this.positions.end()
     this.survey.end()
     this.times.end()
     this.firstRecords.end()
@@ -108,6 +110,7 @@ export class LagService implements GroupLags {
       return { history: log?.history ?? null, retention, firstRecord: this.lookAt(log) }
     }
     return reportOf(group, {
+      positions: this.positions.of(group),
       watched: this.groups.get(group.groupId) ?? null,
       nowMs: this.nowMs,
       facts,
@@ -142,7 +145,9 @@ export class LagService implements GroupLags {
     this.followClock()
     this.times.begin(MAX_TIMES)
     this.firstRecords.begin()
-    this.slices.run(this.collect(), LIMITS.lagOffsetsPerTurn, () => this.survey.ask(() => this.compare()))
+    this.positions.refresh(this.nowMs, () =>
+      this.slices.run(this.collect(), LIMITS.lagOffsetsPerTurn, () => this.survey.ask(() => this.compare())),
+    )
   }
 
   private get nowMs(): number {
@@ -161,7 +166,7 @@ export class LagService implements GroupLags {
   private *collect(): Iterator<number> {
     for (const group of this.parts.groups.views()) {
       yield 1
-      for (const commit of group.offsets()) {
+      for (const commit of this.positions.of(group)) {
         const topic = this.topicOf(commit.topic, commit.partition)
         const log = topic === null ? null : this.logs.mark(topic, commit, this.surveys)
         if (log !== null) this.survey.lookUp(log)
@@ -178,7 +183,7 @@ export class LagService implements GroupLags {
     for (const group of this.parts.groups.views()) {
       const watched = this.watched(group.groupId)
       yield 1
-      for (const commit of group.offsets()) {
+      for (const commit of this.positions.of(group)) {
         this.compareOne(watched, commit)
         yield 1
       }
@@ -186,7 +191,7 @@ export class LagService implements GroupLags {
     }
   }
 
-  private compareOne(watched: WatchedGroup, commit: CommittedOffset): void {
+  private compareOne(watched: WatchedGroup, commit: Position): void {
     const { topic, partition, offset } = commit
     const found = this.topicOf(topic, partition)
     const log = found === null ? null : this.logs.find(found, partition)
@@ -196,7 +201,8 @@ export class LagService implements GroupLags {
     if (log === null || last === null) return watched.addCommit(commit, { id, logEnd: null, nowMs: this.nowMs })
     const { next } = positionOf(offset, last.logStart, firstRecord)
     // For the group's status, offsets without a readable record are subtracted from the log end.
-    watched.addCommit(commit, { id, logEnd: last.logEnd - (next - offset), nowMs: this.nowMs })
+    watched.addCommit(commit, { id, logEnd: last.logEnd - offsetsPassed(commit, next), nowMs: this.nowMs })
+    if (commit.share !== undefined) commit.share.logEnd = last.logEnd
     if (next < last.logEnd && log.history.needsTimestamp(next, 2 * this.intervalMs)) this.readTimestamp(log, next)
   }
 

@@ -1,6 +1,7 @@
 import type { Uuid } from '@millrace/base'
-import { type CommittedOffset, LagWindow } from '@millrace/groups'
+import { LagWindow } from '@millrace/groups'
 import { RebalanceCount } from './rebalance-tally.ts'
+import type { Position } from './types.ts'
 
 /** The partitions of one topic. They are reset if the topic is recreated. */
 interface WatchedTopic {
@@ -29,7 +30,7 @@ export class WatchedGroup {
 
   /** `logEnd` is null if the end of the log is unknown. Then the commit is not added. `id` is null if the topic does not exist. */
   addCommit(
-    { topic, partition, offset, commitMs }: CommittedOffset,
+    { topic, partition, offset, commitMs }: Position,
     { id, logEnd, nowMs }: { readonly id: Uuid | null; readonly logEnd: number | null; readonly nowMs: number },
   ): void {
     if (this.topics.get(topic)?.id !== id) this.topics.delete(topic)

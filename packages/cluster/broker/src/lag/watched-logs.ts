@@ -1,6 +1,7 @@
-import { type CommittedOffset, LogHistory } from '@millrace/groups'
+import { LogHistory } from '@millrace/groups'
 import type { TopicImage } from '@millrace/metadata'
 import type { PartitionId } from './offset-streams.ts'
+import type { Position } from './types.ts'
 
 /** The log of a partition that a group of this broker has committed offsets for. */
 export interface WatchedLog extends PartitionId {
@@ -25,7 +26,7 @@ export class WatchedLogs {
   }
 
   /** Marks a log as needed by a survey, for a group at this offset. Returns it, unless it was marked before. */
-  mark({ id, name }: TopicImage, { partition, offset }: CommittedOffset, survey: number): WatchedLog | null {
+  mark({ id, name }: TopicImage, { partition, offset }: Position, survey: number): WatchedLog | null {
     let topic = this.topics.get(name)
     if (topic?.id !== id) this.topics.set(name, (topic = { id, partitions: new Map() }))
     let log = topic.partitions.get(partition)

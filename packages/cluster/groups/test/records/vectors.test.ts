@@ -246,7 +246,7 @@ describe('records that other brokers wrote', () => {
   })
 
   test('unknown record types are skipped', () => {
-    for (const type of ['000a', '000f', '0011', '0017', '7fff'])
+    for (const type of ['0009', '0011', '0017', '7fff'])
       expect(decodeGroupRecord(bytes(`${type} 0001'g'`), bytes('0000'))).toBeNull()
   })
 

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import type { Operation } from '@millrace/security'
+import { Operation } from '@millrace/security'
 import type { TopicError } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
 import type { Permissions } from './permissions.ts'
@@ -79,6 +79,11 @@ export function onGroup<Request extends { readonly groupId: string }, Response>(
     permissions.mayGroup(operation, request.groupId)
       ? null
       : { response: failed(ErrorCode.GROUP_AUTHORIZATION_FAILED, request, version) }
+}
+
+/** The error for each topic that the principal may not read. */
+export function topicReadError(permissions: Permissions): TopicError {
+  return (name) => (permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
 
 /** Separates what is allowed from what is not. Null if everything is. */

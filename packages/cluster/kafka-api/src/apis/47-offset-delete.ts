@@ -2,7 +2,7 @@ import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { OffsetDelete } from '@millrace/groups'
 import type { OffsetDeleteRequest, OffsetDeleteResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type Access, topicReadError } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinator } from '../groups/coordinator-requests.ts'
 import { RequestedPartitions } from '../groups/requested-partitions.ts'
@@ -52,8 +52,5 @@ function failed(errorCode: ErrorCode): OffsetDeleteResponse {
 export const offsetDeleteAccess: Access<OffsetDeleteRequest, OffsetDeleteResponse> = ({ request, permissions }) => {
   if (!permissions.mayGroup(Operation.DELETE, request.groupId))
     return { response: failed(ErrorCode.GROUP_AUTHORIZATION_FAILED) }
-  return {
-    topicError: (name) =>
-      permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-  }
+  return { topicError: topicReadError(permissions) }
 }

@@ -6,6 +6,7 @@ import {
   AlterConfigsApi,
   AlterPartitionReassignmentsApi,
   AlterReplicaLogDirsApi,
+  AlterShareGroupOffsetsApi,
   AlterUserScramCredentialsApi,
   type Api,
   CreateAclsApi,
@@ -14,6 +15,7 @@ import {
   DeleteAclsApi,
   DeleteGroupsApi,
   DeleteRecordsApi,
+  DeleteShareGroupOffsetsApi,
   DeleteTopicsApi,
   ElectLeadersApi,
   IncrementalAlterConfigsApi,
@@ -33,7 +35,14 @@ import {
   removeVoterChanges,
   unregisterChanges,
 } from './cluster-changes.ts'
-import { deleteGroupsChanges, markerChanges, offsetCommitChanges, offsetDeleteChanges } from './group-changes.ts'
+import {
+  alterShareOffsetsChanges,
+  deleteGroupsChanges,
+  deleteShareOffsetsChanges,
+  markerChanges,
+  offsetCommitChanges,
+  offsetDeleteChanges,
+} from './group-changes.ts'
 import { createAclsChanges, deleteAclsChanges, quotaChanges, userChanges } from './security-changes.ts'
 import {
   createPartitionsChanges,
@@ -75,6 +84,8 @@ const DESCRIBED: ReadonlyMap<number, Describe<never, never>> = new Map([
   of(DeleteGroupsApi, deleteGroupsChanges),
   of(OffsetDeleteApi, offsetDeleteChanges),
   of(OffsetCommitApi, offsetCommitChanges),
+  of(AlterShareGroupOffsetsApi, alterShareOffsetsChanges),
+  of(DeleteShareGroupOffsetsApi, deleteShareOffsetsChanges),
   of(WriteTxnMarkersApi, markerChanges),
 ])
 

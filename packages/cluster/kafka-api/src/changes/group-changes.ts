@@ -2,8 +2,12 @@ import { isCopiedEpoch } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import type { CommittedOffset } from '@millrace/groups'
 import type {
+  AlterShareGroupOffsetsRequest,
+  AlterShareGroupOffsetsResponse,
   DeleteGroupsRequest,
   DeleteGroupsResponse,
+  DeleteShareGroupOffsetsRequest,
+  DeleteShareGroupOffsetsResponse,
   OffsetCommitRequest,
   OffsetCommitResponse,
   OffsetDeleteRequest,
@@ -111,6 +115,37 @@ function committedIn(
     new Map(all.flatMap(({ partitions }) => partitions.map((one) => [one.partitionIndex, one.committedOffset])))
   return new Map(Array.from(byName, ([name, all]) => [name, offsetsIn(all)]))
 }
+
+/** The group coordinator does not know the former start offsets of a share group, so these changes have no `from`. */
+export const alterShareOffsetsChanges: Describe<AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse> = ({
+  groupId: name,
+  topics,
+}) => {
+  const asked = new Map(
+    topics.flatMap(({ topicName, partitions }) =>
+      partitions.map((one) => [`${topicName}:${one.partitionIndex}`, one.startOffset]),
+    ),
+  )
+  return ({ responses }) => {
+    const partitions = responses.flatMap(({ topicName: topic, partitions: reset }) =>
+      succeeded(reset).map(({ partitionIndex: partition }) => ({
+        topic,
+        partition,
+        to: asked.get(`${topic}:${partition}`) ?? null,
+      })),
+    )
+    return partitions.length === 0 ? [] : [{ type: 'group', name, action: 'reset-offsets', partitions }]
+  }
+}
+
+export const deleteShareOffsetsChanges: Describe<DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse> =
+  ({ groupId: name }, { image }) =>
+  ({ responses }) => {
+    const partitions = succeeded(responses).flatMap(({ topicName: topic, topicId }) =>
+      (image.topics.get(topicId)?.partitions ?? []).map(({ partition }) => ({ topic, partition, to: null })),
+    )
+    return partitions.length === 0 ? [] : [{ type: 'group', name, action: 'delete-offsets', partitions }]
+  }
 
 /** Brokers write markers over their own connections, so these are transactions that an operator aborts or commits. */
 export const markerChanges: Describe<WriteTxnMarkersRequest, WriteTxnMarkersResponse> =

@@ -43,7 +43,20 @@ interface Questions<R, Result, Response> {
  */
 export function askCoordinators<R, Result, Response>(
   exchange: Exchange<Response>,
-  { requests, respond, areChanges = false }: Questions<R, Result, Response>,
+  { respond, ...questions }: Questions<R, Result, Response>,
+  services: Services,
+): void {
+  collectResults(exchange, { ...questions, done: (results) => exchange.respond(respond(results)) }, services)
+}
+
+/** The same, for a handler that has more to do before it responds. */
+export function collectResults<R, Result, Response>(
+  exchange: Exchange<Response>,
+  {
+    requests,
+    done,
+    areChanges = false,
+  }: Omit<Questions<R, Result, Response>, 'respond'> & { readonly done: (results: readonly Result[]) => void },
   services: Services,
 ): void {
   const results: Result[] = []
@@ -52,7 +65,7 @@ export function askCoordinators<R, Result, Response>(
   const isLimited = requests.length > 1 && !areChanges
   let missing = requests.length + 1
   const countDown = (): void => {
-    if (--missing === 0) exchange.respond(respond(results))
+    if (--missing === 0) done(results)
   }
   // The coordinator calls this in a loop over several clients, so an error here must not reach it.
   const complete = (at: number, result: () => Result): void =>

@@ -167,8 +167,13 @@ export class GroupCoordinator implements Groups {
   /** A partition that its group has recorded as ready has no state: a deletion that was sent long ago may have arrived late. */
   shareStateMissing({ groupId, topicId, partition }: SharePartitionKey): void {
     const fields = { group: groupId, topicId, partition }
-    this.host.world.log.warn(fields, 'the delivery state of a share partition is missing: creating it again')
-    this.schedule(groupId, (machine, nowMs) => machine.shareStateMissing(groupId, topicId, nowMs))
+    this.schedule(groupId, (machine, nowMs) => {
+      const decision = machine.shareStateMissing(groupId, topicId, nowMs)
+      // The group may have deleted the state itself meanwhile.
+      if (decision.records.length > 0)
+        this.host.world.log.warn(fields, 'the delivery state of a share partition is missing: creating it again')
+      return decision
+    })
   }
 
   private changeShareStates(round: ShareStateRound): void {

@@ -85,6 +85,8 @@ function detailsOf({ settings = [], action }: Change): string {
 function placesOf({ partitions = [] }: Change): string {
   const [first] = partitions
   if (first === undefined || partitions.length > 1) return ''
+  // The former start offset of a share group is not recorded.
+  if (first.from === undefined) return `: ${first.topic ?? ''} ${first.partition} to ${String(first.to ?? 'none')}`
   return `: ${first.topic ?? ''} ${first.partition} from offset ${String(first.from ?? 'none')} to ${String(first.to ?? 'none')}`
 }
 

@@ -1,0 +1,84 @@
+import { ErrorCode, type Uuid } from '@millrace/base'
+import type { GroupView } from '@millrace/groups'
+import type { SharePartitionKey, ShareStates } from '../share/types.ts'
+import { summarize, type Summary } from './share-summaries.ts'
+import type { Position } from './types.ts'
+
+export interface SharePositionsParts {
+  readonly shareStates: Pick<ShareStates, 'summary'>
+  /** The groups that this broker coordinates. */
+  readonly groups: {
+    views(): Iterable<GroupView>
+    /** A partition that its group has recorded as ready has no state. */
+    shareStateMissing(key: SharePartitionKey): void
+  }
+}
+
+/** By topic ID and partition. */
+type Positions = Map<`${Uuid}:${number}`, Position>
+
+/** The start offsets of the share groups of this broker, as of the last survey. They take the place of committed offsets. */
+export class SharePositions {
+  private readonly parts: SharePositionsParts
+  private groups = new Map<string, Positions>()
+  private isEnded = false
+
+  constructor(parts: SharePositionsParts) {
+    this.parts = parts
+  }
+
+  /** The positions of a group of any type. */
+  of(group: GroupView): Iterable<Position> {
+    if (group.type !== 'share') return group.offsets()
+    const known = this.groups.get(group.groupId)
+    return keysOf(group).flatMap(({ topicId, partition }) => known?.get(`${topicId}:${partition}`) ?? [])
+  }
+
+  /** Asks the share coordinators. Calls `done` at once if there are no share groups. Partitions without a response are unknown until the next time. */
+  refresh(nowMs: number, done: () => void): void {
+    const keys: NamedKey[] = []
+    for (const group of this.parts.groups.views())
+      if (group.type === 'share') for (const key of keysOf(group)) keys.push(key)
+    summarize(this.parts.shareStates, keys, (summaries) => {
+      if (this.isEnded) return
+      const before = this.groups
+      this.groups = new Map()
+      for (const [at, key] of keys.entries()) {
+        const summary = summaries[at] as Summary | ErrorCode
+        if (typeof summary !== 'number') this.add(key, summary, { before, nowMs })
+        else if (summary === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.parts.groups.shareStateMissing(key)
+      }
+      done()
+    })
+  }
+
+  end(): void {
+    this.isEnded = true
+  }
+
+  /** The time at which progress is first seen counts as the time of a commit. */
+  private add(
+    { groupId, topicId, topic, partition }: NamedKey,
+    { startOffset: offset, deliveryCompleteCount: finished }: Summary,
+    { before, nowMs }: { readonly before: ReadonlyMap<string, Positions>; readonly nowMs: number },
+  ): void {
+    const last = before.get(groupId)?.get(`${topicId}:${partition}`)
+    const commitMs = last?.offset === offset && last.share?.finished === finished ? last.commitMs : nowMs
+    const positions: Positions = this.groups.get(groupId) ?? new Map()
+    positions.set(`${topicId}:${partition}`, { topic, partition, offset, commitMs, share: { finished, logEnd: null } })
+    this.groups.set(groupId, positions)
+  }
+}
+
+interface NamedKey extends SharePartitionKey {
+  readonly topic: string
+}
+
+function keysOf(group: GroupView): NamedKey[] {
+  const { groupId } = group
+  return group
+    .sharePartitions()
+    .flatMap(({ topicId, topic, partitions }) =>
+      partitions.map((partition) => ({ groupId, topicId, topic, partition })),
+    )
+}

@@ -1,0 +1,55 @@
+import type { DescribeShareGroupResponse as GroupDescription } from '@millrace/groups'
+import {
+  OPERATIONS_NOT_ASKED,
+  type ShareGroupDescribeRequest,
+  type ShareGroupDescribeResponse,
+} from '@millrace/protocol'
+import { GROUP_OPERATIONS } from '../access/permissions.ts'
+import type { Exchange } from '../connections/exchange.ts'
+import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
+import { assignmentOf, describeAccess, UNKNOWN_GROUP } from '../groups/descriptions.ts'
+import type { Services } from '../services.ts'
+
+type GroupResponse = ShareGroupDescribeResponse['groups'][number]
+
+/** Describes share groups (KIP-932) and their members. A group of another type gets GROUP_ID_NOT_FOUND. */
+export function shareGroupDescribe(
+  exchange: Exchange<ShareGroupDescribeResponse>,
+  { groupIds, includeAuthorizedOperations }: ShareGroupDescribeRequest,
+  services: Services,
+): void {
+  const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_ASKED
+  const requests = [...new Set(groupIds)].map((groupId) => describeGroup(groupId, operations))
+  const respond = (groups: readonly GroupResponse[]) => ({ throttleTimeMs: 0, groups: [...groups] })
+  askCoordinators(exchange, { requests, respond }, services)
+}
+
+function describeGroup(
+  groupId: string,
+  authorizedOperations: number,
+): CoordinatorRequest<GroupDescription, GroupResponse> {
+  return {
+    groupId,
+    request: (reply) => ({ kind: 'describeShareGroup', groupId, reply }),
+    toResponse: ({ error, message, state, epoch, assignmentEpoch, assignor, members }) => ({
+      groupId,
+      authorizedOperations,
+      errorCode: error,
+      errorMessage: message,
+      groupState: state,
+      groupEpoch: epoch,
+      assignmentEpoch,
+      assignorName: assignor,
+      members: members.map(({ topicNames, assignment, ...member }) => ({
+        ...member,
+        subscribedTopicNames: [...topicNames],
+        assignment: assignmentOf(assignment),
+      })),
+    }),
+    failed: (errorCode) => ({ groupId, authorizedOperations, errorCode, ...UNKNOWN_GROUP }),
+  }
+}
+
+export const shareGroupDescribeAccess = describeAccess<GroupResponse['members'][number]>(({ assignment }) => [
+  assignment,
+])

@@ -1,0 +1,116 @@
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import type { SharePartitionKey } from '@millrace/broker'
+import type { NamedPartitions } from '@millrace/groups'
+import type { DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse } from '@millrace/protocol'
+import { Operation, ResourceType } from '@millrace/security'
+import { type Access, GROUP_DENIED, split } from '../access/access.ts'
+import type { Exchange } from '../connections/exchange.ts'
+import { collectResults, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
+import type { Services } from '../services.ts'
+
+type AskedGroup = DescribeShareGroupOffsetsRequest['groups'][number]
+type GroupResponse = DescribeShareGroupOffsetsResponse['groups'][number]
+type TopicResponse = GroupResponse['topics'][number]
+type PartitionResponse = TopicResponse['partitions'][number]
+
+/** The response for a group as if it had no offsets, and the partitions that have some. */
+interface Found {
+  readonly group: GroupResponse
+  readonly withState: readonly NamedPartitions[]
+}
+
+/**
+ * The start offsets of share groups, and since version 1 their lag. As in OffsetFetch, a group, topic or partition that does not exist is no
+ * error: its offsets are -1.
+ */
+export function describeShareGroupOffsets(
+  exchange: Exchange<DescribeShareGroupOffsetsResponse>,
+  { groups }: DescribeShareGroupOffsetsRequest,
+  services: Services,
+): void {
+  const requests = [...Map.groupBy(groups, ({ groupId }) => groupId)].map(([groupId, entries]) => {
+    const topics = entries.some((one) => one.topics === null) ? null : entries.flatMap((one) => one.topics ?? [])
+    return findPartitions({ groupId, topics }, exchange, services)
+  })
+  const done = (found: readonly Found[]): void => {
+    const wanted = found.flatMap(partitionsToDescribe)
+    services.broker.shareOffsets.describe(wanted, (offsets) =>
+      exchange.connection.guard(() => {
+        for (const [at, { error, ...offset }] of offsets.entries())
+          Object.assign(wanted[at]?.response as PartitionResponse, { ...offset, errorCode: error })
+        exchange.respond({ throttleTimeMs: 0, groups: found.map(({ group }) => group) })
+      }),
+    )
+  }
+  collectResults(exchange, { requests, done }, services)
+}
+
+function findPartitions(
+  { groupId, topics: asked }: AskedGroup,
+  { topicError }: Pick<Exchange, 'topicError'>,
+  { broker }: Services,
+): CoordinatorRequest<readonly NamedPartitions[], Found> {
+  const topicOf = (topicName: string, partitions: readonly number[], errorCode: ErrorCode): TopicResponse => ({
+    topicName,
+    topicId: (errorCode === ErrorCode.NONE ? broker.image.topicByName(topicName)?.id : null) ?? ZERO_UUID,
+    partitions: partitions.map((partitionIndex) => ({ partitionIndex, ...NO_OFFSET, errorCode })),
+  })
+  const topicsOf = (withState: readonly NamedPartitions[]): TopicResponse[] =>
+    asked === null
+      ? withState.map(({ topic, partitions }) => topicOf(topic, partitions, ErrorCode.NONE))
+      : Array.from(
+          Map.groupBy(asked, ({ topicName }) => topicName),
+          ([name, entries]) =>
+            topicOf(name, [...new Set(entries.flatMap((one) => one.partitions))], topicError?.(name) ?? ErrorCode.NONE),
+        )
+  return {
+    groupId,
+    request: (reply) => ({ kind: 'listShareTopics', groupId, reply }),
+    toResponse: (withState) => ({
+      group: { ...failed(groupId, ErrorCode.NONE), topics: topicsOf(withState) },
+      withState,
+    }),
+    failed: (errorCode) => ({ group: failed(groupId, errorCode), withState: [] }),
+  }
+}
+
+const NO_OFFSET = { startOffset: -1, leaderEpoch: -1, lag: -1, errorMessage: null }
+
+function failed(groupId: string, errorCode: ErrorCode): GroupResponse {
+  return { groupId, topics: [], errorCode, errorMessage: null }
+}
+
+function partitionsToDescribe({
+  group,
+  withState,
+}: Found): (SharePartitionKey & { readonly response: PartitionResponse })[] {
+  const known = new Map(withState.map(({ topicId, partitions }) => [topicId, new Set(partitions)]))
+  return group.topics.flatMap(({ topicId, partitions }) =>
+    partitions
+      .filter(({ partitionIndex }) => known.get(topicId)?.has(partitionIndex) === true)
+      .map((response) => ({ groupId: group.groupId, topicId, partition: response.partitionIndex, response })),
+  )
+}
+
+/** A topic that the principal may not describe is an error if it was named, and is left out otherwise. */
+export const describeShareGroupOffsetsAccess: Access<
+  DescribeShareGroupOffsetsRequest,
+  DescribeShareGroupOffsetsResponse
+> = ({ request, permissions }) => {
+  const groups = split(request.groups, ({ groupId }) => permissions.mayGroup(Operation.DESCRIBE, groupId))
+  const denied = [...new Set(groups?.denied.map(({ groupId }) => groupId))]
+  const isShown = ({ topicName, topicId }: TopicResponse): boolean =>
+    topicId === ZERO_UUID || permissions.sees(ResourceType.TOPIC, topicName)
+  return {
+    request: groups === null ? request : { groups: groups.allowed },
+    topicError: (name) =>
+      permissions.mayTopic(Operation.DESCRIBE, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    complete: (response) => ({
+      ...response,
+      groups: [
+        ...response.groups.map((group) => ({ ...group, topics: group.topics.filter(isShown) })),
+        ...denied.map((groupId) => ({ groupId, topics: [], ...GROUP_DENIED })),
+      ],
+    }),
+  }
+}

@@ -1,0 +1,72 @@
+import { ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
+import type { DeleteShareOffsets } from '@millrace/groups'
+import type { DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse } from '@millrace/protocol'
+import { Operation } from '@millrace/security'
+import { type Access, GROUP_DENIED, topicReadError, TOPIC_DENIED } from '../access/access.ts'
+import type { Exchange } from '../connections/exchange.ts'
+import { askCoordinator } from '../groups/coordinator-requests.ts'
+import type { Services } from '../services.ts'
+
+type DeleteResult = Parameters<DeleteShareOffsets['reply']>[0]
+type TopicResponse = DeleteShareGroupOffsetsResponse['responses'][number]
+
+/**
+ * Deletes the delivery state that a share group without members has for topics. A topic that does not exist, or for which the group has no
+ * state, gets UNKNOWN_TOPIC_OR_PARTITION; an error of the group is the error of the response.
+ */
+export function deleteShareGroupOffsets(
+  exchange: Exchange<DeleteShareGroupOffsetsResponse>,
+  { groupId, topics }: DeleteShareGroupOffsetsRequest,
+  services: Services,
+): void {
+  const names = new Set(topics.map(({ topicName }) => topicName))
+  const found = Array.from(names, (name) => lookUp(name, exchange, services))
+  const topicIds = found.flatMap(({ errorCode, topicId }) => (errorCode === ErrorCode.NONE ? [topicId] : []))
+  const coordinatorRequest = {
+    groupId,
+    request: (reply: DeleteShareOffsets['reply']): DeleteShareOffsets => ({
+      kind: 'deleteShareOffsets',
+      groupId,
+      topicIds,
+      reply,
+    }),
+    toResponse: ({ error, message, deleted }: DeleteResult) => ({
+      ...failed(error, message),
+      ...(error === ErrorCode.NONE && { responses: responsesOf(found, new Set(deleted)) }),
+    }),
+    failed: (error: ErrorCode) => failed(error, null),
+  }
+  askCoordinator(exchange, coordinatorRequest, services)
+}
+
+function lookUp(topicName: string, { topicError }: Pick<Exchange, 'topicError'>, { broker }: Services): TopicResponse {
+  const unknown = { topicName, topicId: ZERO_UUID }
+  if ((topicError?.(topicName) ?? ErrorCode.NONE) !== ErrorCode.NONE) return { ...unknown, ...TOPIC_DENIED }
+  const topic = broker.image.topicByName(topicName)
+  return topic === null
+    ? { ...unknown, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'the topic does not exist' }
+    : { topicName, topicId: topic.id, errorCode: ErrorCode.NONE, errorMessage: null }
+}
+
+const NO_STATE = {
+  errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  errorMessage: 'the group has no offsets for the topic',
+}
+
+function responsesOf(found: readonly TopicResponse[], deleted: ReadonlySet<Uuid>): TopicResponse[] {
+  return found.map((one) =>
+    one.errorCode !== ErrorCode.NONE || deleted.has(one.topicId) ? one : { ...one, ...NO_STATE },
+  )
+}
+
+function failed(errorCode: ErrorCode, errorMessage: string | null): DeleteShareGroupOffsetsResponse {
+  return { throttleTimeMs: 0, errorCode, errorMessage, responses: [] }
+}
+
+export const deleteShareGroupOffsetsAccess: Access<DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse> = ({
+  request,
+  permissions,
+}) =>
+  permissions.mayGroup(Operation.DELETE, request.groupId)
+    ? { topicError: topicReadError(permissions) }
+    : { response: failed(GROUP_DENIED.errorCode, GROUP_DENIED.errorMessage) }

@@ -1,0 +1,70 @@
+// What ConsumerGroupDescribe and ShareGroupDescribe have in common. They differ only in the fields of a member.
+import { ErrorCode } from '@millrace/base'
+import type { NamedPartitions } from '@millrace/groups'
+import {
+  OPERATIONS_NOT_ASKED,
+  type ShareGroupDescribeRequest,
+  type ShareGroupDescribeResponse,
+} from '@millrace/protocol'
+import { Operation, ResourceType } from '@millrace/security'
+import { type Access, GROUP_DENIED, split, TOPIC_DENIED } from '../access/access.ts'
+
+type ShareGroup = ShareGroupDescribeResponse['groups'][number]
+type Assignment = ShareGroup['members'][number]['assignment']
+
+interface Group<Member> extends Omit<ShareGroup, 'members'> {
+  readonly members: readonly Member[]
+}
+
+interface Described<Member> {
+  readonly throttleTimeMs: number
+  readonly groups: readonly Group<Member>[]
+}
+
+export const UNKNOWN_GROUP = {
+  errorMessage: null,
+  groupState: '',
+  groupEpoch: 0,
+  assignmentEpoch: 0,
+  assignorName: '',
+  members: [],
+}
+
+export function assignmentOf(partitions: readonly NamedPartitions[]): Assignment {
+  return {
+    topicPartitions: partitions.map((one) => ({
+      topicId: one.topicId,
+      topicName: one.topic,
+      partitions: [...one.partitions],
+    })),
+  }
+}
+
+/** Describing a group requires DESCRIBE on the topics that are assigned in it. */
+export function describeAccess<Member>(
+  assignmentsOf: (member: Member) => readonly Assignment[],
+): Access<ShareGroupDescribeRequest, Described<Member>> {
+  return ({ request, permissions }) => {
+    const groups = split([...new Set(request.groupIds)], (id) => permissions.mayGroup(Operation.DESCRIBE, id))
+    const unknown = { ...UNKNOWN_GROUP, authorizedOperations: OPERATIONS_NOT_ASKED }
+    const denied = (groups?.denied ?? []).map((groupId) => ({ ...unknown, groupId, errorCode: GROUP_DENIED.errorCode }))
+    const isVisible = ({ members }: Group<Member>): boolean =>
+      members
+        .flatMap(assignmentsOf)
+        .flatMap(({ topicPartitions }) => topicPartitions)
+        .every(({ topicName }) => permissions.sees(ResourceType.TOPIC, topicName))
+    const checked = (group: Group<Member>): Group<Member> => {
+      if (group.errorCode !== ErrorCode.NONE) return { ...group, authorizedOperations: OPERATIONS_NOT_ASKED }
+      const authorizedOperations = request.includeAuthorizedOperations
+        ? permissions.groupOperations(group.groupId)
+        : OPERATIONS_NOT_ASKED
+      return isVisible(group)
+        ? { ...group, authorizedOperations }
+        : { ...group, ...TOPIC_DENIED, members: [], authorizedOperations }
+    }
+    return {
+      request: groups === null ? request : { ...request, groupIds: groups.allowed },
+      complete: (response) => ({ ...response, groups: [...response.groups.map(checked), ...denied] }),
+    }
+  }
+}
