@@ -235,6 +235,9 @@ importers:
       '@millrace/storage':
         specifier: workspace:*
         version: link:../storage
+      '@millrace/tiering':
+        specifier: workspace:*
+        version: link:../tiering
       '@millrace/transactions':
         specifier: workspace:*
         version: link:../transactions
@@ -431,6 +434,28 @@ importers:
       '@millrace/base':
         specifier: workspace:*
         version: link:../../core/base
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      '@millrace/sim-world':
+        specifier: workspace:*
+        version: link:../../verify/sim-world
+
+  packages/cluster/tiering:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+      '@millrace/metadata':
+        specifier: workspace:*
+        version: link:../metadata
       '@millrace/records':
         specifier: workspace:*
         version: link:../../core/records
@@ -752,6 +777,9 @@ importers:
       '@millrace/storage':
         specifier: workspace:*
         version: link:../../cluster/storage
+      '@millrace/tiering':
+        specifier: workspace:*
+        version: link:../../cluster/tiering
       jose:
         specifier: ^6.3.1
         version: 6.3.1
@@ -1237,6 +1265,9 @@ importers:
       '@millrace/storage':
         specifier: workspace:*
         version: link:../../cluster/storage
+      '@millrace/tiering':
+        specifier: workspace:*
+        version: link:../../cluster/tiering
       '@millrace/transactions':
         specifier: workspace:*
         version: link:../../cluster/transactions

@@ -25,7 +25,7 @@ const E2E_INTERNALS =
 
 const CORE = ['base', 'settings', 'codec', 'records', 'protocol', 'rpc', 'security']
 const MACHINES = ['raft', 'metadata', 'replication', 'groups', 'transactions', 'share']
-const NODE = [...CORE, ...MACHINES, 'storage', 'runtime', 'controller', 'broker', 'kafka-api']
+const NODE = [...CORE, ...MACHINES, 'storage', 'tiering', 'runtime', 'controller', 'broker', 'kafka-api']
 
 const MAY_IMPORT: Record<string, readonly string[]> = {
   base: [],
@@ -42,9 +42,10 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   transactions: ['base', 'codec'],
   share: ['base', 'codec'],
   storage: ['base', 'records', 'rpc'],
+  tiering: ['base', 'codec', 'records', 'metadata'],
   runtime: ['base', 'records', 'rpc', 'certificates'],
   controller: ['base', 'settings', 'codec', 'protocol', 'rpc', 'security', 'raft', 'metadata'],
-  broker: [...CORE, 'metadata', 'replication', 'groups', 'transactions', 'share', 'storage'],
+  broker: [...CORE, 'metadata', 'replication', 'groups', 'transactions', 'share', 'storage', 'tiering'],
   'kafka-api': [...CORE, 'metadata', 'groups', 'storage', 'transactions', 'broker'],
   server: [...NODE, 'client', 'registry', 'registry-server', 'diagnostics', 'console', 'migration'],
   certificates: [],
@@ -109,7 +110,7 @@ const PURE = [
   'history-checker',
 ]
 /** Packages that receive time and randomness only as parameters. */
-const TIMELESS = [...PURE, 'records', 'protocol', 'rpc', 'storage', 'controller', 'broker', 'kafka-api']
+const TIMELESS = [...PURE, 'records', 'protocol', 'rpc', 'storage', 'tiering', 'controller', 'broker', 'kafka-api']
 const FORBIDDEN =
   /\bDate\.now\(|\bnew Date\(\)|\bMath\.random\(|\bsetTimeout\(|\bsetInterval\(|\bsetImmediate\(|\bprocess\.nextTick\(|\bqueueMicrotask\(|\bperformance\.now\(|\bprocess\.hrtime/
 

@@ -40,3 +40,4 @@ export { applyingWork } from './changes.ts'
 export function shareMemory(proposed: ClusterImage, committed: ClusterImage, changes: ImageChanges): void {
   if (proposed instanceof ImageState && committed instanceof ImageState) proposed.share(committed, changes)
 }
+export type { TierCommit, TierExtent, TierHead } from './tier-head.ts'

@@ -1,4 +1,5 @@
 import type { Address } from '../net/address.ts'
+import type { OpenObjectStore } from './object-store.ts'
 import type { Entry, HardState } from './raft-entry.ts'
 import type { IoError } from '../errors/errors.ts'
 import type { ListenerCertificate, NodeCertificates, TlsSettings } from '../net/tls.ts'
@@ -21,6 +22,8 @@ export interface World {
   readonly streams: ByteStreams
   /** Absent where TLS is unavailable. A node that is configured for TLS does not start there. */
   readonly tls?: Tls
+  /** Absent where object stores are unavailable. A node that is configured for tiered storage does not start there. */
+  readonly openObjectStore?: OpenObjectStore
   readonly raftStore: RaftStoreFactory
   readonly compute: Compute
   readonly log: Logger

@@ -1,0 +1,33 @@
+import type { Uuid } from '@millrace/base'
+
+/** What a manifest covers. */
+export interface TierExtent {
+  /** The name of the manifest in the partition's folder of the bucket; null if there is none. */
+  readonly manifest: string | null
+  /** The offset after the last record that was uploaded, also if it has expired since; 0 without a manifest. */
+  readonly endOffset: number
+  /** The leader epoch of that record; -1 without a manifest. */
+  readonly lastEpoch: number
+  /** The size of the manifest's record batches. */
+  readonly bytes: number
+  readonly segments: number
+}
+
+/** The committed state of a partition's remote tier. Only the objects that it refers to count. */
+export interface TierHead extends TierExtent {
+  /** Increases whenever the manifest is replaced or dropped. A partition without a head has version 0. */
+  readonly version: number
+  /** The records below this offset are deleted in both tiers. It never decreases, and may be above `endOffset`. */
+  readonly startOffset: number
+}
+
+/** A leader's request to change a {@link TierHead}. */
+export interface TierCommit {
+  readonly topicId: Uuid
+  readonly partition: number
+  readonly leaderEpoch: number
+  /** Raises the head's `startOffset`; a lower value has no effect. */
+  readonly startOffset: number
+  /** Replaces the manifest if `version` is the head's plus one. Null keeps the manifest and the version. */
+  readonly next: (TierExtent & { readonly version: number }) | null
+}

@@ -1,0 +1,45 @@
+import type { Uuid } from '@millrace/base'
+
+/** Identifies a partition's folder in the bucket. */
+export interface TieredPartition {
+  readonly topic: string
+  readonly topicId: Uuid
+  readonly partition: number
+}
+
+/** An object that covers the offsets from `baseOffset` up to, but not including, `endOffset`. */
+export interface RemoteSpan {
+  /** The name in the partition's folder. */
+  readonly name: string
+  readonly baseOffset: number
+  readonly endOffset: number
+  /** The size of the record batches. */
+  readonly bytes: number
+  /** -1 if no record has a timestamp. */
+  readonly maxTimestamp: number
+}
+
+/** A segment object: `bytes` of record batches, followed by `indexBytes` of indexes and footer. */
+export interface RemoteSegment extends RemoteSpan {
+  readonly indexBytes: number
+  /** The leader epoch of the last batch. */
+  readonly lastEpoch: number
+  /** Retention uses this wall time for a segment without timestamps. */
+  readonly uploadedMs: number
+}
+
+/** An object that lists older segments, so that a manifest stays small. */
+export interface ManifestPage extends RemoteSpan {
+  readonly segments: number
+}
+
+/** The segments of a partition in the order of their offsets: first those of `pages`, then `segments`. They never overlap. */
+export interface Manifest extends TieredPartition {
+  readonly leaderEpoch: number
+  readonly version: number
+  readonly startOffset: number
+  readonly endOffset: number
+  readonly lastEpoch: number
+  readonly pages: readonly ManifestPage[]
+  readonly segments: readonly RemoteSegment[]
+}

@@ -1,0 +1,67 @@
+import type { IoError } from '../errors/errors.ts'
+
+/** Runs once and never inside the call, or not at all if the call hangs or is cancelled. `value` is valid only if `error` is null. */
+export type ObjectDone<T> = (error: IoError | null, value: T) => void
+
+/** A call in progress. Cancelling frees its resources and suppresses its callback. */
+export interface ObjectCall {
+  cancel(): void
+}
+
+/** An object in a listing. */
+export interface ObjectEntry {
+  readonly key: string
+  readonly bytes: number
+}
+
+/** One page of a listing, in the order of the keys. */
+export interface ObjectPage {
+  readonly objects: readonly ObjectEntry[]
+  /** With `folders`: the distinct prefixes up to and including the next slash. Their objects are not in `objects`. */
+  readonly folders: readonly string[]
+  /** The `cursor` for the next page; null on the last one. */
+  readonly cursor: string | null
+}
+
+/** What to list. `prefix` is empty or ends with a slash. */
+export interface ObjectQuery {
+  readonly prefix: string
+  readonly folders?: boolean
+  readonly cursor?: string | null
+}
+
+/** A part of an object. */
+export interface ByteRange {
+  readonly at: number
+  readonly bytes: number
+}
+
+/** Supplies the next bytes of an object, or null at its end. It is called again only after `done`, and the bytes then belong to the store. */
+export type ObjectSource = (done: ObjectDone<readonly Uint8Array[] | null>) => void
+
+/**
+ * A bucket or a directory, below a prefix. Objects appear atomically, and are durable and listed once their write has succeeded. Any call
+ * may hang, so callers set deadlines. A write or removal that failed or was cancelled may still take effect, at any later time.
+ *
+ * Errors: ENOENT only if the store is there and the object is not, EACCES for rejected credentials, EAGAIN for throttling, timeouts and
+ * network failures, EIO for a range beyond the object's end, and EOTHER for the rest, such as a missing bucket.
+ */
+export interface ObjectStore {
+  /** For messages. It has no credentials. */
+  readonly url: string
+  put(key: string, bytes: Uint8Array, done: ObjectDone<void>): ObjectCall
+  /** Writes an object of any size with bounded memory. An error of the source fails the call. */
+  upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall
+  /** Reads exactly the range, or the whole object for null. */
+  get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall
+  list(query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall
+  /** Succeeds if the object does not exist. */
+  remove(key: string, done: ObjectDone<void>): ObjectCall
+  /** Frees the space of unfinished uploads below the prefix that began more than `ageMs` ago. */
+  abortUploads(prefix: string, ageMs: number, done: ObjectDone<void>): ObjectCall
+  /** Cancels all calls. */
+  close(): void
+}
+
+/** Opens the store of an `s3://` or `file://` URL without contacting it. Throws a `MillraceError` CONFIG_INVALID for an invalid URL. */
+export type OpenObjectStore = (url: string) => ObjectStore
