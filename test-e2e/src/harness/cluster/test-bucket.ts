@@ -1,0 +1,67 @@
+import { CreateBucketCommand, GetObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3'
+import type { ObjectEntry } from '@millrace/base'
+import { startServer, type TestServer } from '@millrace/test-servers'
+import { MILLRACE, type NodeProgram } from './node-program.ts'
+
+/** An empty bucket on an S3 server of its own, which tests can kill. */
+export class TestBucket {
+  readonly name = 'millrace'
+  readonly server: TestServer
+  readonly client: S3Client
+  /** The value of `remote.log.storage.url`. */
+  readonly url: string
+  /** The variables of a process that uses the bucket. */
+  readonly environment: Readonly<Record<string, string>>
+
+  private constructor(server: TestServer) {
+    const { ENDPOINT = '', REGION = '', ACCESS_KEY = '', SECRET_KEY = '' } = server.settings
+    this.server = server
+    this.url = `s3://${this.name}?endpoint=${ENDPOINT}&region=${REGION}&forcePathStyle=true`
+    this.environment = {
+      AWS_ACCESS_KEY_ID: ACCESS_KEY,
+      AWS_SECRET_ACCESS_KEY: SECRET_KEY,
+      AWS_SESSION_TOKEN: '',
+      AWS_PROFILE: '',
+      AWS_EC2_METADATA_DISABLED: 'true',
+    }
+    this.client = new S3Client({
+      endpoint: ENDPOINT,
+      region: REGION,
+      forcePathStyle: true,
+      credentials: { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY },
+    })
+  }
+
+  static async start(): Promise<TestBucket> {
+    const bucket = new TestBucket(await startServer('s3'))
+    await bucket.client.send(new CreateBucketCommand({ Bucket: bucket.name }))
+    return bucket
+  }
+
+  /** For the nodes of a `ProcessCluster` that has its tiered storage in this bucket. */
+  get program(): NodeProgram {
+    const variables = Object.entries(this.environment).map(([name, value]) => `${name}=${value}`)
+    return {
+      ...MILLRACE,
+      lines: (node) => [...MILLRACE.lines(node), `remote.log.storage.url=${this.url}`],
+      command: (configFile) => ['env', ...variables, ...MILLRACE.command(configFile)],
+    }
+  }
+
+  async list(prefix = ''): Promise<(ObjectEntry & { readonly etag: string })[]> {
+    const pages = paginateListObjectsV2({ client: this.client }, { Bucket: this.name, Prefix: prefix })
+    return (await Array.fromAsync(pages))
+      .flatMap(({ Contents = [] }) => Contents)
+      .map(({ Key = '', Size = 0, ETag = '' }) => ({ key: Key, bytes: Size, etag: ETag }))
+  }
+
+  async read(key: string): Promise<Buffer> {
+    const { Body } = await this.client.send(new GetObjectCommand({ Bucket: this.name, Key: key }))
+    return Buffer.from((await Body?.transformToByteArray()) ?? [])
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.client.destroy()
+    await this.server[Symbol.asyncDispose]()
+  }
+}
