@@ -5,6 +5,7 @@ import { INERT_BROKER_KEYS } from './inert-keys.ts'
 import { SECURITY_KEYS } from './security-keys.ts'
 import { SHARE_KEYS } from './share-keys.ts'
 import { QUOTA_KEYS } from './quota-keys.ts'
+import { TIERING_KEYS } from './tiering-keys.ts'
 import { TOPIC_KEYS } from './topic-keys.ts'
 import { boolean, double, except, int, list, listOf, long, oneOf, text } from './value-rules.ts'
 import type { Declared, ValueRule } from './value-rules.ts'
@@ -316,6 +317,7 @@ function ownKeys(): readonly ConfigKey[] {
     ...QUOTA_KEYS,
     ...SECURITY_KEYS,
     ...SHARE_KEYS,
+    ...TIERING_KEYS,
   }).map(([name, [rule, fallback, documentation, dynamic]]: [string, Declared]) => ({
     ...brokerKey(name, rule, fallback),
     documentation,

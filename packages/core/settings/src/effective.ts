@@ -15,6 +15,9 @@ export interface TopicConfig {
   readonly deleteRetentionMs: number
   readonly fileDeleteDelayMs: number
   readonly indexIntervalBytes: number
+  /** The limits of the local tier; -1: unlimited. The value -2 is resolved to the limit of the whole log. */
+  readonly localRetentionBytes: number
+  readonly localRetentionMs: number
   readonly maxCompactionLagMs: number
   readonly maxMessageBytes: number
   readonly messageTimestampAfterMaxMs: number
@@ -24,6 +27,9 @@ export interface TopicConfig {
   readonly minCompactionLagMs: number
   /** The configured value. For the value of a partition see `minInsyncReplicas` of the metadata package. */
   readonly minInsyncReplicas: number
+  readonly remoteLogCopyDisable: boolean
+  readonly remoteLogDeleteOnDisable: boolean
+  readonly remoteStorageEnable: boolean
   /** -1: unlimited; per partition. */
   readonly retentionBytes: number
   /** -1: unlimited. */
@@ -69,10 +75,25 @@ export function brokerConfigValue(properties: Properties, name: string): string 
 /** What is wrong with the combination of a topic's valid settings; null if nothing is. */
 export function topicConfigsProblem(overrides: Properties, brokerProperties: Properties): string | null {
   const config = effectiveTopicConfig(overrides, brokerProperties)
-  if (parseBoolean(overrides.get('remote.storage.enable') ?? 'false'))
-    return 'remote.storage.enable: this version does not support tiered storage'
   if (config.minCompactionLagMs > config.maxCompactionLagMs)
     return `min.compaction.lag.ms (${config.minCompactionLagMs}) is more than max.compaction.lag.ms (${config.maxCompactionLagMs})`
+  return config.remoteStorageEnable ? tieringProblem(config) : null
+}
+
+/** Kafka's rules for a tiered topic. */
+function tieringProblem(config: TopicConfig): string | null {
+  if (config.cleanupPolicy.includes('compact'))
+    return 'remote.storage.enable=true cannot be combined with cleanup.policy=compact: tiered storage does not support compacted topics'
+  const limits = [
+    ['retention.bytes', config.localRetentionBytes, config.retentionBytes],
+    ['retention.ms', config.localRetentionMs, config.retentionMs],
+  ] as const
+  for (const [name, local, total] of limits) {
+    if (total !== -1 && (local === -1 || local > total))
+      return `local.${name} (${local === -1 ? '-1, no limit' : local}) must not be more than ${name} (${total})`
+    if (config.remoteLogCopyDisable && local !== total)
+      return `remote.log.copy.disable=true requires local.${name} (${local}) to be -2 or equal to ${name} (${total}), because new records stay on the local disk`
+  }
   return null
 }
 
@@ -112,12 +133,18 @@ export function effectiveTopicConfig(overrides: Properties, brokerProperties: Pr
     return topicConfigValue(key, overrides, brokerProperties).value
   }
   const whole = (name: string): number => parseWhole(of(name))
+  const local = (name: string): number => {
+    const limit = whole(`local.${name}`)
+    return limit === -2 ? Math.max(-1, whole(name)) : limit
+  }
   return {
     cleanupPolicy: parseList(of('cleanup.policy')) as TopicConfig['cleanupPolicy'],
     compressionType: of('compression.type').trim() as TopicConfig['compressionType'],
     deleteRetentionMs: whole('delete.retention.ms'),
     fileDeleteDelayMs: whole('file.delete.delay.ms'),
     indexIntervalBytes: whole('index.interval.bytes'),
+    localRetentionBytes: local('retention.bytes'),
+    localRetentionMs: local('retention.ms'),
     maxCompactionLagMs: whole('max.compaction.lag.ms'),
     maxMessageBytes: whole('max.message.bytes'),
     messageTimestampAfterMaxMs: whole('message.timestamp.after.max.ms'),
@@ -126,6 +153,9 @@ export function effectiveTopicConfig(overrides: Properties, brokerProperties: Pr
     minCleanableDirtyRatio: Number(of('min.cleanable.dirty.ratio')),
     minCompactionLagMs: whole('min.compaction.lag.ms'),
     minInsyncReplicas: whole('min.insync.replicas'),
+    remoteLogCopyDisable: parseBoolean(of('remote.log.copy.disable')),
+    remoteLogDeleteOnDisable: parseBoolean(of('remote.log.delete.on.disable')),
+    remoteStorageEnable: parseBoolean(of('remote.storage.enable')),
     retentionBytes: Math.max(-1, whole('retention.bytes')),
     retentionMs: Math.max(-1, whole('retention.ms')),
     segmentBytes: whole('segment.bytes'),

@@ -9,5 +9,6 @@ export { isConnectionLimit, parseAddressCounts, USUAL_CONNECTIONS } from './quot
 export { isSecurityKey } from './security-keys.ts'
 export { copyBytesPerSecond, firstProducerId, mirrorOrigin, mirrorSource, mirrorSourceText } from './mirror.ts'
 export type { MirrorSource } from './mirror.ts'
+export { storageLocation } from './tiering-keys.ts'
 export { DROPPED_TOPIC_KEYS, listedTopicKeys, MIRROR_SETTINGS, TOPIC_KEYS } from './topic-keys.ts'
 export { parseBoolean, parseList, parseWhole, writtenValue } from './value-rules.ts'

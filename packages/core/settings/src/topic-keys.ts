@@ -176,13 +176,21 @@ const DECLARED: Readonly<Record<string, Declared>> = {
     'The ID of the source cluster that hosts the topic in mirror.source. Set by "millrace migrate start".',
   ],
   preallocate: [boolean, 'false', 'Whether to preallocate new segment files at their full size.', 'log.preallocate'],
-  'remote.log.copy.disable': [boolean, 'false', 'With tiered storage, disables uploading segments to remote storage.'],
+  'remote.log.copy.disable': [
+    boolean,
+    'false',
+    'With tiered storage, stops uploading segments. The records in remote storage remain readable until they expire.',
+  ],
   'remote.log.delete.on.disable': [
     boolean,
     'false',
-    'Whether to delete remote data when tiered storage is disabled for a topic.',
+    'Must be true to set remote.storage.enable back to false, which deletes the records of the topic in remote storage.',
   ],
-  'remote.storage.enable': [boolean, 'false', 'Enables tiered storage for the topic. Not supported in this version.'],
+  'remote.storage.enable': [
+    boolean,
+    'false',
+    'Enables tiered storage for the topic. Requires remote.log.storage.url on all brokers. Not available for compacted, internal and mirror topics.',
+  ],
   'retention.bytes': [
     long(),
     '-1',
@@ -238,12 +246,7 @@ const INERT = new Set([
   'compression.zstd.level',
   'flush.messages',
   'flush.ms',
-  'local.retention.bytes',
-  'local.retention.ms',
   'preallocate',
-  'remote.log.copy.disable',
-  'remote.log.delete.on.disable',
-  'remote.storage.enable',
 ])
 
 /** All settings of a topic, by name, in alphabetical order. */

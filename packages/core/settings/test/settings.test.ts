@@ -207,7 +207,6 @@ describe('the settings of a topic', () => {
   test('can contradict each other', () => {
     const contradiction = properties({ 'min.compaction.lag.ms': '10', 'max.compaction.lag.ms': '9' })
     expect(topicConfigsProblem(contradiction, NONE)).toContain('min.compaction.lag.ms')
-    expect(topicConfigsProblem(properties({ 'remote.storage.enable': 'true' }), NONE)).toContain('tiered')
     expect(topicConfigsProblem(NONE, NONE)).toBeNull()
   })
 })

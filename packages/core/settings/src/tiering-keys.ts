@@ -1,0 +1,73 @@
+import { type Declared, int, long, text, type ValueRule } from './value-rules.ts'
+
+const NO_LIMIT = '9223372036854775807'
+
+const storageUrl: ValueRule = {
+  type: 'string',
+  problem: (value) =>
+    /^$|^s3:\/\/[^/?#@:\s]+([/?]|$)|^file:\/\/[^/]*\/./.test(value.trim())
+      ? null
+      : 'must be s3://BUCKET/PREFIX or file:///DIRECTORY, without credentials',
+}
+
+/** The bucket and prefix of a `remote.log.storage.url`, without the options, which may differ between brokers. */
+export function storageLocation(url: string): string {
+  return url.trim().replace(/\/*([?#].*)?$/, '')
+}
+
+/** The broker settings of tiered storage. */
+export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
+  'remote.log.cache.bytes': [
+    long({ min: 0 }),
+    '1073741824',
+    'The maximum size of the disk cache for records that were read from remote storage.',
+  ],
+  'remote.log.cache.dir': [
+    text,
+    '',
+    'The directory of the cache for remote reads. Defaults to a subdirectory of the first log directory.',
+  ],
+  'remote.log.manager.copy.max.bytes.per.second': [
+    long({ min: 1 }),
+    NO_LIMIT,
+    'The maximum rate at which a broker uploads segments to remote storage.',
+    'dynamic',
+  ],
+  'remote.log.manager.fetch.max.bytes.per.second': [
+    long({ min: 1 }),
+    NO_LIMIT,
+    'The maximum rate at which a broker downloads records from remote storage.',
+    'dynamic',
+  ],
+  'remote.log.manager.task.interval.ms': [
+    long({ min: 1 }),
+    '30000',
+    'How often a broker checks its tiered partitions for segments to upload or delete.',
+  ],
+  'remote.log.request.timeout.ms': [
+    int({ min: 1 }),
+    '30000',
+    'How long a request to remote storage may make no progress before it fails.',
+  ],
+  'remote.log.roll.ms': [
+    long({ min: 1 }),
+    '3600000',
+    'The age at which the active segment of a tiered topic is rolled, if segment.ms is longer. Only rolled segments are uploaded, so this limits what a restore can lose.',
+    'dynamic',
+  ],
+  'remote.log.snapshot.interval.ms': [
+    long({ min: 1 }),
+    '600000',
+    'How often the cluster saves its metadata, group offsets and schemas in remote storage for "millrace restore".',
+  ],
+  'remote.log.storage.url': [
+    storageUrl,
+    '',
+    'The location of remote storage: s3://BUCKET/PREFIX, or file:///DIRECTORY for a directory that all brokers share. Topics can set remote.storage.enable once all brokers have the same location.',
+  ],
+  'remote.log.sweep.interval.ms': [
+    long({ min: 1 }),
+    '86400000',
+    'How often the leader of a tiered partition removes the objects that failed uploads have left in remote storage.',
+  ],
+}
