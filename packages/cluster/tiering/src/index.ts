@@ -1,1 +1,3 @@
 export type * from './format/types.ts'
+export * from './format/keys.ts'
+export * from './format/manifest.ts'
