@@ -40,6 +40,7 @@ import { ServedReplicas } from './replicas/served-replicas.ts'
 import { ReplicationStreams } from './replication/replication-streams.ts'
 import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import { LedSharePartitions } from './share/share-partitions.ts'
+import { type BrokerTiering, createTiering } from './tiering/broker-tiering.ts'
 import type { Verification } from './transactions/transaction-verifier.ts'
 import { TransactionServices } from './transactions/transaction-services.ts'
 import { Turn } from './turn.ts'
@@ -96,6 +97,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly sharePartitions: LedSharePartitions
   private readonly replicaSet: ReplicaSet
   private readonly pending: PendingReplicas
+  private readonly tiering: BrokerTiering | null
   private readonly lifecycle: Lifecycle
 
   constructor(host: World, config: BrokerConfig) {
@@ -110,6 +112,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const ticks = new ReplicaTicks(config, world.clock.monotonicUs())
     const shared = { ...common, membership, replicas, ticks }
     const disks = createDiskParts({ ...shared, directories })
+    const tiering = (this.tiering = createTiering({ ...shared, ...disks }))
     const streams = new ReplicationStreams(shared)
     const broker = { world, config, image, controller: membership, serving: () => membership.serving() }
     const requests = new BrokerRequests(world, membership, config.nodeId)
@@ -140,7 +143,7 @@ class BrokerNode implements Broker, BrokerInspection {
     }
     const replicaSet = new ReplicaSet({ config, slots: replicas, ...disks, services: replicaParts })
     const parts = { ...replicaParts, turn, streams, groups, transactions, lags: this.lags, replicaSet }
-    this.lifecycle = new Lifecycle({ ...parts, requests, shareCoordinator, sharePartitions })
+    this.lifecycle = new Lifecycle({ ...parts, requests, shareCoordinator, sharePartitions, tiering })
     addStages(parts)
     this.ignoredSettings = new IgnoredSettings(image, world.log, config.properties)
     this.membership = membership
@@ -256,6 +259,7 @@ class BrokerNode implements Broker, BrokerInspection {
       waitingProduces,
       streams: streams.counts,
       share: this.sharePartitions.status(),
+      tiering: this.tiering?.status() ?? null,
       counters: { ...counters },
     }
   }

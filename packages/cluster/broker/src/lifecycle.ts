@@ -46,6 +46,7 @@ export interface LifecycleParts {
   readonly sharePartitions: { stop(): void }
   readonly requests: BrokerRequests
   readonly lags: LagService
+  readonly tiering: { start(): void; stop(): void } | null
 }
 
 /**
@@ -98,6 +99,7 @@ export class Lifecycle {
     this.phase = 'starting'
     tasks.startDiskTasks()
     lags.start()
+    this.parts.tiering?.start()
     streams.start()
     membership.start(previousBrokerEpoch)
   }
@@ -192,6 +194,7 @@ export class Lifecycle {
     directories.stop()
     tasks.end()
     lags.end()
+    this.parts.tiering?.stop()
     this.drainTimer?.cancel()
     this.controllerTimer?.cancel()
     pending.write()

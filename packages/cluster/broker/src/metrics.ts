@@ -1,6 +1,7 @@
 import type { CompactionCounts } from '@millrace/storage'
 import type { Isolation } from './controller-link/broker-failures.ts'
 import type { ShareStatus } from './share/share-partitions.ts'
+import type { TieringStatus } from './tiering/status.ts'
 
 /** Counters since the start of the broker. Bytes are those of record batches. */
 export interface BrokerCounters {
@@ -106,5 +107,7 @@ export interface BrokerStatus {
   readonly waitingProduces: number
   readonly streams: { readonly toLeaders: number; readonly ofFollowers: number; readonly inFlightBytes: number }
   readonly share: ShareStatus
+  /** Null without `remote.log.storage.url`. */
+  readonly tiering: TieringStatus | null
   readonly counters: Readonly<BrokerCounters>
 }
