@@ -4,6 +4,7 @@ import type {
   Disk,
   FatalCode,
   Logger,
+  OpenObjectStore,
   Peers,
   RaftStoreFactory,
   ByteStreams,
@@ -14,6 +15,7 @@ import { SystemClock } from './clock.ts'
 import { NodeCompute } from './compute.ts'
 import { MemoryDisk } from './disk/memory-disk.ts'
 import { MemoryLogger } from './memory-logger.ts'
+import { openObjectStore } from './objects/open-object-store.ts'
 import { DirectNetwork } from './peers/direct-network.ts'
 import { MemoryRaftStores } from './raft-store/memory-raft-store.ts'
 import { SeededRandom } from './random.ts'
@@ -33,6 +35,8 @@ export interface MemoryWorldOptions {
   readonly log?: Logger
   /** For the connections of clients; default: TCP. */
   readonly streams?: ByteStreams
+  /** Default: real buckets and directories. */
+  readonly openObjectStore?: OpenObjectStore
   readonly clock?: Clock
   readonly random?: Random
   /** Called when the node stops because of an error, before the call throws. A test removes the node here. */
@@ -50,6 +54,7 @@ export function memoryWorld(options: MemoryWorldOptions): World {
     disk: options.disk ?? new MemoryDisk({ clock }),
     peers: peersOf(options),
     streams: options.streams ?? new TcpStreams(),
+    openObjectStore: options.openObjectStore ?? openObjectStore,
     raftStore: options.raftStore ?? new MemoryRaftStores(),
     compute: new NodeCompute(),
     log,

@@ -5,6 +5,7 @@ import { NodeCompute } from './compute.ts'
 import { NodeDisk } from './disk/node-disk.ts'
 import { processLogger } from './logger.ts'
 import type { LoggerOptions } from './logger.ts'
+import { openObjectStore } from './objects/open-object-store.ts'
 import { GrpcPeers } from './peers/grpc-peers.ts'
 import { LevelStoreFactory } from './raft-store/level-store-factory.ts'
 import { CryptoRandom } from './random.ts'
@@ -51,6 +52,7 @@ export function productionWorld(options: ProductionOptions = {}): World {
     peers: new GrpcPeers(limited),
     streams: new TcpStreams(options.tcp),
     tls: new NodeTls(own, limited, options.tcp),
+    openObjectStore,
     raftStore: new LevelStoreFactory({ timers, log: own }),
     compute: new NodeCompute(),
     log,

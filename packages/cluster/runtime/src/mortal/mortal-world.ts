@@ -1,6 +1,7 @@
 import type { Disk, File, RaftStore, RaftStoreFactory, Timer, Timers, Tls, World } from '@millrace/base'
 import { CallbackGate, Lifecycle, Path } from './lifecycle.ts'
 import { mortalPeers, mortalStreams } from './mortal-network.ts'
+import { mortalObjects } from './mortal-objects.ts'
 
 /** A world that can be killed like a process: its sockets and timers are closed, and operations in progress never complete. */
 export interface MortalWorld {
@@ -41,6 +42,9 @@ export function mortalWorld(
     streams: mortalStreams(inner.streams, fromNetwork, lifecycle),
     peers: mortalPeers(inner.peers, fromNetwork),
     ...(inner.tls !== undefined && { tls: mortalTls(inner, inner.tls, fromNetwork, lifecycle) }),
+    ...(inner.openObjectStore !== undefined && {
+      openObjectStore: mortalObjects(inner.openObjectStore, fromNetwork, lifecycle),
+    }),
     compute: {
       inflate: (codec, bytes, limit, done) => inner.compute.inflate(codec, bytes, limit, atOnce.done(done)),
       compress: (codec, bytes, done) => inner.compute.compress(codec, bytes, atOnce.done(done)),

@@ -1,0 +1,150 @@
+import { setImmediate } from 'node:timers'
+import { IoError } from '@millrace/base'
+import type {
+  ByteRange,
+  ObjectCall,
+  ObjectDone,
+  ObjectEntry,
+  ObjectPage,
+  ObjectQuery,
+  ObjectSource,
+  ObjectStore,
+} from '@millrace/base'
+import { closedError, ioError } from '../io-error.ts'
+
+/** The bytes of an object, piece by piece. */
+export type Content = AsyncIterable<readonly Uint8Array[]> | Iterable<readonly Uint8Array[]>
+
+/** Where the objects of a store are. Keys are valid, and `signal` is aborted when the call is cancelled or has ended. */
+export interface ObjectBackend {
+  write(key: string, content: Content, signal: AbortSignal): Promise<void>
+  read(key: string, range: ByteRange | null, signal: AbortSignal): Promise<Uint8Array>
+  list(query: ObjectQuery, signal: AbortSignal): Promise<ObjectPage>
+  remove(key: string, signal: AbortSignal): Promise<void>
+  abortUploads(prefix: string, ageMs: number, signal: AbortSignal): Promise<void>
+  close?(): void
+}
+
+/** The entries in a page of a listing, as in S3. */
+export const PAGE_ENTRIES = 1000
+
+/**
+ * The rules that all stores share: valid keys, cancellation, and callbacks. Callbacks and sources run outside of promises, so that an
+ * error that they throw is an uncaught exception.
+ */
+export class BackedStore implements ObjectStore {
+  readonly url: string
+  private readonly backend: ObjectBackend
+  private readonly calls = new Set<AbortController>()
+  private closed = false
+
+  constructor(url: string, backend: ObjectBackend) {
+    this.url = url
+    this.backend = backend
+  }
+
+  put(key: string, bytes: Uint8Array, done: ObjectDone<void>): ObjectCall {
+    return this.call(key, done, (signal) => this.backend.write(validKey(key), [[bytes]], signal))
+  }
+
+  upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall {
+    return this.call(key, done, (signal) => this.backend.write(validKey(key), piecesOf(source, signal), signal))
+  }
+
+  get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall {
+    return this.call(key, done, (signal) => this.backend.read(validKey(key), range && validRange(range), signal))
+  }
+
+  list(query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall {
+    const { prefix } = query
+    return this.call(prefix, done, (signal) => this.backend.list({ ...query, prefix: validPrefix(prefix) }, signal))
+  }
+
+  remove(key: string, done: ObjectDone<void>): ObjectCall {
+    return this.call(key, done, (signal) => this.backend.remove(validKey(key), signal))
+  }
+
+  abortUploads(prefix: string, ageMs: number, done: ObjectDone<void>): ObjectCall {
+    return this.call(prefix, done, (signal) => this.backend.abortUploads(validPrefix(prefix), ageMs, signal))
+  }
+
+  close(): void {
+    this.closed = true
+    for (const call of this.calls) this.end(call)
+    this.backend.close?.()
+  }
+
+  private call<T>(key: string, done: ObjectDone<T>, work: (signal: AbortSignal) => Promise<T>): ObjectCall {
+    const call = new AbortController()
+    const ended: ObjectDone<T> = (error, value) => {
+      if (this.end(call)) done(error, value)
+    }
+    this.calls.add(call)
+    new Promise<T>((resolve, reject) =>
+      this.closed ? reject(closedError(this.url)) : resolve(work(call.signal)),
+    ).then(
+      (value) => setImmediate(ended, null, value),
+      (error: unknown) => setImmediate(ended, ioError(`${this.url}/${key}`, error), undefined as T),
+    )
+    return { cancel: () => void this.end(call) }
+  }
+
+  private end(call: AbortController): boolean {
+    call.abort()
+    return this.calls.delete(call)
+  }
+}
+
+/** Whether a key names the same object everywhere. File systems and HTTP servers resolve dots, and Windows has other separators. */
+export function isValidKey(key: string): boolean {
+  return key.split('/').every((name) => !/^\.{0,2}$|[\\:\p{Cc}]/u.test(name))
+}
+
+/** The page with the first of these sorted entries. A key that ends with a slash is a folder. */
+export function pageOf(entries: readonly ObjectEntry[], limit: number): ObjectPage {
+  const page = entries.slice(0, limit)
+  return {
+    objects: page.filter(({ key }) => !key.endsWith('/')),
+    folders: page.map(({ key }) => key).filter((key) => key.endsWith('/')),
+    cursor: entries.length > limit ? (page.at(-1)?.key ?? null) : null,
+  }
+}
+
+/** The error for a range that an object does not have. */
+export function beyondEnd(path: string, { at, bytes }: ByteRange): IoError {
+  return new IoError('EIO', path, `the object ends before byte ${at + bytes}`)
+}
+
+function validKey(key: string): string {
+  if (isValidKey(key)) return key
+  throw new Error(`${JSON.stringify(key)} is not a valid object key`)
+}
+
+function validPrefix(prefix: string): string {
+  if (prefix === '' || (prefix.endsWith('/') && isValidKey(prefix.slice(0, -1)))) return prefix
+  throw new Error(`${JSON.stringify(prefix)} is not a valid folder`)
+}
+
+function validRange(range: ByteRange): ByteRange {
+  if ([range.at, range.bytes].every((value) => Number.isSafeInteger(value) && value >= 0)) return range
+  throw new Error(`${range.bytes} bytes at position ${range.at} are not a valid range`)
+}
+
+async function* piecesOf(source: ObjectSource, signal: AbortSignal): AsyncGenerator<readonly Uint8Array[]> {
+  for (let piece = await nextPiece(source, signal); piece !== null; piece = await nextPiece(source, signal)) yield piece
+}
+
+function nextPiece(source: ObjectSource, signal: AbortSignal): Promise<readonly Uint8Array[] | null> {
+  return new Promise((resolve, reject) => {
+    const aborted = (): void => reject(signal.reason)
+    setImmediate(() => {
+      if (signal.aborted) return aborted()
+      signal.addEventListener('abort', aborted)
+      source((error, piece) => {
+        signal.removeEventListener('abort', aborted)
+        if (error === null) resolve(piece)
+        else reject(error)
+      })
+    })
+  })
+}

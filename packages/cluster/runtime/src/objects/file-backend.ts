@@ -1,0 +1,220 @@
+import { randomUUID } from 'node:crypto'
+import fs from 'node:fs'
+import type { FileHandle } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { IoError } from '@millrace/base'
+import type { ByteRange, Done, ObjectEntry, ObjectPage, ObjectQuery } from '@millrace/base'
+import { NameChanges } from '../disk/name-changes.ts'
+import { ioError } from '../io-error.ts'
+import { SYSTEM_FILES, thisSystem } from '../system.ts'
+import { PAGE_ENTRIES, beyondEnd, pageOf } from './backed-store.ts'
+import type { Content, ObjectBackend } from './backed-store.ts'
+import { ThreadShare } from './thread-share.ts'
+
+/** An empty directory in the root. It distinguishes the store from the bare mount point that remains after an unmount. */
+const MARKER = '.millrace'
+/** The file of an unfinished upload, with the time at which it began. */
+const TEMPORARY = /^\.upload-(\d+)-[\da-f-]{36}$/
+/** What an NFS client leaves of a removed file while it is open. */
+const NFS_REMNANT = /^\.nfs[\da-f]+$/
+/** Syncing as the file grows keeps the last sync within the caller's deadline. */
+const SYNC_BYTES = 32 * 2 ** 20
+const READ_BYTES = 64 * 2 ** 20
+const CREATE_ATTEMPTS = 20
+
+/** Shared by all stores of the process, so that a network file system that hangs leaves threads for the logs. Node's default pool has four. */
+const threads = new ThreadShare(Number(process.env['UV_THREADPOOL_SIZE']) >= 16 ? 4 : 2)
+const names = new NameChanges(fs, thisSystem())
+const rename = promisify((from: string, to: string, done: Done<void>) => names.rename(from, to, done))
+const syncDir = promisify((path: string, done: Done<void>) => names.sync(path, done))
+
+/** Objects as files below a directory, which several processes may share. Like a bucket, the directory must exist. */
+export class FileBackend implements ObjectBackend {
+  private readonly root: string
+  private readonly pageEntries: number
+  private marked = false
+
+  constructor(root: string, pageEntries: number = PAGE_ENTRIES) {
+    this.root = root
+    this.pageEntries = pageEntries
+  }
+
+  async write(key: string, content: Content, signal: AbortSignal): Promise<void> {
+    const path = join(this.root, key)
+    const temporary = join(dirname(path), `.upload-${Date.now()}-${randomUUID()}`)
+    try {
+      const file = await threads.run(() => this.create(key, temporary), signal)
+      try {
+        await fill(file, content, signal).finally(() => threads.run(() => file.close()))
+        await this.inRoot(() => this.publish(key, temporary), signal)
+      } catch (error) {
+        // `abortUploads` removes the file if this fails too.
+        await threads.run(() => this.unlink(key, temporary)).catch(() => undefined)
+        throw error
+      }
+    } catch (error) {
+      if (!isMissing(error) || !ioError(path, error).path.startsWith(this.root)) throw error
+      throw new IoError('EOTHER', path, 'the upload or its directory was removed before it was complete', error)
+    }
+  }
+
+  read(key: string, range: ByteRange | null, signal: AbortSignal): Promise<Uint8Array> {
+    return this.inRoot(() => readRange(join(this.root, key), range), signal)
+  }
+
+  list(query: ObjectQuery, signal: AbortSignal): Promise<ObjectPage> {
+    return this.inRoot(async () => {
+      const entries: ObjectEntry[] = []
+      for await (const entry of this.entries(query, signal)) if (entries.push(entry) > this.pageEntries) break
+      return pageOf(entries, this.pageEntries)
+    }, signal)
+  }
+
+  remove(key: string, signal: AbortSignal): Promise<void> {
+    return this.inRoot(() => this.unlink(key, join(this.root, key)), signal)
+  }
+
+  async abortUploads(prefix: string, ageMs: number, signal: AbortSignal): Promise<void> {
+    for (const name of await this.inRoot(() => this.namesIn(prefix), signal)) {
+      if (name.endsWith('/')) await this.abortUploads(prefix + name, ageMs, signal)
+      else if (Number(TEMPORARY.exec(name)?.[1]) <= Date.now() - ageMs) await this.remove(prefix + name, signal)
+    }
+  }
+
+  /** What `work` finds, or does not find, counts only if the store is there before and after it. */
+  private inRoot<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    return threads.run(async () => {
+      await this.checkRoot()
+      return work().finally(() => this.checkRoot())
+    }, signal)
+  }
+
+  private async checkRoot(): Promise<void> {
+    const wasMarked = this.marked
+    if (await isDirectory(join(this.root, MARKER))) this.marked = true
+    else if (wasMarked)
+      throw new IoError('EOTHER', this.root, `the directory ${this.root} has vanished or was emptied; mount it again`)
+    else if (!(await isDirectory(this.root)))
+      throw new IoError('EOTHER', this.root, `there is no directory ${this.root}; create or mount it`)
+  }
+
+  /** Creates the file and its folders, but never the root. A removal may take an empty folder away until the file is in it. */
+  private async create(key: string, temporary: string): Promise<FileHandle> {
+    for (let attempt = 1; ; attempt++) {
+      await this.checkRoot()
+      try {
+        if (!this.marked) await makeDirectory(join(this.root, MARKER))
+        for (const folder of this.foldersOf(key).toReversed()) await makeDirectory(folder)
+        return await fs.promises.open(temporary, 'wx')
+      } catch (error) {
+        if (!isMissing(error) || attempt === CREATE_ATTEMPTS) throw error
+      }
+    }
+  }
+
+  /** Syncs every folder, because another writer may have created one and not synced it yet. */
+  private async publish(key: string, temporary: string): Promise<void> {
+    await rename(temporary, join(this.root, key))
+    for (const folder of [...this.foldersOf(key), this.root]) await syncDir(folder)
+  }
+
+  /** Removes a file in the folder of `key`, and the folders that this leaves empty. */
+  private async unlink(key: string, path: string): Promise<void> {
+    await unlessMissing(fs.promises.unlink(path))
+    await unlessMissing(syncDir(dirname(path)))
+    try {
+      for (const folder of this.foldersOf(key)) await fs.promises.rmdir(folder)
+    } catch {
+      // The folder is in use, or is gone. Listings omit an empty one.
+    }
+  }
+
+  /** The directories between a key and the root, innermost first. */
+  private foldersOf(key: string): string[] {
+    const parts = key.split('/').slice(0, -1)
+    return parts.map((_, up) => join(this.root, ...parts.slice(0, parts.length - up)))
+  }
+
+  private async *entries(query: ObjectQuery, signal: AbortSignal): AsyncGenerator<ObjectEntry> {
+    const cursor = query.cursor ?? ''
+    for (const name of await this.namesIn(query.prefix)) {
+      signal.throwIfAborted()
+      const key = query.prefix + name
+      if (name.endsWith('/') && query.folders !== true) {
+        if (key > cursor || cursor.startsWith(key)) yield* this.entries({ prefix: key, cursor }, signal)
+      } else if (key > cursor && !TEMPORARY.test(name)) {
+        const bytes = await this.sizeOf(key, signal)
+        if (bytes !== null) yield { key, bytes }
+      }
+    }
+  }
+
+  /** Null if the object is gone, or the folder has no objects. */
+  private async sizeOf(key: string, signal: AbortSignal): Promise<number | null> {
+    if (key.endsWith('/')) return (await this.entries({ prefix: key }, signal).next()).done === true ? null : 0
+    return (await unlessMissing(fs.promises.stat(join(this.root, key))))?.size ?? null
+  }
+
+  /** Directories get a slash, which sorts them like the keys in them. */
+  private async namesIn(prefix: string): Promise<string[]> {
+    const found = await unlessMissing(fs.promises.readdir(join(this.root, prefix), { withFileTypes: true }))
+    return (found ?? [])
+      .filter(({ name }) => !SYSTEM_FILES.includes(name) && !NFS_REMNANT.test(name))
+      .map((entry) => (entry.isDirectory() ? `${entry.name}/` : entry.name))
+      .toSorted()
+  }
+}
+
+async function fill(file: FileHandle, content: Content, signal: AbortSignal): Promise<void> {
+  let unsyncedBytes = 0
+  for await (const piece of content) {
+    const bytes = piece.length === 1 ? (piece[0] as Uint8Array) : Buffer.concat(piece)
+    await threads.run(() => file.writeFile(bytes), signal)
+    unsyncedBytes += bytes.length
+    if (unsyncedBytes < SYNC_BYTES) continue
+    await threads.run(() => file.datasync(), signal)
+    unsyncedBytes = 0
+  }
+  await threads.run(() => file.sync(), signal)
+}
+
+async function readRange(path: string, wanted: ByteRange | null): Promise<Uint8Array> {
+  const file = await fs.promises.open(path, 'r')
+  try {
+    const stats = await file.stat()
+    if (stats.isDirectory()) throw new IoError('ENOENT', path, 'the object does not exist')
+    const range = wanted ?? { at: 0, bytes: stats.size }
+    if (range.at + range.bytes > stats.size) throw beyondEnd(path, range)
+    const bytes = Buffer.allocUnsafeSlow(range.bytes)
+    for (let at = 0; at < bytes.length;) {
+      const { bytesRead } = await file.read(bytes, at, Math.min(READ_BYTES, bytes.length - at), range.at + at)
+      if (bytesRead === 0) throw beyondEnd(path, range)
+      at += bytesRead
+    }
+    return bytes
+  } finally {
+    await file.close()
+  }
+}
+
+async function makeDirectory(path: string): Promise<void> {
+  await fs.promises.mkdir(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EEXIST') throw error
+  })
+}
+
+async function isDirectory(path: string): Promise<boolean> {
+  return (await unlessMissing(fs.promises.stat(path)))?.isDirectory() === true
+}
+
+function unlessMissing<T>(work: Promise<T>): Promise<T | null> {
+  return work.catch((error: unknown) => {
+    if (isMissing(error)) return null
+    throw error
+  })
+}
+
+function isMissing(error: unknown): boolean {
+  return ioError('', error).code === 'ENOENT'
+}

@@ -1,0 +1,45 @@
+import { IoError } from '@millrace/base'
+import type { ObjectEntry, ObjectQuery } from '@millrace/base'
+import { BackedStore, PAGE_ENTRIES, beyondEnd, pageOf } from './backed-store.ts'
+import type { ObjectBackend } from './backed-store.ts'
+
+/** An object store in memory. Stores with the same `objects` share a bucket. */
+export class MemoryObjectStore extends BackedStore {
+  readonly objects: Map<string, Uint8Array>
+
+  constructor(objects: Map<string, Uint8Array> = new Map(), pageEntries: number = PAGE_ENTRIES) {
+    super('memory://bucket', memoryBackend(objects, pageEntries))
+    this.objects = objects
+  }
+}
+
+function memoryBackend(objects: Map<string, Uint8Array>, pageEntries: number): ObjectBackend {
+  return {
+    write: async (key, content) => {
+      const pieces: Uint8Array[] = []
+      for await (const piece of content) pieces.push(Buffer.concat(piece))
+      objects.set(key, Buffer.concat(pieces))
+    },
+    read: async (key, range) => {
+      const object = objects.get(key)
+      if (object === undefined) throw new IoError('ENOENT', key, 'the object does not exist')
+      if (range !== null && range.at + range.bytes > object.length) throw beyondEnd(key, range)
+      return Buffer.from(range === null ? object : object.subarray(range.at, range.at + range.bytes))
+    },
+    list: async (query) => pageOf(entriesOf(objects, query), pageEntries),
+    remove: async (key) => void objects.delete(key),
+    abortUploads: async () => undefined,
+  }
+}
+
+function entriesOf(objects: ReadonlyMap<string, Uint8Array>, { prefix, folders, cursor }: ObjectQuery): ObjectEntry[] {
+  const keys = new Set<string>()
+  for (const key of objects.keys()) {
+    const slash = folders === true ? key.indexOf('/', prefix.length) : -1
+    if (key.startsWith(prefix)) keys.add(slash === -1 ? key : key.slice(0, slash + 1))
+  }
+  return [...keys]
+    .filter((key) => key > (cursor ?? ''))
+    .toSorted()
+    .map((key) => ({ key, bytes: objects.get(key)?.length ?? 0 }))
+}
