@@ -1,12 +1,20 @@
 import { type Done, IoError, isShortage } from '@millrace/base'
-import { baseOffset, lastOffset, nextOffset, recordCount } from '@millrace/records'
+import {
+  baseOffset,
+  hasUnknownMaximum,
+  lastOffset,
+  newestOf,
+  nextOffset,
+  recordCount,
+  type Wanted,
+} from '@millrace/records'
 import { indexAfter, indexAt } from '../segment/lookup.ts'
 import type { TimestampHit } from '../types.ts'
 import { attempted } from '../disk/flow.ts'
 import type { VisitBatch, WalkEnd, WalkRequest } from '../segment/batch-walk.ts'
 import { type Segment, walkSegment } from '../segment/segment.ts'
 import { LogDamage, Unreadable } from '../segment/segment-file.ts'
-import { type BatchPlace, hasUnknownMaximum, newestOf, searchBatch, type Wanted } from './batch-search.ts'
+import { type BatchPlace, searchBatch } from './batch-search.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /** How often a search rebuilds an index. If the rebuilt index still contradicts the log, the log is damaged. */

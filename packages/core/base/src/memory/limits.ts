@@ -177,6 +177,24 @@ export const LIMIT_TABLE = {
   /** One batch of dead letters. Only a single dead letter makes a larger one. */
   deadLetterBatchBytes: limit(MIB, 1),
 
+  // Reads from tiered storage.
+  /** The batches that share an index entry and a checksum in a segment object. */
+  remoteBlockBytes: limit(64 * KIB, 1),
+  /** The blocks that are downloaded and cached together. */
+  remoteChunkBytes: limit(4 * MIB, 512),
+  /** The chunks in memory, including those that are being downloaded. One chunk is always allowed. */
+  remoteChunkMemoryBytes: limit(64 * MIB, 1),
+  /** The memory for each of three kinds: manifests, indexes of segments, and the descriptions of cached chunks. */
+  remoteIndexBytes: limit(16 * MIB, 1),
+  /** Parallel downloads of chunks. As many lookups of offsets, and as many searches, run beside them. */
+  remoteDownloads: limit(8, 1),
+  /** How many of each of these may wait. */
+  remoteQueueEntries: limit(10_000, 16),
+  /** The chunks that are downloaded ahead of a sequential reader. */
+  remoteReadAheadChunks: limit(4, 0),
+  /** A chunk is not evicted for this long after a reader has asked for it. */
+  remotePinUs: limit(2 * SECOND_US, SECOND_US / 4),
+
   // The controller and Raft.
   /** The memory for the newest Raft entries. */
   raftTailBytes: limit(8 * MIB, 1),

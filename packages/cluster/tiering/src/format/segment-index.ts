@@ -1,0 +1,143 @@
+import { firstIndex, IoError } from '@millrace/base'
+import { crc32c, readInt32, readInt64, readUint32, writeInt32, writeInt64 } from '@millrace/records'
+
+/** The size of an entry in both tables. */
+export const ENTRY_BYTES = 32
+
+/** A place between two batches of a segment object. */
+export interface Boundary {
+  readonly offset: number
+  readonly position: number
+}
+
+/** Whole batches of one leader epoch. A block begins where the one before it ends. */
+export interface Block {
+  endOffset: number
+  endPosition: number
+  /** -1 if no record has a timestamp. */
+  maxTimestamp: number
+  leaderEpoch: number
+  crc: number
+}
+
+/** An aborted transaction, from its first record to its marker. */
+export interface AbortedRange {
+  readonly producerId: number
+  readonly firstOffset: number
+  readonly lastOffset: number
+}
+
+/** The index of a segment object, or of some of its blocks. It is searched in its stored form, so loading it creates no objects. */
+export class SegmentIndex {
+  private readonly start: Boundary
+  private readonly blockTable: Uint8Array
+  private readonly abortedTable: Uint8Array
+
+  constructor(start: Boundary, blockTable: Uint8Array, abortedTable: Uint8Array) {
+    this.start = start
+    this.blockTable = blockTable
+    this.abortedTable = abortedTable
+  }
+
+  get blocks(): number {
+    return this.blockTable.length / ENTRY_BYTES
+  }
+
+  get tableBytes(): number {
+    return this.blockTable.length + this.abortedTable.length
+  }
+
+  /** The first offset of a block; for `blocks`, the offset after the last one. */
+  offsetOf(block: number): number {
+    return block === 0 ? this.start.offset : readInt64(this.blockTable, (block - 1) * ENTRY_BYTES)
+  }
+
+  /** The same for its position in the object. */
+  positionOf(block: number): number {
+    return block === 0 ? this.start.position : readInt64(this.blockTable, (block - 1) * ENTRY_BYTES + 8)
+  }
+
+  maxTimestampOf(block: number): number {
+    return readInt64(this.blockTable, block * ENTRY_BYTES + 16)
+  }
+
+  leaderEpochOf(block: number): number {
+    return readInt32(this.blockTable, block * ENTRY_BYTES + 24)
+  }
+
+  /** The first block that ends above the offset; `blocks` if there is none. */
+  blockAt(offset: number): number {
+    return firstIndex(this.blocks, (block) => this.offsetOf(block + 1) > offset)
+  }
+
+  /** The first block that begins at or after the position; `blocks` if there is none. */
+  blockFrom(position: number): number {
+    return firstIndex(this.blocks, (block) => this.positionOf(block) >= position)
+  }
+
+  /** The bytes of the object that the blocks occupy. */
+  get range(): { at: number; bytes: number } {
+    return { at: this.start.position, bytes: this.positionOf(this.blocks) - this.start.position }
+  }
+
+  /** Checks the bytes of `range`. `path` names them in the error. */
+  damageIn(bytes: Uint8Array, path: string): IoError | null {
+    const { at, bytes: expected } = this.range
+    if (bytes.length !== expected) return new IoError('EIO', path, `got ${bytes.length} bytes instead of ${expected}`)
+    for (let block = 0; block < this.blocks; block++) {
+      const crc = crc32c(bytes, this.positionOf(block) - at, this.positionOf(block + 1) - at)
+      if (crc !== readUint32(this.blockTable, block * ENTRY_BYTES + 28))
+        return new IoError('EIO', path, `the records from offset ${this.offsetOf(block)} do not match their checksum`)
+    }
+    return null
+  }
+
+  /** The aborted transactions that overlap `[from, below)`, in the order of their markers. */
+  abortedWithin(from: number, below: number): AbortedRange[] {
+    const table = this.abortedTable
+    const first = firstIndex(table.length / ENTRY_BYTES, (entry) => readInt64(table, entry * ENTRY_BYTES + 16) >= from)
+    const found: AbortedRange[] = []
+    for (let at = first * ENTRY_BYTES; at < table.length && readInt64(table, at + 24) < below; at += ENTRY_BYTES) {
+      const firstOffset = readInt64(table, at + 8)
+      if (firstOffset < below)
+        found.push({ producerId: readInt64(table, at), firstOffset, lastOffset: readInt64(table, at + 16) })
+    }
+    return found
+  }
+
+  /** The index of the blocks `[from, below)`. It shares no memory with this one. */
+  part(from: number, below: number): SegmentIndex {
+    const start = { offset: this.offsetOf(from), position: this.positionOf(from) }
+    const blocks = new Uint8Array(this.blockTable.subarray(from * ENTRY_BYTES, below * ENTRY_BYTES))
+    return new SegmentIndex(start, blocks, encodeAborted(this.abortedWithin(start.offset, this.offsetOf(below))))
+  }
+}
+
+export function encodeBlocks(blocks: readonly Block[]): Uint8Array {
+  const table = new Uint8Array(blocks.length * ENTRY_BYTES)
+  blocks.forEach((block, entry) => {
+    const at = entry * ENTRY_BYTES
+    writeInt64(table, at, block.endOffset)
+    writeInt64(table, at + 8, block.endPosition)
+    writeInt64(table, at + 16, block.maxTimestamp)
+    writeInt32(table, at + 24, block.leaderEpoch)
+    writeInt32(table, at + 28, block.crc)
+  })
+  return table
+}
+
+/** Each entry ends with the lowest first offset from there on, at which a search can stop. */
+export function encodeAborted(aborted: readonly AbortedRange[]): Uint8Array {
+  const table = new Uint8Array(aborted.length * ENTRY_BYTES)
+  let at = table.length
+  let lowest = Number.POSITIVE_INFINITY
+  for (const { producerId, firstOffset, lastOffset } of aborted.toSorted((a, b) => b.lastOffset - a.lastOffset)) {
+    at -= ENTRY_BYTES
+    lowest = Math.min(lowest, firstOffset)
+    writeInt64(table, at, producerId)
+    writeInt64(table, at + 8, firstOffset)
+    writeInt64(table, at + 16, lastOffset)
+    writeInt64(table, at + 24, lowest)
+  }
+  return table
+}

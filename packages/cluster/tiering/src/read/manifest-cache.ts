@@ -1,0 +1,49 @@
+import { type Done, IoError, type ObjectStore } from '@millrace/base'
+import { objectKey } from '../format/keys.ts'
+import { decodeManifest, decodePage } from '../format/manifest.ts'
+import type { Manifest, RemoteSegment, TieredPartition } from '../format/types.ts'
+import { ObjectCache } from './object-cache.ts'
+
+/** The memory of a decoded entry. */
+const SPAN_BYTES = 256
+
+type Listing = Manifest | readonly RemoteSegment[]
+
+/**
+ * The manifests and pages that a broker has used recently, up to `LIMITS.remoteIndexBytes`. Callbacks run within the call if the object is
+ * cached. The store must have deadlines.
+ */
+export class ManifestCache {
+  private readonly cache: ObjectCache<Listing>
+
+  constructor(store: ObjectStore) {
+    this.cache = new ObjectCache(
+      store,
+      (one) => SPAN_BYTES * ('pages' in one ? one.pages.length + one.segments.length : one.length),
+    )
+  }
+
+  manifest(partition: TieredPartition, name: string, done: Done<Manifest>): void {
+    const key = objectKey(partition, name)
+    const decode = (bytes: Uint8Array): Manifest => {
+      const manifest = decodeManifest(bytes, key)
+      if (manifest.topicId === partition.topicId && manifest.partition === partition.partition) return manifest
+      throw new IoError(
+        'EIO',
+        key,
+        `the manifest belongs to ${manifest.topic}-${manifest.partition} with ID ${manifest.topicId}`,
+      )
+    }
+    this.cache.get({ key, range: null, decode }, done as Done<Listing>)
+  }
+
+  page(partition: TieredPartition, name: string, done: Done<readonly RemoteSegment[]>): void {
+    const key = objectKey(partition, name)
+    this.cache.get({ key, range: null, decode: (bytes) => decodePage(bytes, key) }, done as Done<Listing>)
+  }
+
+  /** Adds a manifest or page that this broker has written, so that readers need not download it before it is replaced. */
+  keep(partition: TieredPartition, name: string, written: Listing): void {
+    this.cache.keep(objectKey(partition, name), written)
+  }
+}

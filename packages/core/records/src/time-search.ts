@@ -1,0 +1,90 @@
+import type { Compute, Done } from '@millrace/base'
+import { recordsSection } from './batches.ts'
+import { InvalidBatch } from './errors.ts'
+import {
+  baseOffset,
+  baseTimestamp,
+  codec,
+  hasDeleteHorizon,
+  isLogAppendTime,
+  leaderEpoch,
+  maxTimestamp,
+  recordCount,
+} from './header.ts'
+import { RecordReader } from './record-reader.ts'
+
+/** The limit for decompressed batches. For a larger batch its first offset is returned. */
+const INFLATE_LIMIT_BYTES = 64 * 1024 * 1024
+/** Decides whether a record is the one that is searched for. */
+export type Wanted = (timestamp: number, offset: number) => boolean
+
+/** The record that a search by time has found. */
+export interface TimestampHit {
+  readonly offset: number
+  readonly timestamp: number
+  readonly leaderEpoch: number
+}
+
+interface BatchSearch {
+  readonly batch: Uint8Array
+  readonly wanted: Wanted
+  /** Whether the header proves that the batch has the record. */
+  readonly isSure: boolean
+  readonly logStart: number
+}
+
+/** Finds the first wanted record of a batch. It never fails, and calls `done` at once unless the batch is compressed. */
+export function findRecord(
+  compute: Compute,
+  { batch, wanted, isSure, logStart }: BatchSearch,
+  done: Done<TimestampHit | null>,
+): void {
+  const packing = codec(batch, 0)
+  // If a batch cannot be read, return its first offset, so that the consumer does not skip it.
+  const whole = {
+    offset: Math.max(baseOffset(batch, 0), logStart),
+    timestamp: maxTimestamp(batch, 0),
+    leaderEpoch: leaderEpoch(batch, 0),
+  }
+  const respond = (section: Uint8Array): void =>
+    done(null, recordOf(batch, section, { wanted, unreadable: whole, none: isSure ? whole : null }))
+  if (isLogAppendTime(batch, 0) || packing === null) return done(null, whole)
+  if (packing === 'none') return respond(recordsSection(batch, 0))
+  const section = recordsSection(batch, 0)
+  compute.inflate(packing, section, INFLATE_LIMIT_BYTES, (error, inflated) =>
+    error === null ? respond(inflated) : done(null, whole),
+  )
+}
+
+/**
+ * Whether the records have timestamps but the header has no maximum. Older releases stored compressed batches as the producer sent them.
+ * Then only the first record's timestamp is known, and later ones may be larger.
+ */
+export function hasUnknownMaximum(bytes: Uint8Array, at: number): boolean {
+  const isCompressed = codec(bytes, at) !== 'none' && recordCount(bytes, at) > 0
+  return isCompressed && maxTimestamp(bytes, at) < 0 && baseTimestamp(bytes, at) >= 0 && !hasDeleteHorizon(bytes, at)
+}
+
+/** The max timestamp of a batch according to its header. */
+export function newestOf(bytes: Uint8Array, at: number): number {
+  return hasUnknownMaximum(bytes, at) ? baseTimestamp(bytes, at) : maxTimestamp(bytes, at)
+}
+
+interface Outcomes {
+  readonly wanted: Wanted
+  readonly unreadable: TimestampHit
+  readonly none: TimestampHit | null
+}
+
+function recordOf(batch: Uint8Array, section: Uint8Array, { wanted, unreadable, none }: Outcomes): TimestampHit | null {
+  try {
+    const reader = new RecordReader(batch, 0, section)
+    while (reader.next())
+      if (wanted(reader.timestamp, reader.offset))
+        return { offset: reader.offset, timestamp: reader.timestamp, leaderEpoch: leaderEpoch(batch, 0) }
+    return none
+  } catch (error) {
+    if (error instanceof InvalidBatch) return unreadable
+    throw error
+  }
+}
