@@ -1,5 +1,5 @@
 import { IoError } from '@millrace/base'
-import type { ObjectEntry, ObjectQuery } from '@millrace/base'
+import type { ByteRange, ObjectEntry, ObjectPage, ObjectQuery } from '@millrace/base'
 import { BackedStore, PAGE_ENTRIES, beyondEnd, pageOf } from './backed-store.ts'
 import type { ObjectBackend } from './backed-store.ts'
 
@@ -21,15 +21,35 @@ function memoryBackend(objects: Map<string, Uint8Array>, pageEntries: number): O
       objects.set(key, Buffer.concat(pieces))
     },
     read: async (key, range) => {
-      const object = objects.get(key)
-      if (object === undefined) throw new IoError('ENOENT', key, 'the object does not exist')
-      if (range !== null && range.at + range.bytes > object.length) throw beyondEnd(key, range)
-      return Buffer.from(range === null ? object : object.subarray(range.at, range.at + range.bytes))
+      const read = readObject(objects, key, range)
+      if (read instanceof IoError) throw read
+      return read
     },
-    list: async (query) => pageOf(entriesOf(objects, query), pageEntries),
+    list: async (query) => listObjects(objects, query, pageEntries),
     remove: async (key) => void objects.delete(key),
     abortUploads: async () => undefined,
   }
+}
+
+/** A copy of an object in memory or of a part of it, or the error that a store reports. */
+export function readObject(
+  objects: ReadonlyMap<string, Uint8Array>,
+  key: string,
+  range: ByteRange | null,
+): Uint8Array | IoError {
+  const object = objects.get(key)
+  if (object === undefined) return new IoError('ENOENT', key, 'the object does not exist')
+  if (range !== null && range.at + range.bytes > object.length) return beyondEnd(key, range)
+  return Buffer.from(range === null ? object : object.subarray(range.at, range.at + range.bytes))
+}
+
+/** One page of a listing of objects in memory. */
+export function listObjects(
+  objects: ReadonlyMap<string, Uint8Array>,
+  query: ObjectQuery,
+  pageEntries: number,
+): ObjectPage {
+  return pageOf(entriesOf(objects, query), pageEntries)
 }
 
 function entriesOf(objects: ReadonlyMap<string, Uint8Array>, { prefix, folders, cursor }: ObjectQuery): ObjectEntry[] {

@@ -1,0 +1,124 @@
+import { Draw, IoError, type ObjectDone, type ObjectStore, type Random } from '@millrace/base'
+import type { Life, Schedule } from '../interfaces.ts'
+import { type BucketRequest, SimObjectStore } from './sim-object-store.ts'
+
+/** The latency of a bucket, and its fault rates per 1,000 requests. */
+export interface BucketFaults {
+  readonly delayMeanUs: number
+  /** The response is 503, and the request has no effect. */
+  readonly refusedPer1000: number
+  /** There is never a response. Half of these requests take effect. */
+  readonly hangsPer1000: number
+  /** The request takes effect, but its caller gets an error. */
+  readonly lostPer1000: number
+  /** The request takes effect after about `lateMeanUs`. Half of the callers get an error before that. */
+  readonly latePer1000: number
+  readonly lateMeanUs: number
+}
+
+/** A bucket without faults. */
+export const CALM_BUCKET: BucketFaults = {
+  delayMeanUs: 2_000,
+  refusedPer1000: 0,
+  hangsPer1000: 0,
+  lostPer1000: 0,
+  latePer1000: 0,
+  lateMeanUs: 1,
+}
+
+/** What can go wrong with a request. */
+export type BucketFault = 'refused' | 'hangs' | 'lost' | 'late'
+
+/** What a bucket is made of. */
+export interface BucketParts {
+  readonly schedule: Schedule
+  readonly random: Random
+  /** The entries in a page of a listing. The default is 1,000. */
+  readonly pageEntries?: number
+  /** Called before a process's write or removal takes effect. `bytes` is null for a removal. */
+  readonly changing?: (key: string, bytes: Uint8Array | null, by: Life) => void
+}
+
+interface Outage {
+  readonly fault: BucketFault
+  readonly untilUs: number
+  readonly affects: (life: Life) => boolean
+}
+
+/** One bucket that all processes share. A request that was sent takes effect even if it is cancelled, or its process dies. */
+export class SimBucket {
+  faults: BucketFaults = CALM_BUCKET
+  readonly objects = new Map<string, Uint8Array>()
+  /** How many requests have met each fault. */
+  readonly counts: Record<BucketFault, number> = { refused: 0, hangs: 0, lost: 0, late: 0 }
+  /** The time by which all requests that were sent so far have taken effect. */
+  settledUs = 0
+  private readonly parts: BucketParts
+  private readonly draw: Draw
+  private readonly life: Life
+  private outages: readonly Outage[] = []
+
+  constructor(parts: BucketParts) {
+    this.parts = parts
+    this.draw = new Draw(parts.random)
+    this.life = parts.schedule.newLife('bucket')
+  }
+
+  /** Connects a process. */
+  store(life: Life): ObjectStore {
+    const { schedule, pageEntries = 1_000, changing } = this.parts
+    return new SimObjectStore({
+      objects: this.objects,
+      pageEntries,
+      changing: (key, bytes) => changing?.(key, bytes, life),
+      later: (run) => void schedule.post(this.delayUs(), life, run),
+      send: (request, done) => this.send(life, request, done),
+    })
+  }
+
+  /** For some time every request has this fault, or every request of some processes. */
+  outage(fault: BucketFault, forUs: number, affects: Outage['affects'] = () => true): void {
+    this.outages = [...this.outages, { fault, untilUs: this.parts.schedule.nowUs + forUs, affects }]
+  }
+
+  /** Ends all faults. Requests that hang or are late stay so. */
+  heal(): void {
+    this.faults = CALM_BUCKET
+    this.outages = []
+  }
+
+  private send<T>(life: Life, { key, execute }: BucketRequest<T>, done: ObjectDone<T>): void {
+    const { schedule } = this.parts
+    const fault = this.faultOf(life)
+    const respond = (result: T | IoError): void => {
+      schedule.post(this.delayUs(), life, () =>
+        result instanceof IoError ? done(result, undefined as T) : done(null, result),
+      )
+    }
+    if (fault !== null) this.counts[fault]++
+    if (fault === 'refused') return respond(new IoError('EAGAIN', key, 'the bucket answers 503 SlowDown'))
+    if (fault === 'hangs' && this.draw.chance(50)) return
+    const breaks = fault === 'lost' || (fault === 'late' && this.draw.chance(50))
+    if (breaks) respond(new IoError('EAGAIN', key, 'the connection to the bucket was reset'))
+    const delayUs = fault === 'late' ? this.draw.around(this.faults.lateMeanUs) : this.delayUs()
+    this.settledUs = Math.max(this.settledUs, schedule.nowUs + delayUs)
+    schedule.post(delayUs, this.life, () => {
+      schedule.note(key)
+      const result = execute()
+      if (!breaks && fault !== 'hangs') respond(result)
+    })
+  }
+
+  private faultOf(life: Life): BucketFault | null {
+    const outage = this.outages.find(({ untilUs, affects }) => this.parts.schedule.nowUs < untilUs && affects(life))
+    if (outage !== undefined) return outage.fault
+    const { refusedPer1000: refused, hangsPer1000: hangs, lostPer1000: lost, latePer1000: late } = this.faults
+    const none = Math.max(0, 1_000 - refused - hangs - lost - late)
+    const fault = this.draw.weighted({ none, refused, hangs, lost, late })
+    return fault === 'none' ? null : fault
+  }
+
+  private delayUs(): number {
+    return this.draw.around(this.faults.delayMeanUs)
+  }
+}

@@ -1,0 +1,116 @@
+import { IoError } from '@millrace/base'
+import type {
+  ByteRange,
+  ObjectCall,
+  ObjectDone,
+  ObjectPage,
+  ObjectQuery,
+  ObjectSource,
+  ObjectStore,
+} from '@millrace/base'
+import { listObjects, readObject } from '@millrace/runtime'
+
+/** A request, and what the bucket does when it arrives. */
+export interface BucketRequest<T> {
+  readonly key: string
+  readonly execute: () => T | IoError
+}
+
+/** The connection of one process to a `SimBucket`. */
+interface BucketLink {
+  readonly objects: Map<string, Uint8Array>
+  readonly pageEntries: number
+  changing(key: string, bytes: Uint8Array | null): void
+  /** Runs an event of the process after the bucket's latency. */
+  later(run: () => void): void
+  send<T>(request: BucketRequest<T>, done: ObjectDone<T>): void
+}
+
+interface Call<T> extends ObjectCall {
+  readonly end: ObjectDone<T>
+}
+
+/** The object store of a simulated process. */
+export class SimObjectStore implements ObjectStore {
+  readonly url = 's3://simulated'
+  private readonly link: BucketLink
+  private readonly calls = new Set<ObjectCall>()
+  private isClosed = false
+
+  constructor(link: BucketLink) {
+    this.link = link
+  }
+
+  put(key: string, bytes: Uint8Array, done: ObjectDone<void>): ObjectCall {
+    return this.change(this.begin(done), key, Buffer.from(bytes))
+  }
+
+  /** The pieces are copied only at the end, so a source that reuses its buffers damages the object. */
+  upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall {
+    const call = this.begin(done)
+    const parts: Uint8Array[] = []
+    const take: ObjectDone<readonly Uint8Array[] | null> = (error, piece) => {
+      if (!this.calls.has(call)) return
+      if (error !== null) return this.link.later(() => call.end(error))
+      if (piece === null) return void this.change(call, key, Buffer.concat(parts))
+      for (const part of piece) parts.push(part)
+      this.link.later(ask)
+    }
+    const ask = (): void => {
+      if (this.calls.has(call)) source(take)
+    }
+    this.link.later(ask)
+    return call
+  }
+
+  get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall {
+    return this.send<Uint8Array>(this.begin(done), key, () => {
+      const read = readObject(this.link.objects, key, range)
+      // A small Buffer is a part of Node's pool, which would count as retained by the node.
+      return read instanceof IoError ? read : new Uint8Array(read)
+    })
+  }
+
+  list(query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall {
+    return this.send(this.begin(done), query.prefix, () => listObjects(this.link.objects, query, this.link.pageEntries))
+  }
+
+  remove(key: string, done: ObjectDone<void>): ObjectCall {
+    return this.change(this.begin(done), key, null)
+  }
+
+  abortUploads(prefix: string, _ageMs: number, done: ObjectDone<void>): ObjectCall {
+    return this.send(this.begin(done), prefix, () => undefined)
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.calls.clear()
+  }
+
+  private change(call: Call<void>, key: string, bytes: Uint8Array | null): ObjectCall {
+    const { link } = this
+    return this.send(call, key, () => {
+      link.changing(key, bytes)
+      if (bytes === null) link.objects.delete(key)
+      else link.objects.set(key, bytes)
+    })
+  }
+
+  private send<T>(call: Call<T>, key: string, execute: BucketRequest<T>['execute']): ObjectCall {
+    if (!this.isClosed) this.link.send({ key, execute }, call.end)
+    else this.link.later(() => call.end(new IoError('ECLOSED', key, 'the store is closed'), undefined as T))
+    return call
+  }
+
+  private begin<T>(done: ObjectDone<T>): Call<T> {
+    const call: Call<T> = {
+      cancel: () => void this.calls.delete(call),
+      end: (error, value) => {
+        if (this.calls.delete(call)) done(error, value)
+      },
+    }
+    this.calls.add(call)
+    return call
+  }
+}
