@@ -233,6 +233,10 @@ export class FakeController {
         const { error, first, count } = this.decide({ kind: 'allocateProducerIds', brokerId, brokerEpoch })
         return this.send(session, { kind: 'producerIds', requestId: frame.requestId, error, first, count })
       }
+      case 'commitTiers': {
+        const errors = this.decide({ ...frame, brokerId: session.brokerId })
+        return this.send(session, { kind: 'tiersReply', requestId: frame.requestId, errors, index: this.index })
+      }
       case 'forward': {
         const answer = this.onForward?.(frame) ?? null
         if (answer !== null)
@@ -268,6 +272,7 @@ export class FakeController {
         retriable: false,
       })
     session.brokerEpoch = answer.brokerEpoch ?? this.index
+    this.decide({ kind: 'locateTier', brokerId: frame.brokerId, location: frame.tierLocation, outdatedNodes: [] })
     session.sent = frame.appliedIndex
     this.send(session, { kind: 'registered', brokerEpoch: session.brokerEpoch, clusterId: CLUSTER, term: this.term })
     this.sessions.set(session.brokerId, session)

@@ -20,6 +20,7 @@ export interface SessionHandler {
   forward(session: BrokerSession, frame: Frame<'forward'>): void
   quarantined(session: BrokerSession, frame: Frame<'quarantined'>): void
   allocateProducerIds(session: BrokerSession, frame: Frame<'allocateProducerIds'>): void
+  commitTiers(session: BrokerSession, frame: Frame<'commitTiers'>): void
   /** A message arrived, so the broker is alive. */
   heard(session: BrokerSession): void
   ended(session: BrokerSession): void
@@ -34,6 +35,8 @@ export class BrokerSession implements PeerHandler {
   brokerEpoch: number | null = null
   /** The entry with this broker's shutdown. The broker may stop when the others were sent this entry. */
   leavingSince: number | null = null
+  /** The location of remote storage in the broker's registration. */
+  tierLocation = ''
   readonly stream: PeerStream
   private readonly handler: SessionHandler
   private readonly log: World['log']
@@ -111,6 +114,7 @@ export class BrokerSession implements PeerHandler {
       if (this.registering !== null) return this.refuse('the broker registered twice on one connection')
       if (frame.brokerId !== this.brokerId || frame.incarnationId !== this.incarnationId)
         return this.refuse('the broker registered with another id than it had sent first')
+      this.tierLocation = frame.tierLocation
       this.tickWhileRegistering()
       return this.handler.register(this, frame)
     }
@@ -127,6 +131,8 @@ export class BrokerSession implements PeerHandler {
         return this.handler.quarantined(this, frame)
       case 'allocateProducerIds':
         return this.handler.allocateProducerIds(this, frame)
+      case 'commitTiers':
+        return this.handler.commitTiers(this, frame)
     }
   }
 

@@ -12,6 +12,7 @@ import type { Proposals } from './proposals.ts'
 import { unreadableRefusal } from './readable-metadata.ts'
 import type { Quorum } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
+import { commitTiers, locateTier } from './tier-requests.ts'
 
 type Frame<K extends BrokerFrame['kind']> = Extract<BrokerFrame, { readonly kind: K }>
 
@@ -135,12 +136,14 @@ export class BrokerSessions implements SessionHandler {
     if (!session.isOpen || machine.image.brokers.get(brokerId)?.incarnationId !== incarnationId) return
     this.replace(session)
     liveness.connected(brokerId, incarnationId)
+    locateTier(this.parts, session)
     world.log.info({ broker: brokerId, incarnation: incarnationId }, 'a broker is registering')
   }
 
   heartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
     const { proposals } = this.parts
     const { brokerEpoch, stamps, missingAtLeaders } = frame
+    locateTier(this.parts, session)
     this.keepAlive(session)
     proposals.inTurn(() => {
       // The broker may have been found dead while this waited. Then nothing would fence it again.
@@ -225,6 +228,10 @@ export class BrokerSessions implements SessionHandler {
         session.send({ kind: 'producerIds', requestId, error, first, count })
       },
     )
+  }
+
+  commitTiers(session: BrokerSession, frame: Frame<'commitTiers'>): void {
+    commitTiers(this.parts, session, frame)
   }
 
   private registered(

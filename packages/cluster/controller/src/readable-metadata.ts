@@ -1,15 +1,17 @@
 import { ErrorCode } from '@millrace/base'
-import { type ClusterImage, hasDividedDecisions, hasSecurityRecords } from '@millrace/metadata'
+import { type ClusterImage, hasDividedDecisions, hasSecurityRecords, hasTierRecords } from '@millrace/metadata'
 import {
   type ControllerFrame,
   DIVIDED_DECISIONS_SINCE,
   OLDEST_PROTOCOL_VERSION,
   SECURITY_RECORDS_SINCE,
+  TIERED_STORAGE_SINCE,
 } from '@millrace/rpc'
 import { refusal } from './broker-session.ts'
 
 /** What the metadata log can have that older releases cannot read, the newest first. */
 const FORMATS = [
+  { isIn: hasTierRecords, since: TIERED_STORAGE_SINCE, what: 'the records of tiered storage' },
   { isIn: hasDividedDecisions, since: DIVIDED_DECISIONS_SINCE, what: 'the format for large clusters' },
   { isIn: hasSecurityRecords, since: SECURITY_RECORDS_SINCE, what: 'ACLs, credentials or quotas' },
 ]

@@ -62,6 +62,7 @@ export abstract class SimpleBroker {
       appliedTerm: null,
       appliedChecksum: null,
       nextProducerId: null,
+      tierLocation: '',
       version: 1,
       ...more,
     })

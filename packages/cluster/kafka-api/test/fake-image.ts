@@ -2,7 +2,7 @@ import type { Uuid } from '@millrace/base'
 import { AclTable, quotaKey } from '@millrace/security'
 import type { ClientQuota, QuotaEntity, QuotaName, ScramCredential, ScramMechanism } from '@millrace/security'
 import type { BrokerImage, ClusterImage, ConfigResource, PartitionImage, TopicImage } from '@millrace/metadata'
-import type { PartitionCondition, PartitionSet } from '@millrace/metadata'
+import type { PartitionCondition, PartitionSet, TierHead } from '@millrace/metadata'
 
 const NO_SETTINGS: ReadonlyMap<string, string> = new Map()
 
@@ -25,6 +25,10 @@ export class FakeImage implements ClusterImage {
   readonly acls = new AclTable()
   readonly scramUsers = new Map<string, Map<ScramMechanism, ScramCredential>>()
   quotas = new Map<string, ClientQuota>()
+  readonly tierOwner = null
+  readonly tierLocation = null
+  readonly deletedTieredTopics = new Map<Uuid, string>()
+  tierHead = (_topicId: Uuid, _partition: number): TierHead | null => null
   private readonly settings = new Map<string, Map<string, string>>()
 
   addBroker(id: number, change: Partial<BrokerImage> = {}): void {

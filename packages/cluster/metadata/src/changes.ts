@@ -1,9 +1,11 @@
 import type { Uuid } from '@millrace/base'
 import type { ClusterImage, ConfigResource, ImageChanges, PartitionImage, TopicImage } from './image.ts'
+import { partitionKey } from './image.ts'
 
 /** Collects what one batch changes. The result is made from the state after the batch. */
 export class ChangeLog {
   private readonly changed = new Map<number, PartitionImage>()
+  private readonly heads: { readonly topicId: Uuid; readonly partition: number }[] = []
   private readonly created = new Set<Uuid>()
   private readonly deleted: TopicImage[] = []
   private readonly brokers = new Set<number>()
@@ -22,6 +24,10 @@ export class ChangeLog {
     this.changed.set(key, state)
   }
 
+  head(topicId: Uuid, partition: number): void {
+    this.heads.push({ topicId, partition })
+  }
+
   broker(id: number): void {
     this.brokers.add(id)
   }
@@ -33,12 +39,19 @@ export class ChangeLog {
   asOf(image: ClusterImage): ImageChanges {
     return {
       all: false,
-      partitions: [...this.changed.values()].filter(({ topicId }) => image.topics.has(topicId)),
+      partitions: this.partitionsIn(image),
       createdTopics: [...this.created].map((id) => image.topics.get(id) as TopicImage),
       deletedTopics: this.deleted,
       brokers: [...this.brokers],
       configs: [...this.configs.values()],
     }
+  }
+
+  private partitionsIn(image: ClusterImage): readonly PartitionImage[] {
+    const changed = [...this.changed.values()].filter(({ topicId }) => image.topics.has(topicId))
+    if (this.heads.length === 0) return changed
+    const withHeads = this.heads.flatMap(({ topicId, partition }) => image.partition(topicId, partition) ?? [])
+    return [...new Map([...changed, ...withHeads].map((one) => [partitionKey(one), one])).values()]
   }
 }
 

@@ -5,6 +5,7 @@ import { PartitionDecider } from './partition-decider.ts'
 import type { PartSteps } from './parts.ts'
 import type { MetadataRecord } from './records.ts'
 import { configRecord } from './snapshot.ts'
+import { droppedTier } from './tiered-topics.ts'
 
 const PARTITION_SETTINGS = ['min.insync.replicas', 'unclean.leader.election.enable']
 
@@ -26,6 +27,7 @@ export function* recordsFor(context: MachineContext, altered: ReadonlyMap<string
     const old = state.configs(resource)
     for (const name of old.keys()) if (!next.has(name)) records.push(configRecord(resource, name, null))
     for (const [name, value] of next) if (old.get(name) !== value) records.push(configRecord(resource, name, value))
+    records.push(...droppedTier(state, resource, next))
     if (PARTITION_SETTINGS.some((name) => old.get(name) !== next.get(name))) touched.push(resource)
   }
   if (touched.length === 0) return records

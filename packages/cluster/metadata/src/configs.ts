@@ -31,8 +31,10 @@ import type { Parts } from './parts.ts'
 import type { ResponseOf, RequestOf, ConfigOperation, ConfigTarget, Outcome } from './requests.ts'
 import type { ImageState } from './state.ts'
 import { configKind } from './snapshot.ts'
+import { checkTiering, defaultPolicyProblem } from './tiered-topics.ts'
 
 const MIN_ISR = 'min.insync.replicas'
+const DEFAULT_POLICY = 'log.cleanup.policy'
 const BALANCER = 'auto.balance.'
 /**
  * The maximum value size in a record, as in Kafka. A replication throttle names every replica of a topic that is being reassigned, so values can be long.
@@ -121,6 +123,7 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
       for (const dropped of DROPPED_TOPIC_KEYS) if (resource.kind === 'topic') wanted.delete(dropped)
       const next =
         resource.kind === 'topic' ? withCompaction(resource.name, wanted, context.state.configs(resource)) : wanted
+      if (resource.kind === 'topic') checkTiering(context.state, resource.name, next)
       checkTogether(context, resource, next)
       if (resource.kind === 'topic') checkBecomesNoCopy(context.state.configs(resource), next)
       altered.set(`${resource.kind}/${resource.name}`, { resource, next })
@@ -220,7 +223,7 @@ function applyOperation(
 
 /** The value to store. As in Kafka, a repeated cleanup policy is stored once. */
 function storedValue(name: string, value: string): string {
-  return name === 'cleanup.policy' || name === 'log.cleanup.policy' ? parseList(value).join(',') : value
+  return name === 'cleanup.policy' || name === DEFAULT_POLICY ? parseList(value).join(',') : value
 }
 
 /** The list after values were added, each once, or removed. */
@@ -332,7 +335,9 @@ function problemTogether(context: MachineContext, resource: ConfigResource, sett
   const old = context.state.configs(resource)
   const isChanged = (name: string): boolean => settings.get(name) !== old.get(name)
   const conflict = brokerConfigConflicts(layered(settings, broker)).find(({ keys }) => keys.some(isChanged))
-  return conflict?.message ?? null
+  if (conflict !== undefined || !isChanged(DEFAULT_POLICY)) return conflict?.message ?? null
+  const fallback = isClusterWide(resource) ? context.config.properties : broker
+  return defaultPolicyProblem(context.state, layered(settings, fallback).get(DEFAULT_POLICY) ?? '')
 }
 
 function brokerProperties({ state, config }: MachineContext): Properties {

@@ -1,5 +1,6 @@
 import { type Uuid, ZERO_UUID } from '@millrace/base'
 import type { Acls, ClientQuota, ScramCredential, ScramCredentials, ScramMechanism } from '@millrace/security'
+import type { TierHead } from './tier-head.ts'
 
 /** Kafka's reserved directory id for a replica without a log directory (KIP-858). */
 export const UNASSIGNED: Uuid = ZERO_UUID
@@ -135,7 +136,7 @@ export type ConfigResource = { readonly kind: 'topic' | 'broker' | 'group'; read
 export interface ImageChanges {
   /** A snapshot was loaded, so everything may have changed. The lists are empty. */
   readonly all: boolean
-  /** The created and changed partitions, in their new state. */
+  /** The created and changed partitions, in their new state. A new tier head counts as a change. */
   readonly partitions: readonly PartitionImage[]
   readonly createdTopics: readonly TopicImage[]
   /** The deleted topics in their last state. A topic that is created and deleted by the same entry is in neither list. */
@@ -164,6 +165,14 @@ export interface ClusterImage extends ScramCredentials {
   readonly scramUsers: ReadonlyMap<string, ReadonlyMap<ScramMechanism, ScramCredential>>
   /** The client quotas by `quotaKey`. Each change replaces the map, so comparing references is enough to notice it. */
   readonly quotas: ReadonlyMap<string, ClientQuota>
+  /** A random token that marks the bucket as this cluster's. Null until all nodes support tiered storage and all brokers have the same location. */
+  readonly tierOwner: Uuid | null
+  /** The bucket and prefix on which all brokers last agreed; null without a `tierOwner`. */
+  readonly tierLocation: string | null
+  /** The names of the deleted topics that may still have objects in remote storage, by id. Loading a snapshot replaces the map. */
+  readonly deletedTieredTopics: ReadonlyMap<Uuid, string>
+  /** Null until the first commit. A topic keeps its heads when tiered storage is disabled. Each change replaces the object. */
+  tierHead(topicId: Uuid, partition: number): TierHead | null
   topicByName(name: string): TopicImage | null
   partition(topicId: Uuid, partition: number): PartitionImage | null
   /** The settings of one resource; the broker name "" has the cluster-wide defaults. May be empty, never null. */

@@ -25,7 +25,7 @@ export { decodeBatch, encodeBatch, encodeRecords, joinBatch, MetadataDecodeError
 export type { MetadataRecord, RecordName, RecordValue } from './records.ts'
 export { wasRemoved } from './removed-users.ts'
 export type * from './requests.ts'
-export { hasDividedDecisions, hasSecurityRecords } from './metadata-level.ts'
+export { hasDividedDecisions, hasSecurityRecords, hasTierRecords } from './metadata-level.ts'
 export { isCordoned, minInsyncReplicas } from './settings.ts'
 import type { ClusterImage, FollowedImage, ImageChanges } from './image.ts'
 import { ImageState } from './state.ts'
@@ -41,3 +41,6 @@ export function shareMemory(proposed: ClusterImage, committed: ClusterImage, cha
   if (proposed instanceof ImageState && committed instanceof ImageState) proposed.share(committed, changes)
 }
 export type { TierCommit, TierExtent, TierHead } from './tier-head.ts'
+export { logStartOf, NO_TIER_HEAD } from './tier-head.ts'
+export { tierLocationOf } from './tier-location.ts'
+export { isTiered } from './tiered-topics.ts'

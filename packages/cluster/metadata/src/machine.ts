@@ -30,6 +30,8 @@ import { alterScramCredentials } from './scram-credentials.ts'
 import { atOnce, Divider, type Parts } from './parts.ts'
 import { DIVIDE_DECISIONS, hasDividedDecisions, METADATA_FEATURE } from './metadata-level.ts'
 import { ImageState } from './state.ts'
+import { commitTiers } from './tier-commits.ts'
+import { locateTier } from './tier-location.ts'
 import { createPartitions, createTopics, deleteTopics } from './topics.ts'
 
 /** The settings of the controller's machine. */
@@ -119,6 +121,8 @@ const HANDLERS: Handlers = {
   alterQuotas,
   updateFeatures,
   allocateProducerIds,
+  locateTier,
+  commitTiers,
 }
 
 const PRODUCER_ID_BLOCK = 1000

@@ -24,6 +24,11 @@ export function hasSecurityRecords({ features }: ClusterImage): boolean {
   return (features.get(METADATA_FEATURE) ?? 0) >= SECURITY_LEVEL
 }
 
+/** Whether nodes must be able to read the records of tiered storage. The owner is the first of them and is never removed, so they need no level. */
+export function hasTierRecords({ tierOwner }: ClusterImage): boolean {
+  return tierOwner !== null
+}
+
 /** Raises the level with the first of these records. */
 export function withSecurityLevel(image: ClusterImage, records: readonly MetadataRecord[]): readonly MetadataRecord[] {
   if (records.length === 0 || hasSecurityRecords(image)) return records

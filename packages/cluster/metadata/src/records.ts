@@ -2,6 +2,7 @@ import { array, DecodeError, decodeFrom, encodeTo, Reader, record, recordRegistr
 import { bool, bytes, float64, int16, int32, int64, int8, nullableArray, nullableString } from '@millrace/codec'
 import { string, struct, tagged, uuid } from '@millrace/codec'
 import type { RecordSchema, Schema } from '@millrace/codec'
+import { TIER_RECORDS } from './tier-records.ts'
 
 /** The id of the cluster; the first record of every log. */
 export const ClusterRecord = record({
@@ -273,6 +274,7 @@ const REGISTRY = recordRegistry([
   ScramCredentialRecord,
   ClientQuotaRecord,
   BrokersLeaveRecord,
+  ...TIER_RECORDS,
 ])
 
 type AnySchema = (typeof REGISTRY)['schemas'][number]

@@ -3,6 +3,7 @@ import type { Acl, AclFilter, ScramCredential, ScramMechanism } from '@millrace/
 import type { BalancerStep } from './balancer/progress.ts'
 import type { DirectoryStamp, EndpointImage, PartitionImage } from './image.ts'
 import type { MetadataRecord } from './records.ts'
+import type { TierCommit } from './tier-head.ts'
 
 /** The outcome of one part of a request. `message` is human-readable; null if the error code is sufficient. */
 export interface Outcome {
@@ -311,6 +312,21 @@ export interface Requests {
       readonly validateOnly: boolean
     }
     response: Outcome
+  }
+  /** A broker's bucket and prefix; empty if it has none. The cluster adopts none while there are `outdatedNodes`. */
+  locateTier: {
+    request: { readonly brokerId: number; readonly location: string; readonly outdatedNodes: readonly number[] }
+    response: Outcome
+  }
+  /** `purged` are deleted topics whose objects were removed. The response has the errors of `commits`, then those of `purged`. */
+  commitTiers: {
+    request: {
+      readonly brokerId: number
+      readonly brokerEpoch: number
+      readonly commits: readonly TierCommit[]
+      readonly purged: readonly Uuid[]
+    }
+    response: readonly ErrorCode[]
   }
   allocateProducerIds: {
     request: { readonly brokerId: number; readonly brokerEpoch: number }

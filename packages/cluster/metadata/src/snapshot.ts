@@ -1,6 +1,7 @@
 import type { BrokerImage, ClusterImage, ConfigResource, PartitionImage, TopicImage } from './image.ts'
 import { encodeRecords, joinBatch, type MetadataRecord } from './records.ts'
 import { aclRecord, quotaRecord, scramRecord } from './security-state.ts'
+import type { TierState } from './tier-state.ts'
 
 /** The kinds of resources with settings, with Kafka's numbers. */
 const KIND_NUMBERS = { topic: 2, broker: 4, group: 32 } as const
@@ -21,7 +22,7 @@ interface Section {
  * the like, which are never modified.
  */
 export function snapshotParts(
-  image: ClusterImage & { readonly partitionCount: number },
+  image: ClusterImage & { readonly partitionCount: number; readonly tiers: TierState },
   recordsPerPart: number,
 ): IterableIterator<Uint8Array> {
   const { clusterId, nextProducerId, topics } = image
@@ -38,6 +39,7 @@ export function snapshotParts(
     section(image.acls, (acl) => aclRecord(acl)),
     nested(image.scramUsers, scramRecord),
     nested(new Map(Array.from(image.quotas.values(), ({ entity, limits }) => [entity, limits])), quotaRecord),
+    { count: image.tiers.recordCount, records: image.tiers.clone().records() },
   ]
   return encodeSections(sections, recordsPerPart)
 }

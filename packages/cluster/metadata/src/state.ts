@@ -21,6 +21,8 @@ import type { MetadataRecord, RecordValue } from './records.ts'
 import type { ReplicaIndex } from './replica-index.ts'
 import { SecurityState } from './security-state.ts'
 import { CONFIG_KINDS, configKind, snapshotParts } from './snapshot.ts'
+import type { TierHead } from './tier-head.ts'
+import { TierState } from './tier-state.ts'
 import { type IndexedPartitions, TopicTable } from './topic-table.ts'
 
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
@@ -37,6 +39,7 @@ export class ImageState implements FollowedImage {
   nextProducerId = 0
   readonly brokers = new Map<number, BrokerImage>()
   readonly features = new Map<string, number>()
+  tiers = new TierState()
   private topicTable = new TopicTable()
   private readonly security = new SecurityState()
   private readonly settings: Readonly<Record<ConfigResource['kind'], Map<string, ReadonlyMap<string, string>>>> = {
@@ -68,6 +71,22 @@ export class ImageState implements FollowedImage {
 
   get quotas(): ClusterImage['quotas'] {
     return this.security.quotas
+  }
+
+  get tierOwner(): Uuid | null {
+    return this.tiers.claim?.owner ?? null
+  }
+
+  get tierLocation(): string | null {
+    return this.tiers.claim?.location ?? null
+  }
+
+  get deletedTieredTopics(): ReadonlyMap<Uuid, string> {
+    return this.tiers.deleted
+  }
+
+  tierHead(topicId: Uuid, partition: number): TierHead | null {
+    return this.tiers.head(topicId, partition)
   }
 
   scramCredential(user: string, mechanism: ScramMechanism): ScramCredential | null {
@@ -191,7 +210,7 @@ export class ImageState implements FollowedImage {
         return this.leave(record.value)
       case 'removeTopic':
         this.settings.topic.delete(this.topicTable.removeTopic(record.value.topicId))
-        return
+        return this.tiers.removeTopic(record.value.topicId)
       case 'registerBroker':
         return this.registerBroker(record.value, index)
       case 'brokerChange':
@@ -218,9 +237,25 @@ export class ImageState implements FollowedImage {
         return this.security.changeScramCredential(record.value)
       case 'clientQuota':
         return this.security.changeQuota(record.value)
+      case 'tierOwner':
+        this.tiers.claim = record.value
+        return
+      case 'tierHead':
+        this.changes?.head(record.value.topicId, record.value.partition)
+        return this.tiers.setHead(record.value)
+      case 'dropTier':
+        return this.dropTier(record.value)
+      case 'deletedTieredTopic':
+        return this.tiers.changeDeleted(record.value)
       default:
         unreachable(record, 'metadata record')
     }
+  }
+
+  private dropTier({ topicId }: RecordValue<'dropTier'>): void {
+    const partitions = this.topics.get(topicId)?.partitions.length ?? 0
+    this.tiers.dropManifests(topicId, partitions)
+    for (let partition = 0; partition < partitions; partition++) this.changes?.head(topicId, partition)
   }
 
   private leave(value: RecordValue<'brokersLeave'>): void {
@@ -278,6 +313,7 @@ export class ImageState implements FollowedImage {
     this.clusterId = from.clusterId
     this.nextProducerId = from.nextProducerId
     this.topicTable = topicTable
+    this.tiers = from.tiers.clone()
     copyInto(this.brokers, from.brokers)
     copyInto(this.features, from.features)
     for (const kind of CONFIG_KINDS) copyInto(this.settings[kind], from.settings[kind])

@@ -31,3 +31,20 @@ export interface TierCommit {
   /** Replaces the manifest if `version` is the head's plus one. Null keeps the manifest and the version. */
   readonly next: (TierExtent & { readonly version: number }) | null
 }
+
+/** The state of a partition that has no head. */
+export const NO_TIER_HEAD: TierHead = Object.freeze({
+  version: 0,
+  startOffset: 0,
+  manifest: null,
+  endOffset: 0,
+  lastEpoch: -1,
+  bytes: 0,
+  segments: 0,
+})
+
+/** The log start offset that clients see: that of the remote tier while it has records, else that of the local log. */
+export function logStartOf(head: TierHead | null, localLogStart: number): number {
+  if (head === null) return localLogStart
+  return head.startOffset < head.endOffset ? head.startOffset : Math.max(head.startOffset, localLogStart)
+}

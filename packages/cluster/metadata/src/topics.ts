@@ -12,6 +12,7 @@ import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { ResponseOf, RequestOf, NewTopic, NewTopicResult, Outcome, TopicToDelete } from './requests.ts'
 import { directoryFor, isActive, takesReplicas } from './partition-decider.ts'
 import { configRecord, partitionRecord } from './snapshot.ts'
+import { checkTiering, deletedTier } from './tiered-topics.ts'
 
 /** Without divided decisions, all changes after a failure must fit into one log entry. */
 const MAX_UNDIVIDED_PARTITIONS = 100_000
@@ -99,6 +100,7 @@ interface Plan {
 
 function planTopic(context: MachineContext, topic: NewTopic, budget: Budget): Plan {
   const settings = withCompaction(topic.name, topicSettings(context, topic.configs))
+  checkTiering(context.state, topic.name, settings)
   const assignments = assignmentsOf(context, topic, budget)
   budget.partitions -= assignments.length
   const topicId = newTopicId(context)
@@ -239,7 +241,7 @@ export function* deleteTopics(
     const outcome = deletion(wanted, topic, { enabled: config.deleteTopics, twice: twice.has(nameOf(wanted)) })
     if (outcome.error === ErrorCode.NONE && topic !== null) {
       divider.visited += topic.partitions.length
-      records.push({ name: 'removeTopic', value: { topicId: topic.id } })
+      records.push({ name: 'removeTopic', value: { topicId: topic.id } }, ...deletedTier(state, topic))
     }
     return { ...outcome, name: topic?.name ?? wanted.name, topicId: topic?.id ?? wanted.topicId }
   })

@@ -85,6 +85,8 @@ export const Register = proto('Register', {
   appliedChecksum: optional(15, uint32),
   /** As far as the broker knows, all lower producer ids were allocated. Null from older releases. */
   nextProducerId: optional(16, sint64),
+  /** The bucket and prefix of `remote.log.storage.url`; empty without one. */
+  tierLocation: field(17, string),
 })
 export type Register = TypeOf<typeof Register>
 
@@ -144,6 +146,25 @@ export const AlterPartitionAnswer = proto('AlterPartitionAnswer', {
 })
 export type AlterPartitionAnswer = TypeOf<typeof AlterPartitionAnswer>
 
+/** A leader's request to change the tier head of a partition: see `TierCommit` of the metadata package. */
+const TierCommit = proto('TierCommit', {
+  topicId: field(1, string),
+  partition: field(2, uint32),
+  leaderEpoch: field(3, sint32),
+  startOffset: field(4, sint64),
+  next: optional(
+    5,
+    proto('TierManifest', {
+      version: field(1, sint64),
+      manifest: optional(2, string),
+      endOffset: field(3, sint64),
+      lastEpoch: field(4, sint32),
+      bytes: field(5, sint64),
+      segments: field(6, sint32),
+    }),
+  ),
+})
+
 /** Broker → active controller. */
 export const BrokerFrame = frame('BrokerFrame', {
   register: [1, Register],
@@ -173,6 +194,16 @@ export const BrokerFrame = frame('BrokerFrame', {
   allocateProducerIds: [
     6,
     proto('AllocateProducerIds', { requestId: field(1, uint64), brokerEpoch: field(2, sint64) }),
+  ],
+  /** New tier heads, and the deleted topics whose objects were removed. Only in a cluster with tiered storage. */
+  commitTiers: [
+    7,
+    proto('CommitTiers', {
+      requestId: field(1, uint64),
+      brokerEpoch: field(2, sint64),
+      commits: repeated(3, TierCommit),
+      purged: repeated(4, string),
+    }),
   ],
 })
 export type BrokerFrame = ReturnType<typeof BrokerFrame.decode>
@@ -249,6 +280,11 @@ export const ControllerFrame = frame('ControllerFrame', {
       first: field(3, sint64),
       count: field(4, int32),
     }),
+  ],
+  /** The error codes of the commits, then those of the purged topics. The metadata has the changes at `index`. */
+  tiersReply: [
+    10,
+    proto('TiersReply', { requestId: field(1, uint64), errors: repeated(2, sint32), index: field(3, sint64) }),
   ],
 })
 export type ControllerFrame = ReturnType<typeof ControllerFrame.decode>

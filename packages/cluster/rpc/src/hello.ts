@@ -14,7 +14,7 @@ import {
 } from './proto-message.ts'
 
 /** The version of the protocol between nodes. Both sides use the lower one. */
-export const PROTOCOL_VERSION = 4
+export const PROTOCOL_VERSION = 5
 export const OLDEST_PROTOCOL_VERSION = 1
 /** Since this version leaders throttle the moves of automatic balancing. */
 export const BALANCER_SINCE = 4
@@ -26,6 +26,8 @@ export const SECURITY_RECORDS_SINCE = 3
 export const SHARE_GROUPS_SINCE = 4
 /** Since this version nodes can read the records of divided decisions, and controllers can complete such decisions. */
 export const DIVIDED_DECISIONS_SINCE = 4
+/** Since this version nodes can read the metadata of tiered storage. */
+export const TIERED_STORAGE_SINCE = 5
 
 /** The purpose of a connection between nodes. */
 export const Purpose = choice('Purpose', [

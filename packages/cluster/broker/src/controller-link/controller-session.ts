@@ -16,7 +16,9 @@ import { afterTicks } from './tick-timeout.ts'
 
 export type ControllerFrameOf<K extends ControllerFrame['kind']> = Extract<ControllerFrame, { kind: K }>
 /** Frames that the controller sends on an active session, without those that the session handles itself. */
-export type SessionFrame = ControllerFrameOf<'records' | 'snapshot' | 'alterReply' | 'forwardReply' | 'producerIds'>
+export type SessionFrame = ControllerFrameOf<
+  'records' | 'snapshot' | 'alterReply' | 'forwardReply' | 'producerIds' | 'tiersReply'
+>
 
 export interface ControllerSessionConfig extends KnownControllersConfig {
   readonly sessionTimeoutMs: number

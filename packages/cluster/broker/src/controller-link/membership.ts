@@ -1,15 +1,8 @@
-import {
-  type Address,
-  ErrorCode,
-  errorName,
-  type MillraceError,
-  type Steps,
-  type Uuid,
-  type World,
-} from '@millrace/base'
+import { type Address, ErrorCode, errorName, type Steps, type Uuid, type World } from '@millrace/base'
 import { createImage, type FollowedImage } from '@millrace/metadata'
 import { Hello, PROTOCOL_VERSION } from '@millrace/rpc'
 import type { BrokerFrame, Heartbeat, Register } from '@millrace/rpc'
+import { brokerConfigValue, storageLocation } from '@millrace/settings'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
 import type { BrokerConfig, ControllerLink, ForwardRequest } from '../types.ts'
@@ -27,6 +20,7 @@ import { CollectedChanges } from './image-changes.ts'
 import { ImageFeed } from './image-feed.ts'
 import { IsolationWatch } from './isolation.ts'
 import { registeredListeners } from './listener-names.ts'
+import type { MembershipEvents } from './membership-events.ts'
 import { MetadataRefresh } from './metadata-refresh.ts'
 import { MissingRecords } from './missing-records.ts'
 import { OutOfRangeCheck } from './out-of-range-check.ts'
@@ -34,6 +28,7 @@ import { PauseDetector } from './pause-detector.ts'
 import { ProducerIdRequests } from './producer-id-requests.ts'
 import { QuarantineReports } from './quarantine-reports.ts'
 import { Divergence, refusedError, wrongClusterError } from './registration-errors.ts'
+import { TierRequests } from './tier-requests.ts'
 
 const STOPPING_HEARTBEAT_MS = 100
 
@@ -44,20 +39,6 @@ export interface MembershipParts {
   readonly partitionLogger: PartitionLogger
   /** Schedules a run of the turn's stages, one of which flushes `alterRequests`. */
   schedule(): void
-}
-
-/** How the broker reacts to its controller. */
-export interface MembershipEvents {
-  /**
-   * The image changed, and it contains the current registration of this broker. It does not change again before the last step. The steps
-   * are abandoned if the epoch is lost; then the next changes are `all`.
-   */
-  imageChanged(changes: CollectedChanges): Steps
-  /** The broker epoch is no longer valid: this broker was registered again, or replaced by another incarnation. */
-  epochLost(): void
-  registrationFailed(error: MillraceError): void
-  /** The controller has moved all leaderships away from this broker. */
-  mayShutDown(): void
 }
 
 /**
@@ -72,6 +53,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   readonly outOfRangeCheck: OutOfRangeCheck
   readonly pauseDetector: PauseDetector
   readonly quarantines: QuarantineReports
+  readonly tiers: TierRequests
   brokerEpoch = -1
   private readonly world: World
   private readonly config: BrokerConfig
@@ -113,6 +95,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     const { timers, clock, log } = world
     this.forwards = new Forwards({ timers, sendFrame, image, followed: feed, brokerId: config.nodeId })
     this.producerIdRequests = new ProducerIdRequests({ timers, sendFrame, brokerEpoch })
+    this.tiers = new TierRequests({ timers, sendFrame, brokerEpoch, followed: feed })
     this.alterRequests = new AlterRequests({ counters, sendFrame, schedule, brokerEpoch })
     const metadata = new MetadataRefresh({ controller: this, config })
     this.quarantines = new QuarantineReports({ timers, metadata, sendFrame, brokerEpoch })
@@ -164,6 +147,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.session.end('this broker is shutting down')
     this.feed.end()
     this.forwards.end()
+    this.tiers.end()
     this.isolationWatch.end()
   }
 
@@ -253,6 +237,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       nextProducerId: disks?.usedProducerIds?.next ?? null,
       version: PROTOCOL_VERSION,
       stamps: disks?.stamps() ?? [],
+      tierLocation: storageLocation(brokerConfigValue(config.properties, 'remote.log.storage.url')),
     }
   }
 
@@ -306,6 +291,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.quarantines.resend()
     this.alterRequests.flush()
     this.forwards.active()
+    this.tiers.active()
   }
 
   lost(): void {
@@ -351,6 +337,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
         return this.forwards.reply(frame)
       case 'producerIds':
         return this.producerIdRequests.reply(frame)
+      case 'tiersReply':
+        return this.tiers.reply(frame)
     }
   }
 
@@ -382,6 +370,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   private followed(): void {
     this.session.followed()
     this.forwards.applied()
+    this.tiers.applied()
     // The controller unfences a broker only when it has reached its registration.
     if (!this.isApplied || this.announcedEpoch === this.brokerEpoch) return
     this.announcedEpoch = this.brokerEpoch

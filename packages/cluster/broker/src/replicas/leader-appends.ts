@@ -63,7 +63,7 @@ export class LeaderAppends {
       replica.producers.refused(batch)
       if (replica.settings.mirror === null) return services.responses.fail(callback, error)
       const message = `topic ${replica.topic} is still being copied from another cluster: retry after it has been promoted`
-      return services.responses.reject({ callback, error, message, logStart: replica.machine.logStart })
+      return services.responses.reject({ callback, error, message, logStart: replica.logStart })
     }
     const verdict = replica.producers.check(batch, origin)
     if (verdict.outcome !== 'accepted') return this.respondWithoutWrite(verdict, batch, acks, callback)
@@ -85,13 +85,14 @@ export class LeaderAppends {
     if (verdict.outcome === 'refused') {
       counters.refusedAppends++
       const { error, message } = verdict
-      return responses.reject({ callback, error, message, logStart: this.replica.machine.logStart })
+      return responses.reject({ callback, error, message, logStart: this.replica.logStart })
     }
     if (verdict.outcome === 'accepted' || acks === 0) return
     // The same response as the first time, with the time of the append if the topic has log-append time.
     const logAppendTimeMs = this.replica.settings.logAppendTime ? verdict.timestampMs : -1
     const { baseOffset, lastOffset } = verdict
-    const { highWatermark, enoughReplicas, logStart } = this.replica.machine
+    const { highWatermark, enoughReplicas } = this.replica.machine
+    const { logStart } = this.replica
     // A duplicate that cannot be acknowledged yet waits like one with acks=all.
     if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {
       // If the first request had acks=all, the batch may still be in memory only.
@@ -124,7 +125,7 @@ export class LeaderAppends {
     services.counters.leaderAppends++
     services.counters.producedBatches += written.batches.length
     services.counters.producedBytes += written.bytes
-    queue.written(stamp, machine.logStart)
+    queue.written(stamp, this.replica.logStart)
     this.ended()
     replica.appended(endOffset)
   }
@@ -164,7 +165,8 @@ export class LeaderAppends {
 
   /** Completes the produce requests below the high watermark. */
   committed(): void {
-    const { highWatermark, enoughReplicas, logStart } = this.replica.machine
+    const { highWatermark, enoughReplicas } = this.replica.machine
+    const { logStart } = this.replica
     this.queue.passed(highWatermark, enoughReplicas, logStart)
   }
 

@@ -61,6 +61,11 @@ export class ReplicaFactory {
       replica.settings = settings
       replica.log.configure(settings.log)
     }
+    const head = this.services.membership.image.tierHead(image.topicId, image.partition)
+    if (head !== replica.tierHead) {
+      replica.tierHead = head
+      replica.touch()
+    }
     const minInsync = minInsyncReplicas(this.services.membership.image, image.topic)
     replica.update(image, partitionState(image, minInsync), this.brokers.map)
   }

@@ -1,5 +1,5 @@
 import type { ErrorCode } from '@millrace/base'
-import type { PartitionImage } from '@millrace/metadata'
+import type { PartitionImage, TierHead } from '@millrace/metadata'
 import type { PartitionMachine } from '@millrace/replication'
 import type { PartitionLog } from '@millrace/storage'
 import type { LogDirectory } from '../directories/log-directory.ts'
@@ -12,6 +12,10 @@ export interface ReplicaState {
   readonly partition: number
   readonly image: PartitionImage
   readonly settings: TopicSettings
+  /** The committed state of the remote tier, as of `image` and `settings`. */
+  readonly tierHead: TierHead | null
+  /** The log start offset that clients see, across both tiers. Those of `log` and `machine` are the local one. */
+  readonly logStart: number
   readonly directory: LogDirectory
   readonly log: PartitionLog
   /** Only the replica steps the state machine, because it must apply every output. */

@@ -1,5 +1,5 @@
 import { type Done, ErrorCode, type IoError, type Timer, type Uuid } from '@millrace/base'
-import type { PartitionImage } from '@millrace/metadata'
+import { logStartOf, type PartitionImage, type TierHead } from '@millrace/metadata'
 import type {
   BrokerState,
   FromLeader,
@@ -105,6 +105,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   readonly sessions: FollowerSession[] = []
   image: PartitionImage
   settings: TopicSettings
+  tierHead: TierHead | null = null
   /** While this is above 0 the replica gets every tick, else only a few: see `ReplicaTicks`. */
   dueTicks = BUSY_TICKS
   unfit = false
@@ -150,6 +151,10 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   get sizeBytes(): number {
     return this.log.sizeBytes
+  }
+
+  get logStart(): number {
+    return logStartOf(this.tierHead, this.machine.logStart)
   }
 
   get lag(): number {

@@ -1,5 +1,5 @@
 import type { ConfigEntry } from '@millrace/client'
-import { parseWhole, TOPIC_KEYS, topicConfigProblem, topicConfigsProblem } from '@millrace/settings'
+import { parseBoolean, parseWhole, TOPIC_KEYS, topicConfigProblem, topicConfigsProblem } from '@millrace/settings'
 
 /** The settings of a topic of the source, as this cluster can have them. */
 export interface Translated {
@@ -13,6 +13,8 @@ export interface Translated {
 
 /** Settings of the copy itself, and those that name brokers while replicas move. Each cluster has its own. */
 const OWN = /^mirror\.|\.replication\.throttled\.replicas$/
+/** These have no effect on the copy, because a mirror topic cannot be tiered. */
+const TIERING = /^remote\.|^local\.retention\./
 /** Kafka 3.6 has split it into these two, and 4.0 has removed it. */
 const DIFFERENCE = 'message.timestamp.difference.max.ms'
 const DIRECTIONS = ['message.timestamp.before.max.ms', 'message.timestamp.after.max.ms']
@@ -31,7 +33,7 @@ export function translate(entries: readonly ConfigEntry[]): Translated {
   for (const { name, value, source } of withTimestampLimits(entries)) {
     if (value === null || OWN.test(name)) continue
     const key = TOPIC_KEYS.get(name)
-    if (key?.effect !== 'yes') {
+    if (key?.effect !== 'yes' || TIERING.test(name)) {
       if (source !== 'default' && value !== key?.default) ignored.push(name)
       // Tools that manage topics expect to find what they have set.
       if (key !== undefined && source === 'topic' && isAccepted(name, value)) settings.set(name, value)
@@ -60,5 +62,6 @@ function withTimestampLimits(entries: readonly ConfigEntry[]): readonly ConfigEn
 }
 
 function isAccepted(name: string, value: string): boolean {
+  if (name === 'remote.storage.enable' && parseBoolean(value)) return false
   return topicConfigProblem(name, value) === null && topicConfigsProblem(new Map([[name, value]]), new Map()) === null
 }

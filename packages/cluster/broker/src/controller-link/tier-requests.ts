@@ -1,0 +1,117 @@
+import { ErrorCode, type Timer, type Timers, type Uuid } from '@millrace/base'
+import type { TierCommit } from '@millrace/metadata'
+import type { BrokerFrame, ControllerFrame } from '@millrace/rpc'
+
+type Reply = Extract<ControllerFrame, { kind: 'tiersReply' }>
+type Done = (error: ErrorCode) => void
+
+export interface TierRequestsParts {
+  readonly timers: Timers
+  /** The last entry to which this broker has reacted. */
+  readonly followed: { readonly index: number }
+  brokerEpoch(): number
+  /** False while there is no active session. */
+  sendFrame(frame: BrokerFrame): boolean
+}
+
+interface Request {
+  /** A commit, or the id of a purged topic. */
+  readonly item: TierCommit | Uuid
+  readonly done: Done
+  readonly timer: Timer
+}
+
+interface Batch {
+  readonly requestId: number
+  /** In the order of the reply's errors. */
+  readonly requests: readonly Request[]
+  reply: Reply | null
+}
+
+const TIMEOUT_US = 15_000_000
+const BATCH_REQUESTS = 500
+
+/**
+ * Asks the controller to change the metadata of tiered storage, with one batch in flight. Requests are idempotent, so they are sent again
+ * on each new session until their deadline. A callback runs once, never during the call, and not after the broker has stopped.
+ */
+export class TierRequests {
+  private readonly parts: TierRequestsParts
+  private readonly pending = new Set<Request>()
+  private batch: Batch | null = null
+  private nextId = 1
+  private ended = false
+
+  constructor(parts: TierRequestsParts) {
+    this.parts = parts
+  }
+
+  /**
+   * NONE means that this broker's image and replicas have the change. An error does not prove the opposite, because an earlier attempt may
+   * have succeeded: only the head tells. After REQUEST_TIMED_OUT the change may still be committed.
+   */
+  commit(commit: TierCommit, done: Done): void {
+    this.add(commit, done)
+  }
+
+  /** Removes a topic from `deletedTieredTopics`. */
+  purged(topicId: Uuid, done: Done): void {
+    this.add(topicId, done)
+  }
+
+  /** A session became active. The reply to a batch of the previous one will not come. */
+  active(): void {
+    if (this.batch?.reply === null) this.batch = null
+    this.flush()
+  }
+
+  reply(reply: Reply): void {
+    if (this.batch?.requestId !== reply.requestId) return
+    this.batch.reply = reply
+    this.applied()
+  }
+
+  /** This broker has reacted to more metadata. */
+  applied(): void {
+    const { requests = [], reply = null } = this.batch ?? {}
+    if (reply === null || reply.index > this.parts.followed.index) return
+    this.batch = null
+    for (const [at, request] of requests.entries())
+      this.finish(request, (reply.errors[at] ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode)
+    this.flush()
+  }
+
+  end(): void {
+    this.ended = true
+    for (const { timer } of this.pending) timer.cancel()
+    this.pending.clear()
+  }
+
+  private add(item: Request['item'], done: Done): void {
+    if (this.ended) return
+    const { timers } = this.parts
+    const timer = timers.after(TIMEOUT_US, () => this.finish(request, ErrorCode.REQUEST_TIMED_OUT))
+    const request: Request = { item, done, timer }
+    if (this.pending.add(request).size === 1) timers.endOfTurn(() => this.flush())
+  }
+
+  private flush(): void {
+    if (this.batch !== null || this.pending.size === 0) return
+    const requests: Request[] = []
+    for (const request of this.pending) if (requests.push(request) === BATCH_REQUESTS) break
+    requests.sort((a, b) => Number(typeof a.item === 'string') - Number(typeof b.item === 'string'))
+    const items = requests.map(({ item }) => item)
+    const commits = items.filter((item) => typeof item !== 'string')
+    const purged = items.filter((item) => typeof item === 'string')
+    const requestId = this.nextId++
+    const brokerEpoch = this.parts.brokerEpoch()
+    if (this.parts.sendFrame({ kind: 'commitTiers', requestId, brokerEpoch, commits, purged }))
+      this.batch = { requestId, requests, reply: null }
+  }
+
+  private finish(request: Request, error: ErrorCode): void {
+    if (!this.pending.delete(request)) return
+    request.timer.cancel()
+    request.done(error)
+  }
+}

@@ -1,0 +1,65 @@
+import { ErrorCode } from '@millrace/base'
+import { epochError } from './brokers.ts'
+import { type ClusterImage, partitionKey } from './image.ts'
+import type { MachineContext } from './machine.ts'
+import type { MetadataRecord } from './records.ts'
+import type { Decision, RequestOf, ResponseOf } from './requests.ts'
+import { NO_TIER_HEAD, type TierCommit, type TierHead } from './tier-head.ts'
+import { tierLocationOf } from './tier-location.ts'
+import { isTiered } from './tiered-topics.ts'
+
+const MAX_NAME_LENGTH = 1024
+const MAX_SEGMENTS = 0x7fff_ffff
+
+/** Decides each commit separately and in order, and forgets the deleted topics that were purged. */
+export function commitTiers(
+  { state, divider }: MachineContext,
+  { brokerId, brokerEpoch, commits, purged }: RequestOf<'commitTiers'>,
+): Decision<ResponseOf<'commitTiers'>> {
+  const stale = epochError(state.brokers.get(brokerId), brokerEpoch)
+  if (stale !== ErrorCode.NONE) return { records: [], response: [...commits, ...purged].map(() => stale) }
+  // What a broker has done in another bucket does not count.
+  const isElsewhere = tierLocationOf(state, brokerId) !== state.tierLocation
+  const records: MetadataRecord[] = []
+  const changed = new Map<string, TierHead>()
+  const response = commits.map((commit): ErrorCode => {
+    const { topicId, partition, next } = commit
+    const old = changed.get(partitionKey(commit)) ?? state.tierHead(topicId, partition) ?? NO_TIER_HEAD
+    if (isElsewhere && next !== null) return ErrorCode.INVALID_CONFIG
+    const error = leaderError(state, brokerId, commit) ?? successorError(old, commit)
+    if (error !== null) return error
+    const startOffset = Math.max(old.startOffset, commit.startOffset)
+    const head = { ...(next === null || next.version === old.version ? old : next), startOffset }
+    if (head.version === old.version && startOffset === old.startOffset) return ErrorCode.NONE
+    changed.set(partitionKey(commit), head)
+    records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
+    return ErrorCode.NONE
+  })
+  for (const topicId of purged) {
+    const name = isElsewhere ? undefined : state.deletedTieredTopics.get(topicId)
+    if (name !== undefined) records.push({ name: 'deletedTieredTopic', value: { topicId, name, purged: true } })
+    response.push(isElsewhere ? ErrorCode.INVALID_CONFIG : ErrorCode.NONE)
+  }
+  divider.visited += response.length
+  return { records, response }
+}
+
+function leaderError(image: ClusterImage, brokerId: number, commit: TierCommit): ErrorCode | null {
+  const partition = image.partition(commit.topicId, commit.partition)
+  if (partition === null) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  if (partition.leaderEpoch !== commit.leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH
+  if (partition.leader !== brokerId) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+  return isTiered(image, partition.topic) ? null : ErrorCode.INVALID_CONFIG
+}
+
+function successorError(old: TierHead, { startOffset, next }: TierCommit): ErrorCode | null {
+  if (!Number.isSafeInteger(startOffset)) return ErrorCode.INVALID_REQUEST
+  // No name of a manifest is used twice, so this is the retry of a commit whose response was lost.
+  if (next === null || (next.version === old.version && next.manifest === old.manifest)) return null
+  if (next.version !== old.version + 1) return ErrorCode.INVALID_UPDATE_VERSION
+  const { manifest, endOffset, bytes, segments } = next
+  const areCounts = [endOffset, bytes, segments].every((count) => Number.isSafeInteger(count) && count >= 0)
+  const isNamed = manifest === null ? endOffset === 0 : manifest !== '' && manifest.length <= MAX_NAME_LENGTH
+  const isValid = areCounts && isNamed && segments <= MAX_SEGMENTS && endOffset >= old.endOffset
+  return isValid ? null : ErrorCode.INVALID_REQUEST
+}

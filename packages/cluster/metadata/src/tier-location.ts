@@ -1,0 +1,50 @@
+import { randomUuid } from '@millrace/base'
+import type { ClusterImage } from './image.ts'
+import type { MachineContext } from './machine.ts'
+import { succeeded } from './outcome.ts'
+import type { MetadataRecord } from './records.ts'
+import type { Decision, Outcome, RequestOf } from './requests.ts'
+import { configRecord } from './snapshot.ts'
+
+/**
+ * The locations of the brokers are stored as settings, because nodes of all releases keep those in their snapshots. No client can read or
+ * change them, because the name is not the id of a broker.
+ */
+const RESOURCE = { kind: 'broker', name: 'tier-locations' } as const
+
+/** The bucket and prefix in a broker's `remote.log.storage.url`; empty if it has none. */
+export function tierLocationOf(image: ClusterImage, brokerId: number): string {
+  return image.configs(RESOURCE).get(String(brokerId)) ?? ''
+}
+
+/** Records the location of a broker. It becomes the location of the cluster once all brokers have it. */
+export function locateTier(
+  { state, config }: MachineContext,
+  { brokerId, location, outdatedNodes }: RequestOf<'locateTier'>,
+): Decision<Outcome> {
+  const records: MetadataRecord[] = []
+  if (tierLocationOf(state, brokerId) !== location)
+    records.push(configRecord(RESOURCE, String(brokerId), location === '' ? null : location))
+  const isAgreed = [...state.brokers.keys()].every((id) => id === brokerId || tierLocationOf(state, id) === location)
+  if (isAgreed && location !== '' && location !== state.tierLocation && outdatedNodes.length === 0) {
+    // A fork, so that the placement of replicas does not depend on it.
+    const owner = state.tierOwner ?? randomUuid(config.random.fork('tier owner'))
+    records.push({ name: 'tierOwner', value: { owner, location } })
+  }
+  return { records, response: succeeded }
+}
+
+/** Why this cluster cannot enable tiered storage for a topic; null if it can. */
+export function tierLocationProblem(image: ClusterImage): string | null {
+  const brokers = Map.groupBy(image.brokers.keys(), (id) => tierLocationOf(image, id))
+  const without = brokers.get('')
+  if (without !== undefined)
+    return `tiered storage requires remote.log.storage.url on all brokers: set it on broker ${without.join(', ')} and restart, or unregister brokers that are gone`
+  if (brokers.size > 1) {
+    const each = Array.from(brokers, ([location, ids]) => `${location} on broker ${ids.join(', ')}`)
+    return `tiered storage requires the same bucket and prefix in remote.log.storage.url on all brokers, but it is ${each.join('; ')}`
+  }
+  return image.tierOwner === null
+    ? 'tiered storage requires that all nodes run a release that supports it: upgrade the controllers'
+    : null
+}

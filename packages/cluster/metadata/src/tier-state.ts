@@ -1,0 +1,70 @@
+import type { Uuid } from '@millrace/base'
+import type { MetadataRecord, RecordValue } from './records.ts'
+import { NO_TIER_HEAD, type TierHead } from './tier-head.ts'
+
+/** The part of the image that describes remote storage. A topic without heads takes no memory here. */
+export class TierState {
+  claim: RecordValue<'tierOwner'> | null = null
+  /** Names by topic id. */
+  deleted = new Map<Uuid, string>()
+  /** By topic id and partition number. */
+  private heads = new Map<Uuid, (TierHead | undefined)[]>()
+  private headCount = 0
+
+  get recordCount(): number {
+    return (this.claim === null ? 0 : 1) + this.headCount + this.deleted.size
+  }
+
+  head(topicId: Uuid, partition: number): TierHead | null {
+    return this.heads.get(topicId)?.[partition] ?? null
+  }
+
+  hasHeads(topicId: Uuid): boolean {
+    return this.heads.has(topicId)
+  }
+
+  setHead({ topicId, partition, ...head }: RecordValue<'tierHead'>): void {
+    let heads = this.heads.get(topicId)
+    if (heads === undefined) this.heads.set(topicId, (heads = []))
+    if (heads[partition] === undefined) this.headCount++
+    heads[partition] = head
+  }
+
+  /** A commit that is still on its way is not the successor of the new version. */
+  dropManifests(topicId: Uuid, partitions: number): void {
+    for (let partition = 0; partition < partitions; partition++) {
+      const { version, startOffset } = this.head(topicId, partition) ?? NO_TIER_HEAD
+      this.setHead({ ...NO_TIER_HEAD, topicId, partition, version: version + 1, startOffset })
+    }
+  }
+
+  removeTopic(topicId: Uuid): void {
+    for (const head of this.heads.get(topicId) ?? []) if (head !== undefined) this.headCount--
+    this.heads.delete(topicId)
+  }
+
+  changeDeleted({ topicId, name, purged }: RecordValue<'deletedTieredTopic'>): void {
+    if (purged) this.deleted.delete(topicId)
+    else this.deleted.set(topicId, name)
+  }
+
+  /** The copy shares the heads, which are never modified. */
+  clone(): TierState {
+    const copy = new TierState()
+    copy.claim = this.claim
+    copy.deleted = new Map(this.deleted)
+    copy.headCount = this.headCount
+    for (const [topicId, heads] of this.heads) copy.heads.set(topicId, heads.slice())
+    return copy
+  }
+
+  /** The records of a snapshot. */
+  *records(): Iterable<MetadataRecord> {
+    if (this.claim !== null) yield { name: 'tierOwner', value: this.claim }
+    for (const [topicId, heads] of this.heads)
+      for (const [partition, head] of heads.entries())
+        if (head !== undefined) yield { name: 'tierHead', value: { topicId, partition, ...head } }
+    for (const [topicId, name] of this.deleted)
+      yield { name: 'deletedTieredTopic', value: { topicId, name, purged: false } }
+  }
+}
