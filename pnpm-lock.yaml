@@ -1313,6 +1313,9 @@ importers:
       '@millrace/chaos':
         specifier: workspace:*
         version: link:../packages/verify/chaos
+      '@millrace/cli':
+        specifier: workspace:*
+        version: link:../packages/cli
       '@millrace/client':
         specifier: workspace:*
         version: link:../packages/sdk/client

@@ -1,1 +1,2 @@
 export { runCommandLine } from './command-line.ts'
+export { heapFlags } from './heap-flags.ts'

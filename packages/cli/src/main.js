@@ -12,18 +12,9 @@ if (process.argv[2] === 'server') process.env['UV_THREADPOOL_SIZE'] ??= '44'
 const { keepAfterHangup } = await import('./signals.ts')
 keepAfterHangup()
 
-// Tunes V8's heap for a process that moves bytes. Buffers are outside the heap, but the bytes allocated for them since the last full collection count
-// against the heap's limit, which depends on the heap's size. A small heap under load therefore had a full collection for every 15 MB. The higher
-// growing percent raises the limit. The young generation stays at 1 MB, because its collections free the buffers, most of which are short-lived:
-// collections of 1 ms replace full ones of 30 ms. Together the flags reduce the processor time per byte produced to 0.6 of what it was. They must be
-// set first: a young generation that has grown does not shrink.
-//
-// A worker for connectors has a smaller heap, which is collected more often: that saves a fifth of its memory for a sixth more processor time.
-setFlagsFromString(`--heap-growing-percent=${process.argv[2] === 'connect' ? 50 : 200}`)
-setFlagsFromString('--semi-space-growth-factor=1')
-// So small a generation is collected sooner than another thread wakes up to help, and collecting it early, between two events, only makes that more frequent.
-setFlagsFromString('--no-parallel-scavenge')
-setFlagsFromString('--no-minor-gc-task')
+// Before the rest is loaded: a young generation that has grown does not shrink.
+const { heapFlags } = await import('./heap-flags.ts')
+for (const flag of heapFlags(process.argv[2])) setFlagsFromString(flag)
 
 const { runCommandLine } = await import('./command-line.ts')
 await runCommandLine(process.argv)

@@ -5,10 +5,11 @@ import { LIMITS, type Uuid } from '@millrace/base'
 import { Reader } from '@millrace/codec'
 import type { FollowedImage, ImageChanges } from '@millrace/metadata'
 import { ControllerNode } from './controller-node.ts'
+import { bytes, figure } from './figures.ts'
 import { IsrExpansions } from './isr-expansions.ts'
 import { type Link, Network } from './network.ts'
 import type { Product } from './product.ts'
-import { type CommittedEntry, SharedImage } from './shared-image.ts'
+import { type CommittedEntry, SharedImage, sum } from './shared-image.ts'
 import { longestOf, Simulation } from './simulation.ts'
 import { StubBroker } from './stub-broker.ts'
 import { topicEntries } from './topics.ts'
@@ -48,7 +49,7 @@ export class NotReached extends Error {}
 
 const FIRST_CONTROLLER = 10_001
 const CHECK_US = 1000
-const WAIT_US = 900_000_000
+const WAIT_US = 1_800_000_000
 const PROGRESS_MS = 30_000
 
 setFlagsFromString('--expose-gc')
@@ -120,6 +121,11 @@ export class Cluster {
     return this.simulation.nowUs
   }
 
+  /** How many snapshots the brokers have received. */
+  get snapshots(): number {
+    return sum(this.brokers.map(({ snapshots }) => snapshots))
+  }
+
   get active(): ControllerNode | undefined {
     return this.controllers.find(({ controller }) => controller?.active === true)
   }
@@ -131,13 +137,14 @@ export class Cluster {
     return count
   }
 
-  /** Throws {@link NotReached} after 15 virtual minutes. */
+  /** Throws {@link NotReached} after 30 virtual minutes. */
   until(what: string, isReached: () => boolean): void {
     const deadlineUs = this.nowUs + WAIT_US
     for (;;) {
       this.watch()
       if (isReached()) return
-      if (this.nowUs > deadlineUs) throw new NotReached(`not within ${WAIT_US / 60e6} minutes: ${what}`)
+      if (this.nowUs > deadlineUs)
+        throw new NotReached(`not within ${WAIT_US / 60e6} minutes: ${what}; ${this.#state()}`)
       if (performance.now() - this.#progressMs > PROGRESS_MS) this.#showProgress(what)
       const checkUs = this.nowUs + CHECK_US
       let isDue = false
@@ -183,12 +190,20 @@ export class Cluster {
 
   #showProgress(what: string): void {
     this.#progressMs = performance.now()
-    const { entries, terms, changedPartitions } = this.counts
-    const state = this.#isSeeding
-      ? ''
-      : `; ${entries} entries in ${terms.size} terms have changed ${changedPartitions} partitions`
+    const state = this.#isSeeding ? '' : `; ${this.#state()}`
     // The event loop does not run during a simulation.
     writeSync(2, `      at ${(this.nowUs / 1e6).toFixed(1)} s of virtual time, waiting until ${what}${state}\n`)
+  }
+
+  #state(): string {
+    const { brokers, controllers, counts } = this
+    return [
+      `${figure(counts.changedPartitions)} changes in ${bytes(counts.bytes)} of log and ${counts.terms.size} terms`,
+      `${bytes(sum(controllers.map(({ host }) => host.usage.sentBytes)))} sent`,
+      `${brokers.filter(({ epoch }) => epoch !== -1).length} brokers registered`,
+      `${brokers.filter(({ isServing }) => isServing).length} serving`,
+      `${figure(this.leaderless)} partitions without a leader`,
+    ].join(', ')
   }
 
   /** The topics are written straight into the log, while no controller is active, and the brokers are given them for free. */

@@ -2,6 +2,7 @@
 import { AdminLoad } from './admin-load.ts'
 import { type Cluster, liveBytes } from './cluster.ts'
 import type { ControllerNode } from './controller-node.ts'
+import { bytes } from './figures.ts'
 import { type Costs, Meter } from './meter.ts'
 import { sum } from './shared-image.ts'
 import { RACKS, type StubBroker } from './stub-broker.ts'
@@ -36,10 +37,6 @@ export function within(what: string, value: number, bound: number): Check {
 
 function none(what: string, value: number): Check {
   return { what, value, bound: 0, unit: 'count' }
-}
-
-function megabytes(bytes: number): string {
-  return `${(bytes / 1e6).toFixed(1)} MB`
 }
 
 /** The brokers of one rack, so that every partition loses a replica and none loses two. */
@@ -163,7 +160,7 @@ export function rollingRestart(cluster: Cluster, options: EventOptions): readonl
 
 /** All nodes share one heap, so whatever it gains is counted against one controller. */
 export function coldStart(cluster: Cluster): Outcome {
-  const { brokers, controllers } = cluster
+  const { brokers, controllers, snapshots } = cluster
   const heapBytes = (): number => liveBytes() - sum(controllers.map(({ disk }) => disk.storedBytes))
   const restingBytes = heapBytes()
   for (const node of [...controllers, ...brokers]) node.kill()
@@ -187,7 +184,7 @@ export function coldStart(cluster: Cluster): Outcome {
       { what: 'memory of a controller, to that at rest', value: memory, bound: 2, unit: 'times' },
     ],
     costs: meter.costs(),
-    note: `a controller has ${megabytes(controllerBytes)} at rest, the heap grew by ${megabytes(peakBytes - restingBytes)}, and a snapshot has ${megabytes(cluster.shared.loadCost.bytes)}; ${cluster.counts.terms.size - 1} failovers`,
+    note: `a controller has ${bytes(controllerBytes)} at rest, the heap grew by ${bytes(peakBytes - restingBytes)}, and the brokers got ${cluster.snapshots - snapshots} snapshots of ${bytes(cluster.shared.loadCost.bytes)}; ${cluster.counts.terms.size - 1} failovers`,
   }
 }
 

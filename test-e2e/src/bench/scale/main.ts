@@ -1,5 +1,6 @@
 // Simulates clusters of up to a million partitions with the production controller, and prints how long they take to get over nine faults.
 import { writeFileSync } from 'node:fs'
+import { heapFlags } from '@millrace/cli'
 import { releasedCheckout } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { inChild } from './children.ts'
@@ -41,15 +42,11 @@ const options = program(USAGE, {
   json: false,
 })
 const { values, say } = options
-/** The heap of a node, as packages/cli/src/main.js sets it up. With V8's defaults a change takes half the time, and pauses are longer. */
-const NODE_HEAP = [
-  '--max-semi-space-size=1',
-  '--heap-growing-percent=200',
-  '--no-parallel-scavenge',
-  '--no-minor-gc-task',
-]
 const nodeOptions = [
-  ...NODE_HEAP,
+  // With V8's defaults a change takes half the time, and pauses are longer.
+  ...heapFlags('server'),
+  // On the command line, V8 ignores a growth factor of 1 for the young generation.
+  '--max-semi-space-size=1',
   ...(values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`]),
   ...(values['whole-collections'] ? ['--no-incremental-marking', '--single-threaded-gc'] : []),
 ]

@@ -42,7 +42,7 @@ export class Meter {
   constructor(cluster: Cluster) {
     this.#cluster = cluster
     this.startUs = this.#busySinceUs = cluster.nowUs
-    this.#snapshots = snapshotsOf(cluster)
+    this.#snapshots = cluster.snapshots
     cluster.resetCounts()
     cluster.watch = () => this.#watch()
   }
@@ -69,7 +69,7 @@ export class Meter {
     const { counts, controllers, shared, nowUs } = this.#cluster
     const usages = controllers.map(({ host }) => host.usage)
     const [longest] = usages.toSorted((a, b) => b.longestWorkUs - a.longestWorkUs)
-    const hasLoaded = snapshotsOf(this.#cluster) > this.#snapshots
+    const hasLoaded = this.#cluster.snapshots > this.#snapshots
     const broker = hasLoaded ? longestOf([shared.longest, shared.loadCost.longest]) : shared.longest
     return {
       leaderlessMs: Math.max(this.#longestOutageUs, nowUs - (this.#outage?.sinceUs ?? nowUs)) / 1000,
@@ -118,8 +118,4 @@ export class Meter {
     const reachable = this.#cluster.brokers.filter(({ isReachable }) => isReachable)
     return reachable.filter(({ image }) => image.index >= index).length / reachable.length
   }
-}
-
-function snapshotsOf({ brokers }: Cluster): number {
-  return sum(brokers.map(({ snapshots }) => snapshots))
 }

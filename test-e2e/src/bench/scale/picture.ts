@@ -1,6 +1,7 @@
 import { BAR_STYLE } from '../../harness/report/bar-style.ts'
+import { duration, figure } from './figures.ts'
 import { EVENTS, type EventId } from './jobs.ts'
-import { duration, figure, type Results } from './report.ts'
+import type { Results } from './report.ts'
 
 const COLUMNS = 3
 const PANEL = { width: 300, height: 190, left: 44, right: 60, top: 56, bottom: 44 }

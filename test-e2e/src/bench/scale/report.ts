@@ -1,6 +1,7 @@
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import type { Size } from './cluster.ts'
 import type { Check } from './events.ts'
+import { bytes, duration, figure } from './figures.ts'
 import { type DecisionCosts, EVENTS, type EventResult } from './jobs.ts'
 import type { Link } from './network.ts'
 
@@ -12,19 +13,6 @@ export interface Results {
 
 /** The most that a callback may take. */
 const CALLBACK_MS = 50
-
-export function figure(value: number): string {
-  return value.toLocaleString('en-US', value < 100 ? { maximumSignificantDigits: 2 } : { maximumFractionDigits: 0 })
-}
-
-export function duration(ms: number): string {
-  return ms < 1000 ? `${figure(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
-}
-
-export function bytes(count: number): string {
-  if (count >= 1e9) return `${figure(count / 1e9)} GB`
-  return count >= 1e6 ? `${figure(count / 1e6)} MB` : `${figure(count / 1e3)} KB`
-}
 
 export function sizeName({ partitions, brokers }: Size): string {
   return `${partitions.toLocaleString('en-US')} / ${brokers}`

@@ -1,0 +1,16 @@
+/**
+ * Tunes V8's heap for a process that moves bytes. Buffers are outside the heap, but the bytes allocated for them since the last full collection count
+ * against the heap's limit, which depends on the heap's size. A small heap under load therefore had a full collection for every 15 MB. The higher
+ * growing percent raises the limit. The young generation stays at 1 MB, because its collections free the buffers, most of which are short-lived:
+ * collections of 1 ms replace full ones of 30 ms. Together the flags reduce the processor time per byte produced to 0.6 of what it was.
+ */
+export function heapFlags(command: string | undefined): readonly string[] {
+  return [
+    // A worker for connectors has a smaller heap, which is collected more often: that saves a fifth of its memory for a sixth more processor time.
+    `--heap-growing-percent=${command === 'connect' ? 50 : 200}`,
+    '--semi-space-growth-factor=1',
+    // So small a generation is collected sooner than another thread wakes up to help, and collecting it early, between two events, only makes that more frequent.
+    '--no-parallel-scavenge',
+    '--no-minor-gc-task',
+  ]
+}
