@@ -41,6 +41,12 @@ external:
   # Without security.secret, anyone who can reach these addresses can read and change everything.
   allowPlaintext: false
 
+# Credentials for the bucket of remote.log.storage.url in `settings`. See docs/operate/kubernetes.md.
+# A Secret whose keys become environment variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+environmentSecret: ""
+# An existing ServiceAccount for the pods, such as one with an IAM role.
+serviceAccountName: ""
+
 storage:
   size: 20Gi
   className: ""     # default: the default storage class

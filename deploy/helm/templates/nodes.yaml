@@ -22,6 +22,9 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       {{- with .Values.imagePullSecrets }}
@@ -83,6 +86,10 @@ spec:
               {{- end }}
           env:
             - { name: DOMAIN, value: {{ include "millrace.domain" . | quote }} }
+          {{- with .Values.environmentSecret }}
+          envFrom:
+            - secretRef: { name: {{ quote . }} }
+          {{- end }}
           ports:
             - { name: kafka, containerPort: 9092 }
             - { name: controller, containerPort: 9093 }

@@ -1,6 +1,7 @@
 import { viewCluster } from '@millrace/operations'
-import { commandText, countOf, ErrorCode } from '@millrace/base'
-import { type Client, KafkaError, type TopicMetadata } from '@millrace/client'
+import { commandText, countOf, durationText, ErrorCode, sizeText } from '@millrace/base'
+import { type Client, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
+import { parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../balance/replication-factor.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
@@ -81,7 +82,14 @@ export async function describeTopic(name: string | undefined, options: ClusterOp
   await withClient(options, async (client) => {
     const topic = await client.admin.describeTopic(name)
     const configs = (await client.admin.topicConfigs(name)).filter(({ source }) => source === 'topic')
-    const partitions = await Promise.all(topic.partitions.map((partition) => withOffsets(client, name, partition)))
+    const isTiered = configs.some((entry) => entry.name === 'remote.storage.enable' && parseBoolean(entry.value ?? ''))
+    const tiers = isTiered ? await tiersOf(client, topic) : []
+    const partitions = await Promise.all(
+      topic.partitions.map(async (partition, at) => ({
+        ...(await withOffsets(client, name, partition)),
+        ...tiers[at],
+      })),
+    )
     if (options.json === true)
       return printJson({
         topic: name,
@@ -104,7 +112,52 @@ export async function describeTopic(name: string | undefined, options: ClusterOp
         latest ?? '-',
       ]),
     )
+    if (isTiered) printTiers(tiers)
   })
+}
+
+/** A tiered partition, as its leader reports it. What is unknown is null. */
+interface Tiers {
+  readonly earliestLocal: number | null
+  readonly localBytes: number | null
+  readonly remote: RemoteLog | null
+}
+
+async function tiersOf({ admin }: Client, { name, partitions }: TopicMetadata): Promise<readonly Tiers[]> {
+  const places = partitions.map(({ partition }) => ({ topic: name, partition }))
+  const unknown =
+    (what: string) =>
+    (error: Error): never[] => {
+      note(`The ${what} are unknown: ${error.message}`)
+      return []
+    }
+  const [starts, directories] = await Promise.all([
+    admin.partitionOffsets(places, 'earliest-local').catch(unknown('local start offsets')),
+    admin.logDirs.describe(undefined, { partitions: places }).catch(unknown('sizes')),
+  ])
+  const led = directories.flatMap(({ broker, replicas }) =>
+    replicas.filter(({ partition }) => partitions[partition]?.leader === broker),
+  )
+  const replicas = new Map(led.map((replica) => [replica.partition, replica]))
+  return partitions.map(({ partition }, at) => {
+    const { bytes = null, remote = null } = replicas.get(partition) ?? {}
+    return { earliestLocal: starts[at] ?? null, localBytes: bytes, remote }
+  })
+}
+
+function printTiers(tiers: readonly Tiers[]): void {
+  print('\nTiered storage\n')
+  printTable(
+    ['PARTITION', 'EARLIEST LOCAL', 'LOCAL', 'REMOTE', 'TO UPLOAD', 'WAITING'],
+    tiers.map(({ earliestLocal, localBytes, remote }, partition) => [
+      partition,
+      earliestLocal ?? '-',
+      ...[localBytes, remote?.bytes, remote?.pendingBytes].map((bytes) =>
+        typeof bytes === 'number' ? sizeText(bytes) : '-',
+      ),
+      remote === null || remote.pendingBytes === 0 ? '-' : durationText(remote.pendingMs),
+    ]),
+  )
 }
 
 type Partition = TopicMetadata['partitions'][number]

@@ -41,6 +41,7 @@ import { ReplicationStreams } from './replication/replication-streams.ts'
 import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import { LedSharePartitions } from './share/share-partitions.ts'
 import { type BrokerTiering, createTiering } from './tiering/broker-tiering.ts'
+import { remoteSizesOf } from './tiering/remote-sizes.ts'
 import type { Verification } from './transactions/transaction-verifier.ts'
 import { TransactionServices } from './transactions/transaction-services.ts'
 import { Turn } from './turn.ts'
@@ -169,6 +170,7 @@ class BrokerNode implements Broker, BrokerInspection {
       shareOffsets: new CurrentShareOffsets({ ...shared, shareStates }),
       producerIds,
       failures: membership.failures,
+      remoteSizes: (replica) => remoteSizesOf(replica, tiering),
     }
   }
 

@@ -10,6 +10,7 @@ import type { AppendCallback } from './replicas/append-responses.ts'
 import type { SharePartitions, ShareStates } from './share/types.ts'
 import type { ShareOffsets } from './lag/types.ts'
 import type { ProducedTransaction, ReplicaTransactions, Transactions } from './transactions/types.ts'
+import type { RemoteSizes } from './tiering/status.ts'
 
 /** The configuration of a broker. Values are validated already; times are in milliseconds. */
 export interface BrokerConfig {
@@ -296,6 +297,8 @@ export interface BrokerContext {
   readonly sharePartitions: SharePartitions
   readonly producerIds: ProducerIdBlocks
   readonly failures: BrokerFailures
+  /** Null unless the replica's topic is tiered. */
+  remoteSizes(replica: Replica): RemoteSizes | null
 }
 
 export type { AppendCallback, PartitionImage }

@@ -78,6 +78,7 @@ const NO_SHARE_STATES: BrokerContext['shareStates'] = {
 }
 
 export class FakeBroker implements BrokerContext {
+  readonly remoteSizes = (): null => null
   readonly world: World
   readonly config: BrokerConfig
   readonly image = new FakeImage()

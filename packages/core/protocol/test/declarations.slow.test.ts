@@ -49,6 +49,9 @@ const DROPPED_ON_PURPOSE = new Set([
   'DescribeQuorumResponse.nodes',
 ])
 
+/** Tagged fields that Kafka does not have. */
+const OWN_FIELDS = new Set(['DescribeLogDirsResponse.results.topics.partitions.remote'])
+
 /** Our declaration of a message as lines, to compare with the same lines made from Kafka's schema. */
 type Line = string
 
@@ -134,6 +137,7 @@ function describeField(name: string, field: Described): Line {
 function ourLines(fields: FieldMap, scope: Scope, path: string): Line[] {
   return Object.entries(fields).flatMap(([key, declared]) => {
     const name = `${path}.${key}`
+    if (OWN_FIELDS.has(name)) return []
     const field = declared.kind === 'field' ? declared : null
     const type = field === null ? (declared as Type<unknown>) : field.type
     const versions = field === null ? [...scope.versions] : within(scope.versions, [field.min, field.max])

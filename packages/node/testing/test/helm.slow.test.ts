@@ -81,6 +81,20 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
     }
   })
 
+  it('gives the pods a bucket and its credentials', () => {
+    const url = 's3://events/prod?region=eu-west-1&forcePathStyle=true'
+    const manifests = render(
+      `settings.remote\\.log\\.storage\\.url=${url}`,
+      'environmentSecret=s3',
+      'serviceAccountName=role',
+    )
+    expect(find(manifests, 'ConfigMap').data['server.properties']).toContain(`remote.log.storage.url=${url}\n`)
+    expect(find(manifests, 'StatefulSet').spec.template.spec).toMatchObject({
+      serviceAccountName: 'role',
+      containers: [{ envFrom: [{ secretRef: { name: 's3' } }] }],
+    })
+  })
+
   it('gives nodes and their service a schema registry if somebody wants it', () => {
     const manifests = render('schemaRegistryPort=8081')
     expect(argumentsOf(manifests, 0)).toContain('schema.registry.listener=:8081')

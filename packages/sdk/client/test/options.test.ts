@@ -125,7 +125,7 @@ describe('a wrong argument', () => {
     ['admin.waitForBrokers: count must be a number of at least 0, not "3"', () => admin.waitForBrokers(loose('3'))],
     ['admin.offsets: partition is missing; it must be an integer', () => admin.offsets(TOPIC, loose(undefined))],
     [
-      'admin.partitionOffsets: at must be "earliest", "latest", "last-stable", "log-end", "max-timestamp", "earliest-local", "latest-tiered" or { timestamp }, not "first"',
+      'admin.partitionOffsets: at must be "earliest", "latest", "last-stable", "log-end", "max-timestamp", "earliest-local", "latest-tiered", "earliest-pending-upload" or { timestamp }, not "first"',
       () => admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], loose('first')),
     ],
     [

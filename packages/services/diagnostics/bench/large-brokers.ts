@@ -81,6 +81,7 @@ function logDirs({ topics: asked }: DescribeLogDirsRequest) {
       partitionSize: 100 * endOf(places.get(topic) ?? 0),
       offsetLag: 0,
       isFutureKey: false,
+      remote: null,
     })),
   }))
   const directory = { errorCode: 0, logDir: '/data', totalBytes: 1e12, usableBytes: 6e11, isCordoned: false }

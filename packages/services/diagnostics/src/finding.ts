@@ -12,6 +12,7 @@ export const FINDING_KINDS = [
   'expires',
   'disk-low',
   'replicas-behind',
+  'uploads-behind',
   'one-replica',
   'no-spare-replica',
 ] as const

@@ -1,3 +1,4 @@
+import type { RemoteLog } from '@millrace/client'
 import type { Finding } from './finding.ts'
 
 /** What a cluster looked like at one time. Everything in it is prepared, so that pages only select and sort. */
@@ -104,6 +105,8 @@ export interface PartitionState {
   readonly endOffset: number | null
   /** The size of one replica. */
   readonly bytes: number | null
+  /** Only with tiered storage. */
+  readonly remote?: RemoteLog | undefined
 }
 
 export interface GroupState {

@@ -16,6 +16,15 @@ export interface UploadBacklog {
   readonly oldestPendingMs: number
 }
 
+/** What DescribeLogDirs reports about the remote tier of a partition. */
+export interface RemoteSizes {
+  readonly bytes: number
+  /** An estimate for the whole log. Records that are in both tiers count once. */
+  readonly logBytes: number
+  readonly pendingBytes: number
+  readonly pendingMs: number
+}
+
 /** The uploads of the partitions of one topic that this broker leads. */
 export interface TopicUploadStatus extends UploadBacklog {
   readonly topic: string

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { isCordoned } from '@millrace/metadata'
 import type { DescribeLogDirsRequest, DescribeLogDirsResponse } from '@millrace/protocol'
-import type { Replica, Replicas } from '@millrace/broker'
+import type { BrokerContext, Replica, Replicas } from '@millrace/broker'
 import { Operation } from '@millrace/security'
 import { onCluster } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
@@ -28,16 +28,16 @@ export function describeLogDirs(
   const cordoned = isCordoned(broker.image, broker.config.nodeId)
   const results = broker.replicas
     .directories()
-    .map((directory) => ({ ...describe(directory, filter), isCordoned: cordoned }))
+    .map((directory) => ({ ...describe(directory, filter, broker), isCordoned: cordoned }))
   exchange.respond({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, results })
 }
 
-function describe(directory: Directory, filter: Filter): Omit<DirectoryResponse, 'isCordoned'> {
+function describe(directory: Directory, filter: Filter, broker: BrokerContext): Omit<DirectoryResponse, 'isCordoned'> {
   const isOnline = directory.error === ErrorCode.NONE
   return {
     errorCode: directory.error,
     logDir: directory.path,
-    topics: isOnline ? topicsOf(directory, filter) : [],
+    topics: isOnline ? topicsOf(directory, filter, broker) : [],
     totalBytes: isOnline ? directory.totalBytes : UNKNOWN_BYTES,
     usableBytes: isOnline ? directory.usableBytes : UNKNOWN_BYTES,
   }
@@ -54,7 +54,7 @@ function filterOf({ topics }: DescribeLogDirsRequest): Filter {
   return ({ topic, partition }) => requested.get(topic)?.has(partition) ?? false
 }
 
-function topicsOf({ replicas }: Directory, filter: Filter): Topics {
+function topicsOf({ replicas }: Directory, filter: Filter, broker: BrokerContext): Topics {
   const topics = new Map<string, Topics[number]['partitions'][number][]>()
   for (const replica of replicas) {
     if (!filter(replica)) continue
@@ -64,6 +64,7 @@ function topicsOf({ replicas }: Directory, filter: Filter): Topics {
       partitionSize: replica.sizeBytes,
       offsetLag: replica.lag,
       isFutureKey: false,
+      remote: broker.remoteSizes(replica),
     })
     topics.set(replica.topic, partitions)
   }

@@ -19,7 +19,7 @@ describe('DescribeLogDirs', () => {
         {
           name: 't',
           partitions: [
-            { partitionIndex: 0, partitionSize: size, offsetLag: 0, isFutureKey: false },
+            { partitionIndex: 0, partitionSize: size, offsetLag: 0, isFutureKey: false, remote: null },
             { partitionIndex: 1, partitionSize: 0 },
           ],
         },

@@ -7,9 +7,11 @@ import {
   int64,
   message,
   nullableArray,
+  nullableStruct,
   since,
   string,
   struct,
+  tagged,
 } from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
@@ -29,6 +31,14 @@ export const DescribeLogDirsRequest = message({
 })
 export type DescribeLogDirsRequest = TypeOf<typeof DescribeLogDirsRequest>
 
+/**
+ * Millrace's own field, since Kafka reports remote sizes only through JMX. It is sent only for tiered partitions, and other clients skip it. Its tag is far from
+ * those of Kafka and its forks.
+ */
+const remote = ignorable(
+  tagged(19_794, 5, nullableStruct({ bytes: int64, logBytes: int64, pendingBytes: int64, pendingMs: int64 }), null),
+)
+
 /** The response to {@link DescribeLogDirsRequest}, in the same version. */
 export const DescribeLogDirsResponse = message({
   key: 35,
@@ -46,7 +56,7 @@ export const DescribeLogDirsResponse = message({
           struct({
             name: string,
             partitions: array(
-              struct({ partitionIndex: int32, partitionSize: int64, offsetLag: int64, isFutureKey: bool }),
+              struct({ partitionIndex: int32, partitionSize: int64, offsetLag: int64, isFutureKey: bool, remote }),
             ),
           }),
         ),

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Broker, BrokerCounters, BrokerStatus, DirectoryStatus, GroupLag, PartitionLag } from '@millrace/broker'
 import { type Exposition, gauge, type MetricFamily, OFFSETS_TOPIC } from '@millrace/base'
 import { addShareMetrics } from './share-metrics.ts'
+import { addTieringMetrics } from './tiering-metrics.ts'
 
 const GROUP = ['cluster_name', 'group'] as const
 const GROUP_PARTITION = [...GROUP, 'topic', 'partition', 'member_host', 'consumer_id', 'client_id'] as const
@@ -194,6 +195,7 @@ export async function addBrokerMetrics(into: Exposition, broker: Broker): Promis
   }
   const status = broker.status()
   addBroker(into, status)
+  if (status.tiering !== null) addTieringMetrics(into, status.tiering, broker.context)
   const nowMs = broker.context.world.clock.wallMs()
   addTransactions(into, broker, nowMs)
   for (const directory of status.directories) addDirectory(into, directory, nowMs)

@@ -91,8 +91,17 @@ const deletions = listOf(
 )
 
 const offsetPlace = either(
-  '"earliest", "latest", "last-stable", "log-end", "max-timestamp", "earliest-local", "latest-tiered" or { timestamp }',
-  oneOf('earliest', 'latest', 'last-stable', 'log-end', 'max-timestamp', 'earliest-local', 'latest-tiered'),
+  '"earliest", "latest", "last-stable", "log-end", "max-timestamp", "earliest-local", "latest-tiered", "earliest-pending-upload" or { timestamp }',
+  oneOf(
+    'earliest',
+    'latest',
+    'last-stable',
+    'log-end',
+    'max-timestamp',
+    'earliest-local',
+    'latest-tiered',
+    'earliest-pending-upload',
+  ),
   objectOf<{ readonly timestamp: number }>('{ timestamp }', { timestamp: wholeFrom(0) }),
 )
 

@@ -10,6 +10,17 @@ import { all, changed, type Outcome } from './outcomes.ts'
 
 const { listOf, objectOf, optional, text, whole } = argument
 
+/** The part of a partition that is in tiered storage. */
+export interface RemoteLog {
+  readonly bytes: number
+  /** The approximate size of the whole log. Records that are in both tiers count once. */
+  readonly logBytes: number
+  /** The size of the sealed segments that are not uploaded yet; 0 on followers. */
+  readonly pendingBytes: number
+  /** How long the oldest of them has waited. */
+  readonly pendingMs: number
+}
+
 /** A replica in a log directory. */
 export interface LogDirReplica extends TopicPartition {
   readonly bytes: number
@@ -17,6 +28,8 @@ export interface LogDirReplica extends TopicPartition {
   readonly lag: number
   /** Whether the replica is being moved to this directory. */
   readonly moving: boolean
+  /** Only for tiered partitions. Apache Kafka does not report it. */
+  readonly remote?: RemoteLog
 }
 
 /** A log directory of a broker. */
@@ -108,12 +121,13 @@ async function logDirsOf(
 function toLogDir(broker: number, result: DescribeLogDirsResponse['results'][number]): LogDir {
   const { logDir, errorCode, totalBytes, usableBytes, topics, isCordoned } = result
   const replicas = topics.flatMap(({ name, partitions }) =>
-    partitions.map(({ partitionIndex, partitionSize, offsetLag, isFutureKey }) => ({
+    partitions.map(({ partitionIndex, partitionSize, offsetLag, isFutureKey, remote }) => ({
       topic: name,
       partition: partitionIndex,
       bytes: partitionSize,
       lag: offsetLag,
       moving: isFutureKey,
+      ...(remote !== null && { remote }),
     })),
   )
   return {

@@ -17,11 +17,12 @@ const PLACES = {
   'max-timestamp': -3,
   'earliest-local': -4,
   'latest-tiered': -5,
+  'earliest-pending-upload': -6,
 }
 
 /**
  * An offset spec: the log start offset, the high watermark, the last stable offset, the leader's log end offset, the record with the highest timestamp, the local log start offset,
- * the last offset in tiered storage, or the first record at or after a timestamp (milliseconds since the Unix epoch).
+ * the last offset in tiered storage, the first one that is not uploaded yet, or the first record at or after a timestamp (milliseconds since the Unix epoch).
  */
 export type OffsetPlace = keyof typeof PLACES | { readonly timestamp: number }
 

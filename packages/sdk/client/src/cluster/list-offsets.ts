@@ -20,6 +20,7 @@ const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [-3, 7],
   [-4, 8],
   [-5, 9],
+  [-6, 11],
 ])
 
 /** Where to start: the earliest, the latest or a specific offset, or the first record at or after a timestamp (milliseconds since the Unix epoch). */

@@ -39,3 +39,11 @@ test('the groups that are furthest behind come first', async () => {
   )
   expect(textOf(await open(consumersPage, shop(0), 'promo-codes'))).toContain('No group reads promo-codes.')
 })
+
+test('a tiered topic shows its local and remote size, and the progress of its uploads', async () => {
+  const remote = { bytes: 3e9, logBytes: 4e9, pendingBytes: 1e9, pendingMs: 120_000 }
+  const partitions = [partition(0, { bytes: 2e9, remote })]
+  const page = await open(partitionsPage, snapshot({ topics: [topic('orders', { partitions })] }))
+  expect(page.facts).toContain('3 GB remote, 1 GB to upload (75% done)')
+  expect(textOf(page)).toMatch(/Local Remote To upload .* 2 GB 3 GB 1 GB for 2 min/)
+})

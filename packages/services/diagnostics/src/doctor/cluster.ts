@@ -3,6 +3,7 @@ import type { Finding } from '../finding.ts'
 import { judgeBroker } from '../judge/brokers.ts'
 import { gathered, ranked } from '../judge/ranking.ts'
 import { judgeTopic } from '../judge/topics.ts'
+import { judgeUploads } from '../judge/uploads.ts'
 import { directoryState, fullPathsIn, minFreeBytesIn } from '../watch/broker-track.ts'
 import { chunksOf, partly } from '../watch/reading.ts'
 import { settingsIn } from '../watch/topic-details.ts'
@@ -67,7 +68,7 @@ export interface BrokerReports {
   readonly metrics?: ReadonlyMap<number, string>
 }
 
-/** Reports log directories that have failed, are stalled, reject writes or are almost full. */
+/** Reports log directories that have failed, are stalled, reject writes or are almost full, and topics that stay on disk because their uploads are behind. */
 export function checkDisks(
   logDirs: readonly LogDir[],
   { settings, metrics }: BrokerReports = {},
@@ -83,7 +84,12 @@ export function checkDisks(
       0,
     )
   })
-  return orOk('disks', resultsOf('disks', found), 'All log directories have free space.')
+  const topics = Map.groupBy(
+    logDirs.flatMap(({ replicas }) => replicas),
+    ({ topic }) => topic,
+  )
+  const uploads = gathered([...topics].flatMap(([name, replicas]) => judgeUploads(name, replicas) ?? []))
+  return orOk('disks', resultsOf('disks', [...found, ...uploads]), 'All log directories have free space.')
 }
 
 /** Reports settings with different values on different brokers. */

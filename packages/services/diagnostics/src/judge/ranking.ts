@@ -19,6 +19,7 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
   'no-leader': ['topic', 'have partitions without a leader, which cannot be written or read'],
   'writes-refused': ['topic', 'reject writes with acks=all, because too few replicas are in sync'],
   'replicas-behind': ['topic', 'have replicas that are not in sync'],
+  'uploads-behind': ['topic', 'are behind with their uploads to tiered storage'],
   'one-replica': ['topic', 'have only one replica: a disk failure loses their records'],
   'no-spare-replica': ['topic', 'reject writes with acks=all as soon as one of their brokers is down'],
   'group-stands-still': ['group', 'are stuck at a record'],

@@ -1,6 +1,7 @@
 import { commandText, countOf, listText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
 import type { PartitionState } from '../snapshot.ts'
+import { judgeUploads } from './uploads.ts'
 
 /** What the topic checks need to know about the cluster. */
 export interface BrokerRoll {
@@ -9,7 +10,7 @@ export interface BrokerRoll {
   readonly count: number
 }
 
-type JudgedPartition = Pick<PartitionState, 'partition' | 'leader' | 'replicas' | 'isr'>
+type JudgedPartition = Pick<PartitionState, 'partition' | 'leader' | 'replicas' | 'isr' | 'remote'>
 
 export interface JudgedTopic {
   readonly name: string
@@ -24,6 +25,7 @@ export function judgeTopic(topic: JudgedTopic, brokers: BrokerRoll): Finding | n
     withoutLeader(topic, brokers) ??
     rejectingWrites(topic, brokers) ??
     behind(topic, brokers) ??
+    judgeUploads(topic.name, topic.partitions) ??
     onOneBroker(topic, brokers) ??
     withoutSpare(topic)
   )

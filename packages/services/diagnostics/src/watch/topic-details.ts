@@ -1,4 +1,4 @@
-import type { ConfigEntry, LogDir } from '@millrace/client'
+import type { ConfigEntry, LogDir, RemoteLog } from '@millrace/client'
 import { named, partitionChunks } from './partition-chunks.ts'
 import { askBroker, chunksOf, partly, type Reading, sentence } from './reading.ts'
 import type { TopicSettings, TopicSizes, TopicTrack } from './topic-track.ts'
@@ -12,6 +12,7 @@ type Tracks = ReadonlyMap<string, TopicTrack>
 interface GrowingSizes {
   total: number
   readonly partitions: Map<number, number>
+  remote?: Map<number, RemoteLog>
 }
 
 /** Asks each running broker for the sizes of its replicas. */
@@ -32,14 +33,18 @@ export async function readSizes(reading: Reading, tracks: Tracks, running: reado
   }
 }
 
-function addSizes(sizes: Map<TopicTrack, GrowingSizes>, { replicas }: LogDir, tracks: Tracks): void {
-  for (const { topic, partition, bytes } of replicas) {
+function addSizes(sizes: Map<TopicTrack, GrowingSizes>, { broker, replicas }: LogDir, tracks: Tracks): void {
+  for (const { topic, partition, bytes, remote } of replicas) {
     const track = tracks.get(topic)
     if (track === undefined) continue
-    const found = sizes.get(track) ?? { total: 0, partitions: new Map() }
+    const found: GrowingSizes = sizes.get(track) ?? { total: 0, partitions: new Map() }
     sizes.set(track, found)
     found.total += bytes
     found.partitions.set(partition, Math.max(bytes, found.partitions.get(partition) ?? 0))
+    if (remote === undefined) continue
+    found.remote ??= new Map()
+    const isLeader = track.metadata.partitions[partition]?.leader === broker
+    if (isLeader || !found.remote.has(partition)) found.remote.set(partition, remote)
   }
 }
 

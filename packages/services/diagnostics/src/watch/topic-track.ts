@@ -1,4 +1,4 @@
-import type { TopicMetadata } from '@millrace/client'
+import type { RemoteLog, TopicMetadata } from '@millrace/client'
 import type { JudgedTopic } from '../judge/topics.ts'
 import type { PartitionState, TopicState } from '../snapshot.ts'
 import { OffsetTrail } from './offset-trail.ts'
@@ -13,6 +13,8 @@ export interface TopicSizes {
   readonly total: number
   /** Of the largest replica of each partition: the others may still be copying. */
   readonly partitions: ReadonlyMap<number, number>
+  /** Only with tiered storage. */
+  readonly remote?: ReadonlyMap<number, RemoteLog>
 }
 
 export interface TopicSettings {
@@ -82,7 +84,8 @@ export class TopicTrack {
       this.growth = ((sizes.total - before.total) / (atMs - before.atMs)) * HOUR_MS
     this.sizes = sizes
     this.recordBytes = this.ends.map((end, partition) => {
-      const [start, bytes] = [this.starts[partition] ?? null, sizes.partitions.get(partition) ?? null]
+      const start = this.starts[partition] ?? null
+      const bytes = sizes.remote?.get(partition)?.logBytes ?? sizes.partitions.get(partition) ?? null
       return end === null || start === null || bytes === null || end <= start ? null : bytes / (end - start)
     })
   }
@@ -148,6 +151,7 @@ export class TopicTrack {
       startOffset: this.starts[partition] ?? null,
       endOffset: this.ends[partition] ?? null,
       bytes: this.sizes?.partitions.get(partition) ?? null,
+      remote: this.sizes?.remote?.get(partition),
     }))
   }
 

@@ -70,6 +70,21 @@ describe('a topic', () => {
     })
   })
 
+  it('whose uploads have waited for more than 15 minutes names the partition that has waited longest', () => {
+    const waiting = (...minutes: number[]) =>
+      judge(
+        minutes.map((each, at) =>
+          partition(at, { remote: { bytes: 0, logBytes: 1e9, pendingBytes: 1e9, pendingMs: each * 60_000 } }),
+        ),
+      )
+    expect(waiting(1, 15)).toBeNull()
+    expect(waiting(16, 40, 1)).toMatchObject({
+      kind: 'uploads-behind',
+      brief: '3 GB not uploaded',
+      subject: { partition: 1 },
+    })
+  })
+
   it('whose settings are unknown is judged by its replicas alone', () => {
     const found = judgeTopic({ name: 'orders', partitions: [partition(0)], minInSync: null }, brokers(1, 2, 3))
     expect(found).toBeNull()

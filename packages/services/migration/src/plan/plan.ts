@@ -70,9 +70,9 @@ async function bytesOf({ admin }: Client, topics: readonly TopicWithSettings[]):
   if (dirs === null) return null
   const names = new Set(topics.map(({ name }) => name))
   const largest = new Map<string, number>()
-  for (const { topic, partition, bytes } of dirs.flatMap(({ replicas }) => replicas)) {
+  for (const { topic, partition, bytes, remote } of dirs.flatMap(({ replicas }) => replicas)) {
     const place = `${topic}/${partition}`
-    if (names.has(topic)) largest.set(place, Math.max(bytes, largest.get(place) ?? 0))
+    if (names.has(topic)) largest.set(place, Math.max(remote?.logBytes ?? bytes, largest.get(place) ?? 0))
   }
   return [...largest.values()].reduce((sum, one) => sum + one, 0)
 }

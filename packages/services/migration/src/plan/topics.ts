@@ -94,8 +94,8 @@ export function aboutSettings(
     ...aboutUnaccepted(all),
     ...about(having(isTiered), (list) =>
       attend(
-        `These topics use tiered storage, which this cluster does not have: ${list}. All their records are copied to the disks here, but the size and the time of this plan count only those on the disks of the source.`,
-        'Add the size of their remote data, and check that the disks here have room for their whole retention.',
+        `These topics use tiered storage, which their copies cannot use before the promotion: ${list}. All their records are copied to the disks here, but unless the source is Millrace, the size and the time of this plan count only those on its disks.`,
+        'Add the size of their remote data, and check that the disks here have room for their whole retention. After the promotion, set remote.storage.enable=true.',
       ),
     ),
     ...about(

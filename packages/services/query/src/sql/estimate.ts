@@ -50,7 +50,8 @@ async function storedBytes(client: Client, topics: readonly TopicPlan[]): Promis
   // A replica that is behind has less than its leader.
   const largest = new Map<string, number>()
   const nameOf = ({ topic, partition }: TopicPartition): string => `${partition} ${topic}`
-  for (const one of replicas) largest.set(nameOf(one), Math.max(one.bytes, largest.get(nameOf(one)) ?? 0))
+  for (const one of replicas)
+    largest.set(nameOf(one), Math.max(one.remote?.logBytes ?? one.bytes, largest.get(nameOf(one)) ?? 0))
   return (name) => {
     const partitions = new Set(replicas.filter(({ topic }) => topic === name).map(nameOf))
     return partitions.size === 0 ? null : [...partitions].reduce((sum, one) => sum + (largest.get(one) ?? 0), 0)

@@ -139,7 +139,7 @@ function bytesOf({ snapshot }: PageRequest, topic: string): number | null {
   const partitions = snapshot.topics.get(topic)?.partitions
   return partitions === undefined || partitions.some(({ bytes }) => bytes === null)
     ? null
-    : partitions.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0)
+    : partitions.reduce((sum, { bytes, remote }) => sum + (remote?.logBytes ?? bytes ?? 0), 0)
 }
 
 const MAX_EARLIER = 10

@@ -2,6 +2,7 @@ import { countOf, countText, html, type Markup, nearestName, sizeText, speedText
 import type { ClusterSnapshot, TopicState } from '@millrace/diagnostics'
 import { addressOf, type PageRequest, type PageView, Refusal } from '../page.ts'
 import { keptText } from '../topics/topics-page.ts'
+import { remoteText } from './remote-size.ts'
 
 const TABS = {
   messages: 'Messages',
@@ -79,6 +80,7 @@ function figuresOf(topic: TopicState): string {
   return [
     `${countOf(partitions.length, 'partition')}, ${countOf(replicas, 'replica')}`,
     bytesOnDisks === null ? null : `${sizeText(bytesOnDisks)} on disk`,
+    remoteText(topic),
     recordsPerSecond === null
       ? writtenPerSecond === null
         ? null

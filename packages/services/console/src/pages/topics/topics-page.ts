@@ -3,6 +3,7 @@ import type { TopicState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
 import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { remoteBytesOf } from '../topic/remote-size.ts'
 
 const SHOWN = {
   '': { name: 'All', has: () => true },
@@ -94,13 +95,15 @@ function filterForm(all: readonly TopicState[], { q, show, sort }: Given): Marku
 function tableOf(topics: readonly TopicState[], { history }: PageRequest): Markup {
   if (topics.length === 0)
     return html`<p class="none">No topic matches. The filter matches any part of the name; * is a wildcard.</p>`
+  const hasRemote = topics.some((topic) => remoteBytesOf(topic) !== null)
   return html`<table class="list long gap">
     <thead>
       <tr>
         <th>Topic</th>
         <th class="wide">Risk</th>
         <th class="r wide">Partitions</th>
-        <th class="r">Size</th>
+        <th class="r">${hasRemote ? 'Local' : 'Size'}</th>
+        ${hasRemote && html`<th class="r wide">Remote</th>`}
         <th class="r">Throughput</th>
         <th class="wide">1 hour</th>
         <th class="wide">Retention</th>
@@ -117,7 +120,8 @@ function tableOf(topics: readonly TopicState[], { history }: PageRequest): Marku
             </th>
             <td class="wide">${riskOf(topic)}</td>
             <td class="r wide">${countText(topic.partitions.length)}</td>
-            <td class="r">${topic.bytesOnDisks === null ? '' : sizeText(topic.bytesOnDisks)}</td>
+            <td class="r">${sizeOf(topic.bytesOnDisks)}</td>
+            ${hasRemote && html`<td class="r wide">${sizeOf(remoteBytesOf(topic))}</td>`}
             <td class="r">${writtenOf(topic)}</td>
             <td class="wide">${spark(history.writtenTo(topic.name), topic.risk?.severity === 'problem' ? 'e' : '')}</td>
             <td class="wide">${keptText(topic.settings)}</td>
@@ -126,6 +130,10 @@ function tableOf(topics: readonly TopicState[], { history }: PageRequest): Marku
       )}
     </tbody>
   </table>`
+}
+
+function sizeOf(bytes: number | null): string {
+  return bytes === null ? '' : sizeText(bytes)
 }
 
 function riskOf({ risk }: TopicState): Markup | null {
@@ -148,8 +156,14 @@ export function keptText(settings: ReadonlyMap<string, string>): string {
   return policy.includes('delete') ? `compacted, ${time}` : 'compacted'
 }
 
-function dataOf({ partitions, settings, ...topic }: TopicState): object {
-  return { ...topic, partitions: partitions.length, settings: Object.fromEntries(settings) }
+function dataOf(topic: TopicState): object {
+  const { partitions, settings } = topic
+  return {
+    ...topic,
+    remoteBytes: remoteBytesOf(topic),
+    partitions: partitions.length,
+    settings: Object.fromEntries(settings),
+  }
 }
 
 function byRisk(a: TopicState, b: TopicState): number {

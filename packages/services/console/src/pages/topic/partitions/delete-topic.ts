@@ -4,6 +4,7 @@ import type { TopicState } from '@millrace/diagnostics'
 import { changePanel } from '../../change-panel.ts'
 import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'
 import { recordCountOf } from '../record-count.ts'
+import { remoteBytesOf } from '../remote-size.ts'
 import { sameTopic } from '../same-topic.ts'
 
 const MAX_GROUPS = 5
@@ -12,7 +13,9 @@ const MAX_GROUPS = 5
 export function deletionPanel(topic: TopicState, { visitor }: PageRequest): Markup {
   const { name, id, bytesOnDisks, groups, isInternal } = topic
   const records = recordCountOf(topic)
-  const size = bytesOnDisks === null ? '' : `, ${sizeText(bytesOnDisks)} on disk,`
+  const remoteBytes = remoteBytesOf(topic)
+  const remote = remoteBytes === null ? '' : ` and ${sizeText(remoteBytes)} in tiered storage`
+  const size = bytesOnDisks === null ? '' : `, ${sizeText(bytesOnDisks)} on disk${remote},`
   const readers = [...groups.slice(0, MAX_GROUPS), ...(groups.length > MAX_GROUPS ? ['others'] : [])].join(', ')
   return changePanel(
     {

@@ -1,7 +1,8 @@
-import { countOf, countText, html, type Markup, sizeText } from '@millrace/base'
+import { countOf, countText, durationText, html, type Markup, sizeText } from '@millrace/base'
 import type { ClusterSnapshot, PartitionState, TopicState } from '@millrace/diagnostics'
 import { footOf, rowsIn } from '../../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { remoteBytesOf } from '../remote-size.ts'
 import { topicOf, topicView } from '../topic-frame.ts'
 import { deletionPanel } from './delete-topic.ts'
 import { recordsPanel } from './delete-records.ts'
@@ -53,6 +54,7 @@ function tableOf(topic: TopicState, rows: readonly PartitionState[], { brokers }
   const ids = [...new Set([...brokers.map(({ id }) => id), ...rows.flatMap(({ replicas }) => replicas)])].toSorted(
     (a, b) => a - b,
   )
+  const isTiered = remoteBytesOf(topic) !== null
   const hasColumns = ids.length <= MAX_COLUMNS
   const columns = hasColumns
     ? ids.map((id) => html`<th>Broker ${id}</th>`)
@@ -70,7 +72,12 @@ function tableOf(topic: TopicState, rows: readonly PartitionState[], { brokers }
         ${columns}
         <th class="r wide">Start offset</th>
         <th class="r wide">End offset</th>
-        <th class="r">Size</th>
+        <th class="r">${isTiered ? 'Local' : 'Size'}</th>
+        ${
+          isTiered &&
+          html`<th class="r">Remote</th>
+            <th class="r wide">To upload</th>`
+        }
       </tr>
     </thead>
     <tbody>
@@ -84,6 +91,7 @@ function tableOf(topic: TopicState, rows: readonly PartitionState[], { brokers }
             <td class="r wide">${offsetText(row.startOffset)}</td>
             <td class="r wide">${offsetText(row.endOffset)}</td>
             <td class="r">${row.bytes === null ? '' : sizeText(row.bytes)}</td>
+            ${isTiered && remoteCells(row)}
           </tr>`,
       )}
     </tbody>
@@ -112,6 +120,12 @@ function brokerCells({ leader, replicas, isr }: PartitionState): Markup {
   return html`<td>${leader === null ? html`<span class="err is">none</span>` : leader}</td>
     <td>${isr.join(', ')}</td>
     <td class="warn">${behind.join(', ')}</td>`
+}
+
+function remoteCells({ remote }: PartitionState): Markup {
+  const { pendingBytes = 0, pendingMs = 0 } = remote ?? {}
+  return html`<td class="r">${remote !== undefined && sizeText(remote.bytes)}</td>
+    <td class="r wide">${pendingBytes > 0 && `${sizeText(pendingBytes)} for ${durationText(pendingMs)}`}</td>`
 }
 
 function offsetText(offset: number | null): string {
