@@ -50,9 +50,9 @@ export class TestBucket {
 
   async list(prefix = ''): Promise<(ObjectEntry & { readonly etag: string })[]> {
     const pages = paginateListObjectsV2({ client: this.client }, { Bucket: this.name, Prefix: prefix })
-    return (await Array.fromAsync(pages))
-      .flatMap(({ Contents = [] }) => Contents)
-      .map(({ Key = '', Size = 0, ETag = '' }) => ({ key: Key, bytes: Size, etag: ETag }))
+    const objects = []
+    for await (const { Contents = [] } of pages) objects.push(...Contents)
+    return objects.map(({ Key = '', Size = 0, ETag = '' }) => ({ key: Key, bytes: Size, etag: ETag }))
   }
 
   async read(key: string): Promise<Buffer> {

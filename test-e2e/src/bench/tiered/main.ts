@@ -1,0 +1,53 @@
+// Writes far more than the brokers keep, and replays it from an S3 server with three clients. Compares the records, and measures speed, latency and requests.
+// Takes about six minutes, and needs kcat, Apache Kafka's jars and the S3 server.
+import { writeFileSync } from 'node:fs'
+import { sizeIn, sizeText } from '@millrace/base'
+import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
+import { hasKcat } from '../../harness/cluster/clients/writers.ts'
+import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
+import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
+import { measure } from './measure.ts'
+import { picture, report } from './report.ts'
+
+const USAGE = `npm run e2e -- tiered [--bytes 5GB] [--local SIZE] [--cache 128MiB] [--rate 50MB] [--picture FILE.svg] [--json]
+
+--local    what each broker retains of the topic; default: 200MB, or a tenth of --bytes if that is less
+--cache    each broker's cache; a replay comes from the bucket only if this is well below a third of --bytes
+--rate     the bytes that are written per second`
+const { values, say } = program(USAGE, {
+  bytes: '5GB',
+  local: null,
+  cache: '128MiB',
+  rate: '50MB',
+  picture: null,
+  json: false,
+})
+
+function size(name: 'bytes' | 'local' | 'cache' | 'rate'): number {
+  const bytes = sizeIn(values[name] ?? '')
+  if (bytes >= 1e6) return bytes
+  throw new Error(`--${name} ${values[name]}: use a size of at least 1MB`)
+}
+
+async function main(): Promise<boolean> {
+  if (!hasKafka || !hasKcat()) throw new Error("kcat or Apache Kafka's jars are missing: run `npm run setup`")
+  const bytes = size('bytes')
+  const localBytes = values.local === undefined ? Math.min(200e6, bytes / 10) : size('local')
+  const plan = { bytes, localBytes, bytesPerSecond: size('rate'), say }
+  await using site = await TieredCluster.start([`remote.log.cache.bytes=${size('cache')}`])
+  cleanAtSignal(() => site.cluster.stop())
+  const results = await measure(site, plan)
+  say(`\n${report(results)}`)
+  for (const { client, source, traffic } of results.replays)
+    if (source === 'bucket' && traffic.bytes < bytes / 2)
+      say(
+        `Only ${sizeText(traffic.bytes)} were downloaded for ${client}. To measure the bucket, lower --cache or --local.`,
+      )
+  const good = results.replays.every(({ isEqual }) => isEqual)
+  if (values.picture !== undefined) writeFileSync(values.picture, picture(results))
+  if (values.json) process.stdout.write(`${JSON.stringify({ good, ...results })}\n`)
+  site.hasFailed = !good
+  return good
+}
+
+await exitWith(main())

@@ -1,0 +1,107 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { describeFault, type Fault } from '../../harness/cluster/fault-plan.ts'
+import type { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
+import { auditBucket } from './audit.ts'
+import { Ledger } from './ledger.ts'
+
+const SEGMENT_BYTES = 2 ** 20
+/** One topic keeps everything, one gets DeleteRecords, and one has a size limit. */
+const TOPICS = [
+  { name: 'kept', partitions: 2, retentionBytes: Infinity },
+  { name: 'trimmed', partitions: 1, retentionBytes: Infinity },
+  { name: 'expiring', partitions: 1, retentionBytes: 4 * SEGMENT_BYTES },
+]
+
+export const SETTINGS = ['remote.log.sweep.interval.ms=2000', 'auto.leader.rebalance.enable=false']
+
+export interface Outcome {
+  readonly acknowledged: number
+  /** The records above the log start. */
+  readonly read: number
+  readonly readFromBucket: number
+  readonly objects: number
+  readonly problems: readonly string[]
+}
+
+/** Writes during the faults, and then checks the records and the bucket. The only worker of a fault is the S3 server. */
+export async function runFaults(
+  site: TieredCluster,
+  faults: readonly Fault[],
+  say: (text: string) => void,
+): Promise<Outcome> {
+  const ledgers = await createTopics(site)
+  const acknowledged = (): number => ledgers.reduce((sum, ledger) => sum + ledger.acknowledged.size, 0)
+  const stop = new AbortController()
+  const work = ledgers.map((ledger) =>
+    ledger.write(stop.signal, 6 * SEGMENT_BYTES).catch((error: Error) => ledger.report(error.message)),
+  )
+  try {
+    for (const fault of faults) {
+      await sleep(fault.afterMs)
+      say(`${acknowledged()} acknowledged; ${describeFault(fault).replace('worker 1', 'the S3 server')}`)
+      work.push(...ledgers.filter(({ place }) => place.topic === 'trimmed').map((one) => one.deleteOldestQuarter()))
+      await kill(site, fault)
+    }
+  } finally {
+    stop.abort()
+  }
+  await Promise.all([...work, ...site.cluster.nodes.map((node) => node.listening())])
+  say('no more faults; waiting for the uploads and two sweeps')
+  const offloaded = () => Promise.all(TOPICS.map(({ name }) => site.offloaded(name, 2 * SEGMENT_BYTES)))
+  await offloaded()
+  await twoSweeps(site)
+  const { objects, problems } = await auditBucket(site.bucket, (await offloaded()).flat())
+  say('reading all partitions')
+  const counts = await Promise.all(ledgers.map((ledger) => ledger.check()))
+  checkRunning(site)
+  return {
+    acknowledged: acknowledged(),
+    read: counts.reduce((sum, { read }) => sum + read, 0),
+    readFromBucket: counts.reduce((sum, { remote }) => sum + remote, 0),
+    objects,
+    problems: [...ledgers.flatMap((ledger) => ledger.problems), ...problems],
+  }
+}
+
+async function createTopics({ client }: TieredCluster): Promise<readonly Ledger[]> {
+  for (const { name, partitions, retentionBytes } of TOPICS) {
+    const configs = {
+      'remote.storage.enable': 'true',
+      'segment.bytes': String(SEGMENT_BYTES),
+      'local.retention.bytes': '1',
+      'retention.bytes': String(retentionBytes === Infinity ? -1 : retentionBytes),
+    }
+    await client.admin.createTopic({ name, partitions, configs })
+  }
+  return TOPICS.flatMap(({ name, partitions, retentionBytes }) =>
+    Array.from(
+      { length: partitions },
+      (_, partition) => new Ledger(client, { topic: name, partition }, retentionBytes),
+    ),
+  )
+}
+
+async function kill(site: TieredCluster, { workers, brokers, forMs }: Fault): Promise<void> {
+  checkRunning(site)
+  const victims = [...workers.map(() => site.bucket.server), ...brokers.map((at) => site.cluster.node(at + 1))]
+  await Promise.all(victims.map((victim) => victim.kill()))
+  await sleep(forMs)
+  for (const victim of victims) await victim.start()
+}
+
+function checkRunning({ cluster }: TieredCluster): void {
+  for (const node of cluster.nodes)
+    if (!node.running) throw new Error(`node ${node.id} has exited by itself; see ${node.logFile}\n${node.errors()}`)
+}
+
+async function twoSweeps(site: TieredCluster): Promise<void> {
+  const topics = await Promise.all(TOPICS.map(({ name }) => site.client.admin.describeTopic(name)))
+  const leaders = new Set(topics.flatMap(({ partitions }) => partitions.map(({ leader }) => site.cluster.node(leader))))
+  const waits = [...leaders].map(async (node) => {
+    const sweeps = (): Promise<number> => site.metric('sweeps_total', null, [node])
+    const goal = (await sweeps()) + 2
+    await waitFor(`two sweeps on node ${node.id}`, 120_000, async () => (await sleep(200).then(sweeps)) >= goal || null)
+  })
+  await Promise.all(waits)
+}

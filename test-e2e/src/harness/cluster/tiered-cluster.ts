@@ -1,0 +1,68 @@
+import { type Client, createClient, type LogDirReplica } from '@millrace/client'
+import { samplesOf } from '../../../../packages/services/diagnostics/src/watch/metrics-text.ts'
+import { waitFor } from './cluster-view.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from './process-cluster.ts'
+import { TestBucket } from './test-bucket.ts'
+
+/** With the defaults, a run would be over before a local segment is deleted. */
+const PROMPT = [
+  'remote.log.manager.task.interval.ms=200',
+  'log.retention.check.interval.ms=200',
+  'log.segment.delete.delay.ms=0',
+]
+const REPLICATED = ['default.replication.factor=3', 'min.insync.replicas=2', ...FEW_INTERNAL_PARTITIONS]
+
+/** Three nodes that have their tiered storage on an S3 server. */
+export class TieredCluster {
+  readonly bucket: TestBucket
+  readonly cluster: ProcessCluster
+  readonly client: Client
+  /** Whether the files of the nodes stay, as evidence. */
+  hasFailed = true
+
+  private constructor(bucket: TestBucket, cluster: ProcessCluster) {
+    this.bucket = bucket
+    this.cluster = cluster
+    this.client = createClient({ bootstrap: cluster.bootstrap })
+  }
+
+  static async start(lines: readonly string[]): Promise<TieredCluster> {
+    const bucket = await TestBucket.start()
+    return new TieredCluster(
+      bucket,
+      await ProcessCluster.start(3, [...PROMPT, ...REPLICATED, ...lines], bucket.program),
+    )
+  }
+
+  /** The sum of a metric's samples with this label value, on some nodes. Throws if a node lacks the metric. */
+  async metric(name: string, label: string | null = null, nodes = this.cluster.nodes): Promise<number> {
+    let sum = 0
+    for (const { id, httpPort } of nodes) {
+      const response = await fetch(`http://127.0.0.1:${httpPort}/metrics`, { signal: AbortSignal.timeout(30_000) })
+      const samples = [...samplesOf(await response.text(), `millrace_tiered_${name}`)]
+      if (samples.length === 0) throw new Error(`node ${id} has no tiering metric ${name}`)
+      for (const { labels, value } of samples) if (label === null || labels.includes(label)) sum += value
+    }
+    return sum
+  }
+
+  /** Waits until all sealed segments of a topic are uploaded, and no replica is larger than `maxLocalBytes`. */
+  offloaded(topic: string, maxLocalBytes: number): Promise<readonly LogDirReplica[]> {
+    return waitFor(`the uploads and local deletions of ${topic}`, 180_000, async () => {
+      const directories = await this.client.admin.logDirs.describe(this.cluster.nodes.map(({ id }) => id))
+      const replicas = directories.flatMap((directory) => directory.replicas).filter((one) => one.topic === topic)
+      const late = replicas.find(({ bytes, remote }) => bytes > maxLocalBytes || remote?.pendingBytes !== 0)
+      if (late !== undefined) throw new Error(JSON.stringify(late))
+      return replicas
+    })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    try {
+      await this.client.close()
+    } finally {
+      await this.cluster.stop(this.hasFailed || undefined)
+      await this.bucket[Symbol.asyncDispose]()
+    }
+  }
+}
