@@ -1,0 +1,31 @@
+import { IoError } from '@millrace/base'
+import type { TierHead } from '@millrace/metadata'
+import { objectKey } from '../format/keys.ts'
+import type { Manifest, TieredPartition } from '../format/types.ts'
+import { ask, type Task } from './task.ts'
+
+/** The objects that a manifest lists. */
+export type Listed = Pick<Manifest, 'startOffset' | 'pages' | 'segments'>
+
+const NOTHING: Listed = { startOffset: 0, pages: [], segments: [] }
+
+/** Reads a head's manifest. If it is missing or corrupt, that is an error as long as any of its records is retained. */
+export function* committedManifest(partition: TieredPartition, head: TierHead): Task<Listed> {
+  const name = head.manifest
+  if (name === null) return NOTHING
+  try {
+    const manifest = yield* ask({ kind: 'readManifest', partition, name })
+    if (manifest.endOffset === head.endOffset) return manifest
+    throw new IoError('EIO', objectKey(partition, name), `it ends at offset ${manifest.endOffset}, not ${head.endOffset}`)
+  } catch (error) {
+    if (!isLost(error)) throw error
+    if (head.startOffset >= head.endOffset) return NOTHING
+    const fix = `put it back from a backup, or give up the remote records by deleting those below offset ${head.endOffset}`
+    throw new IoError(error.code, error.path, `the manifest is missing or corrupt (${error.message}); ${fix}`)
+  }
+}
+
+/** Whether a read has failed because the object is missing or corrupt. */
+export function isLost(error: unknown): error is IoError {
+  return error instanceof IoError && (error.code === 'ENOENT' || error.code === 'EIO')
+}

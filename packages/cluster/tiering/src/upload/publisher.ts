@@ -1,0 +1,187 @@
+import { IoError, LIMITS } from '@millrace/base'
+import { logStartOf, type TierCommit, type TierHead } from '@millrace/metadata'
+import { newObjectName, type ObjectKind, partitionFolder } from '../format/keys.ts'
+import { bytesOf, extentOf } from '../format/manifest.ts'
+import type { Manifest, ManifestPage, RemoteSegment, RemoteSpan } from '../format/types.ts'
+import { committedManifest } from './committed-manifest.ts'
+import { deletableEnd, type LedPartition, segmentAfter } from './led-partition.ts'
+import type { Garbage, Sweeper } from './sweeper.ts'
+import { ask, type Duty, type OffsetRange, type Task } from './task.ts'
+import type { TierRetention } from './total-retention.ts'
+
+/** Small segments share a manifest and a commit, as many as are uploaded in this time. */
+const GATHER_US = 1_000_000
+const GATHERED_SEGMENTS = 16
+
+/** The successor of a head, while it is being written. */
+interface Draft {
+  readonly base: TierHead
+  /** They are in the bucket, and are kept if a later step fails. */
+  readonly segments: RemoteSegment[]
+  /** Set once the manifest is in the bucket. From then on the draft may be committed at any time, and only the head tells. */
+  proposal: { readonly commit: TierCommit; readonly replaced: readonly Garbage[] } | null
+}
+
+/** What the publisher reports. */
+export interface PublisherEvents {
+  /** A head with these new segments is committed. */
+  published(segments: readonly RemoteSegment[]): void
+  /** The committed manifest lacks these offsets, because the local log no longer had them. */
+  skipped(hole: OffsetRange): void
+}
+
+/**
+ * Replaces a partition's manifest.
+ *
+ * | state    | next step                                             | after a failure                           |
+ * |----------|-------------------------------------------------------|-------------------------------------------|
+ * | no draft | upload the sealed segments from the head's end on     | again under a new name                    |
+ * | uploaded | write pages and a manifest, without expired segments  | again under new names; the segments stay  |
+ * | proposed | commit                                                | the same commit, until the head changes   |
+ */
+export class Publisher implements Duty {
+  readonly action = 'upload to the remote tier'
+  private readonly led: LedPartition
+  private readonly retention: TierRetention
+  private readonly sweeper: Sweeper
+  private readonly events: PublisherEvents
+  private draft: Draft | null = null
+
+  constructor(led: LedPartition, parts: { retention: TierRetention; sweeper: Sweeper; events: PublisherEvents }) {
+    this.led = led
+    this.retention = parts.retention
+    this.sweeper = parts.sweeper
+    this.events = parts.events
+  }
+
+  due(): ReturnType<Duty['due']> {
+    if (this.draft !== null) return this.draft.proposal === null ? 'bucket' : 'controller'
+    if (this.nextRange() !== null) return 'upload'
+    return this.retention.isManifestBehind ? 'bucket' : null
+  }
+
+  *run(): Task {
+    const draft = this.draft ?? (yield* this.upload())
+    const isOpen = (): boolean => this.led.head().version === draft.base.version
+    if (isOpen()) {
+      draft.proposal ??= yield* this.propose(draft)
+      yield* ask({ kind: 'commit', commit: draft.proposal.commit })
+    }
+    if (!isOpen()) this.resolve(draft)
+  }
+
+  /** The rest of the first sealed segment that is not uploaded, if all of it is stable. */
+  private nextRange(): OffsetRange | null {
+    const { led, draft } = this
+    if (led.mode !== 'copy' || led.isInDoubt()) return null
+    const from = Math.max(deletableEnd(led.head()), led.localStart(), draft?.segments.at(-1)?.endOffset ?? 0)
+    const segments = led.segments()
+    const below = segments[segmentAfter(segments, from)]?.baseOffset
+    return below !== undefined && below <= led.stableEnd() ? { from, below } : null
+  }
+
+  private *upload(): Task<Draft> {
+    const { led } = this
+    const draft: Draft = { base: led.head(), segments: [], proposal: null }
+    const untilUs = led.nowUs() + GATHER_US
+    for (let range = this.nextRange(); range !== null; range = this.nextRange()) {
+      const name = this.nameFor('segment', draft)
+      const write = ask({ kind: 'writeSegment', partition: led.id, name, ...range })
+      draft.segments.push(yield* this.sweeper.writing([name], write))
+      this.draft = draft
+      if (draft.segments.length >= GATHERED_SEGMENTS || led.nowUs() >= untilUs) break
+    }
+    return (this.draft = draft)
+  }
+
+  private propose(draft: Draft): Task<NonNullable<Draft['proposal']>> {
+    const names: string[] = []
+    const newName = (kind: ObjectKind): string => {
+      const name = this.nameFor(kind, draft)
+      names.push(name)
+      return name
+    }
+    return this.sweeper.writing(names, this.writeManifest(draft, newName))
+  }
+
+  private *writeManifest(draft: Draft, newName: (kind: ObjectKind) => string): Task<NonNullable<Draft['proposal']>> {
+    const { id: partition, leaderEpoch } = this.led
+    const head = this.led.head()
+    const startOffset = logStartOf(head, this.led.localStart())
+    const old = yield* committedManifest(partition, head)
+    const all = { startOffset, pages: old.pages, segments: [...old.segments, ...draft.segments] }
+    const { pages, segments, dropped } = yield* this.rearrange(all, () => newName('page'))
+    const { endOffset, lastEpoch } = draft.segments.at(-1) ?? head
+    const version = head.version + 1
+    const content = { ...partition, leaderEpoch, version, startOffset, endOffset, lastEpoch, pages, segments }
+    const name = newName('manifest')
+    yield* ask({ kind: 'writeManifest', partition, name, content })
+    const next = { ...extentOf(content, name), version }
+    return {
+      commit: { topicId: partition.topicId, partition: partition.partition, leaderEpoch, startOffset, next },
+      replaced: head.manifest === null ? dropped : [{ name: head.manifest }, ...dropped],
+    }
+  }
+
+  /** Drops what is below the start offset, and moves the oldest segments to pages. */
+  private *rearrange(
+    all: Pick<Manifest, 'startOffset' | 'pages' | 'segments'>,
+    newName: () => string,
+  ): Task<Pick<Manifest, 'pages' | 'segments'> & { dropped: Garbage[] }> {
+    const dropped: Garbage[] = []
+    const retained = <S extends RemoteSpan>(spans: readonly S[]): S[] => {
+      for (const span of spans)
+        if (span.endOffset <= all.startOffset) dropped.push({ name: span.name, withSegments: 'segments' in span })
+      return spans.filter(({ endOffset }) => endOffset > all.startOffset)
+    }
+    const pages = retained(all.pages)
+    const segments = retained(all.segments)
+    this.checkOrder([...pages.slice(-1), ...segments])
+    const [first] = pages
+    if (first !== undefined && first.baseOffset < all.startOffset) {
+      const rest = retained(yield* ask({ kind: 'readPage', partition: this.led.id, name: first.name }))
+      if (rest.length < first.segments) {
+        dropped.push({ name: first.name })
+        pages[0] = yield* this.writePage(newName(), rest)
+      }
+    }
+    while (segments.length > LIMITS.manifestSegments)
+      pages.push(yield* this.writePage(newName(), segments.splice(0, LIMITS.manifestSegments)))
+    return { pages, segments, dropped }
+  }
+
+  /** A manifest with overlapping segments could not be read again. */
+  private checkOrder(spans: readonly RemoteSpan[]): void {
+    const wrong = spans.find(({ baseOffset }, at) => baseOffset < (spans[at - 1]?.endOffset ?? 0))
+    if (wrong === undefined) return
+    const problem = `the local batch at offset ${wrong.baseOffset} overlaps the remote tier; elect another leader`
+    throw new IoError('EOTHER', partitionFolder(this.led.id), problem)
+  }
+
+  private *writePage(name: string, content: readonly RemoteSegment[]): Task<ManifestPage> {
+    yield* ask({ kind: 'writePage', partition: this.led.id, name, content })
+    return {
+      name,
+      baseOffset: (content[0] as RemoteSegment).baseOffset,
+      endOffset: (content.at(-1) as RemoteSegment).endOffset,
+      bytes: bytesOf(content),
+      maxTimestamp: Math.max(...content.map(({ maxTimestamp }) => maxTimestamp)),
+      segments: content.length,
+    }
+  }
+
+  /** The head has a later version than the draft's base, so the draft is committed or never will be. */
+  private resolve({ base, segments, proposal }: Draft): void {
+    this.draft = null
+    const head = this.led.head()
+    if (proposal === null || proposal.commit.next?.manifest !== head.manifest) return this.sweeper.request()
+    this.sweeper.discard(proposal.replaced)
+    const hole = { from: Math.max(base.endOffset, head.startOffset), below: segments[0]?.baseOffset ?? 0 }
+    if (hole.from < hole.below) this.events.skipped(hole)
+    this.events.published(segments)
+  }
+
+  private nameFor(kind: ObjectKind, { base }: Draft): string {
+    return newObjectName(kind, { leaderEpoch: this.led.leaderEpoch, version: base.version + 1 }, this.led.random)
+  }
+}

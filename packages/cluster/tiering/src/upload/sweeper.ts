@@ -1,0 +1,156 @@
+import type { ObjectPage } from '@millrace/base'
+import { objectKey, type ObjectOrigin, parseObjectName, partitionFolder } from '../format/keys.ts'
+import { committedManifest, isLost } from './committed-manifest.ts'
+import type { LedPartition } from './led-partition.ts'
+import { ask, type Duty, type Task } from './task.ts'
+
+/** More garbage than this is forgotten, and a sweep finds it again. */
+const MAX_QUEUED = 512
+/** A task ends after this many removals, so that other partitions get their turn. */
+const REMOVALS_PER_TASK = 64
+/** A new leader sweeps at a random time within this period, so sweeps happen however often brokers restart. */
+const FIRST_SWEEP_US = 900_000_000
+/** Unfinished uploads are kept this long, because the clock of the bucket may differ. */
+const UNFINISHED_US = 3_600_000_000
+
+/** An object that no head will refer to again. */
+export interface Garbage {
+  readonly name: string
+  /** It is a page, and its segments are garbage, too. */
+  readonly withSegments?: boolean
+}
+
+/** What sweeps count. */
+export interface SweepCounters {
+  sweeps: number
+  sweptObjects: number
+}
+
+/**
+ * Removes a partition's garbage: at once what this leader knows of, and at intervals what a listing shows. Both are one duty, so the
+ * manifest that a sweep compares with is not removed under it.
+ */
+export class Sweeper implements Duty {
+  readonly action = 'remove unused objects from the remote tier'
+  /** When the last complete sweep began. */
+  sweptUs = -1
+  private readonly led: LedPartition
+  private readonly intervalUs: number
+  private readonly counters: SweepCounters
+  private queue: Garbage[] = []
+  private sweepAtUs: number
+  private requests = 0
+  private writingSinceUs: number | null = null
+
+  constructor(led: LedPartition, intervalUs: number, counters: SweepCounters) {
+    this.led = led
+    this.intervalUs = intervalUs
+    this.counters = counters
+    this.sweepAtUs = led.nowUs() + (led.random.uint32() / 2 ** 32) * Math.min(intervalUs, FIRST_SWEEP_US)
+    // The regular sweep follows, and finds the writes that were still on their way.
+    if (led.mode === 'off') this.request()
+  }
+
+  /** Asks for an additional sweep. */
+  request(): void {
+    this.requests++
+  }
+
+  /** The objects are removed in this order. */
+  discard(garbage: readonly Garbage[]): void {
+    if (this.queue.length + garbage.length > MAX_QUEUED) this.request()
+    else this.queue.push(...garbage)
+  }
+
+  /** Runs a task that writes these objects. If it fails, they are discarded, the last one first. */
+  *writing<T>(names: readonly string[], task: Task<T>): Task<T> {
+    this.writingSinceUs = this.led.nowUs()
+    try {
+      return yield* task
+    } catch (error) {
+      this.discard(names.toReversed().map((name) => ({ name })))
+      throw error
+    } finally {
+      this.writingSinceUs = null
+    }
+  }
+
+  due(): 'cleanup' | null {
+    return this.queue.length > 0 || this.isSweepDue ? 'cleanup' : null
+  }
+
+  *run(): Task {
+    for (let count = 0; count < REMOVALS_PER_TASK && this.queue.length > 0; count++) yield* this.removeFirst()
+    if (this.isSweepDue) yield* this.sweep()
+  }
+
+  private get isSweepDue(): boolean {
+    return this.requests > 0 || this.led.nowUs() >= this.sweepAtUs
+  }
+
+  private *removeFirst(): Task {
+    const { name, withSegments = false } = this.queue[0] as Garbage
+    if (withSegments) return void this.queue.splice(0, 1, { name }, ...(yield* this.segmentsOf(name)))
+    yield* ask({ kind: 'remove', key: objectKey(this.led.id, name) })
+    this.queue.shift()
+  }
+
+  private *segmentsOf(name: string): Task<readonly Garbage[]> {
+    try {
+      return yield* ask({ kind: 'readPage', partition: this.led.id, name })
+    } catch (error) {
+      if (!isLost(error)) throw error
+      this.request()
+      return []
+    }
+  }
+
+  private *sweep(): Task {
+    const { led, requests } = this
+    const beganUs = led.nowUs()
+    // No leader has uploaded from a partition without records.
+    if (led.head().version > 0 || led.stableEnd() > 0) yield* this.sweepFolder()
+    this.requests -= requests
+    this.sweptUs = beganUs
+    if (beganUs >= this.sweepAtUs) this.sweepAtUs = led.nowUs() + this.intervalUs
+    this.counters.sweeps++
+  }
+
+  private *sweepFolder(): Task {
+    const { id: partition, leaderEpoch } = this.led
+    const head = this.led.head()
+    const { pages, segments } = yield* committedManifest(partition, head)
+    const used = new Set([head.manifest, ...[...pages, ...segments].map(({ name }) => name)])
+    for (const page of pages)
+      for (const { name } of yield* ask({ kind: 'readPage', partition, name: page.name })) used.add(name)
+    const prefix = partitionFolder(partition)
+    const isGarbage = (name: string): boolean => !used.has(name) && isPast(name, { leaderEpoch, version: head.version })
+    yield* removeListed(prefix, isGarbage, this.counters)
+    const nowUs = this.led.nowUs()
+    const ageUs = nowUs - (this.writingSinceUs ?? nowUs) + Math.min(this.intervalUs, UNFINISHED_US)
+    yield* ask({ kind: 'abortUploads', prefix, ageMs: Math.ceil(ageUs / 1000) })
+  }
+}
+
+/** Whether the head for which an object was written can no longer be committed. Objects of other programs are kept. */
+function isPast(name: string, current: ObjectOrigin): boolean {
+  const origin = parseObjectName(name)
+  return origin !== null && (origin.version <= current.version || origin.leaderEpoch < current.leaderEpoch)
+}
+
+/** Returns how many objects it has removed. Manifests are listed before pages and segments, so none outlasts what it refers to. */
+export function* removeListed(prefix: string, isGarbage: (name: string) => boolean, counters: SweepCounters): Task<number> {
+  let removed = 0
+  let cursor: string | null = null
+  do {
+    const page: ObjectPage = yield* ask({ kind: 'list', query: { prefix, cursor } })
+    for (const { key } of page.objects) {
+      if (!isGarbage(key.slice(prefix.length))) continue
+      yield* ask({ kind: 'remove', key })
+      counters.sweptObjects++
+      removed++
+    }
+    cursor = page.cursor
+  } while (cursor !== null)
+  return removed
+}

@@ -1,0 +1,56 @@
+import type { ObjectPage, ObjectQuery, Uuid } from '@millrace/base'
+import type { TierCommit } from '@millrace/metadata'
+import type { Manifest, RemoteSegment, TieredPartition } from '../format/types.ts'
+
+/** An object in a partition's folder. */
+interface Named {
+  readonly partition: TieredPartition
+  readonly name: string
+}
+
+/** The offsets from `from` up to, but not including, `below`. */
+export interface OffsetRange {
+  readonly from: number
+  readonly below: number
+}
+
+/** What a task asks of the bucket or the controller. */
+export type TierRequest =
+  | (Named & { readonly kind: 'readManifest' })
+  | (Named & { readonly kind: 'readPage' })
+  | (Named & { readonly kind: 'writeManifest'; readonly content: Manifest })
+  | (Named & { readonly kind: 'writePage'; readonly content: readonly RemoteSegment[] })
+  | (Named & OffsetRange & { readonly kind: 'writeSegment' })
+  | { readonly kind: 'list'; readonly query: ObjectQuery }
+  | { readonly kind: 'remove'; readonly key: string }
+  | { readonly kind: 'abortUploads'; readonly prefix: string; readonly ageMs: number }
+  | { readonly kind: 'commit'; readonly commit: TierCommit }
+  | { readonly kind: 'purged'; readonly topicId: Uuid }
+
+interface Results {
+  readonly readManifest: Manifest
+  readonly readPage: readonly RemoteSegment[]
+  readonly writeSegment: RemoteSegment
+  readonly list: ObjectPage
+}
+
+export type ResultOf<R extends TierRequest> = R['kind'] extends keyof Results ? Results[R['kind']] : void
+
+/**
+ * A pure sequence of steps. It yields a request, and its driver resumes it with the result or throws an `IoError` into it. A request that
+ * has failed may still take effect. The driver may abandon a task at any step.
+ */
+export type Task<T = void> = Generator<TierRequest, T, unknown>
+
+/** Recurring work. A duty has one task at a time, and its failures do not delay other duties. */
+export interface Duty {
+  /** For messages: "cannot …". */
+  readonly action: string
+  /** What the next task needs; null if there is nothing to do. */
+  due(): 'controller' | 'bucket' | 'upload' | 'cleanup' | null
+  run(): Task
+}
+
+export function* ask<R extends TierRequest>(request: R): Task<ResultOf<R>> {
+  return (yield request) as ResultOf<R>
+}

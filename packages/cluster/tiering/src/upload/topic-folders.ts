@@ -1,0 +1,52 @@
+import type { Clock, ObjectPage, Uuid } from '@millrace/base'
+import { parseTopicFolder, type TieredTopic, topicFolder, TOPICS_FOLDER } from '../format/keys.ts'
+import { removeListed, type SweepCounters } from './sweeper.ts'
+import { ask, type Duty, type Task } from './task.ts'
+
+/** When a duty for the folders of topics repeats. */
+export interface Repetition {
+  readonly clock: Pick<Clock, 'monotonicUs'>
+  readonly intervalUs: number
+}
+
+/** Empties the folder of a deleted topic at once. Writes may still be on their way, so it is purged only if a later sweep finds nothing. */
+export function purgeDuty(topic: TieredTopic, repetition: Repetition, counters: SweepCounters): Duty {
+  const prefix = topicFolder(topic)
+  let isFirst = true
+  return repeated('remove a deleted topic from remote storage', repetition, function* () {
+    const removed = yield* removeListed(prefix, () => true, counters)
+    yield* ask({ kind: 'abortUploads', prefix, ageMs: 0 })
+    counters.sweeps++
+    if (removed === 0 && !isFirst) yield* ask({ kind: 'purged', topicId: topic.topicId })
+    isFirst = false
+  })
+}
+
+/** Reports the folders of topics that the metadata does not know. They are kept. */
+export function surveyDuty(
+  repetition: Repetition,
+  isKnown: (topicId: Uuid) => boolean,
+  report: (folders: readonly string[]) => void,
+): Duty {
+  return repeated('list the topics in remote storage', repetition, function* () {
+    let cursor: string | null = null
+    do {
+      const page: ObjectPage = yield* ask({ kind: 'list', query: { prefix: TOPICS_FOLDER, folders: true, cursor } })
+      const unknown = page.folders.filter((folder) => !isKnown(parseTopicFolder(folder)?.topicId ?? ''))
+      if (unknown.length > 0) report(unknown)
+      cursor = page.cursor
+    } while (cursor !== null)
+  })
+}
+
+function repeated(action: string, { clock, intervalUs }: Repetition, task: () => Task): Duty {
+  let atUs = clock.monotonicUs()
+  return {
+    action,
+    due: () => (clock.monotonicUs() >= atUs ? 'cleanup' : null),
+    *run() {
+      yield* task()
+      atUs = clock.monotonicUs() + intervalUs
+    },
+  }
+}

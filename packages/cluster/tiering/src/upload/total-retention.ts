@@ -1,0 +1,133 @@
+import { logStartOf, type TierHead } from '@millrace/metadata'
+import type { RemoteSegment } from '../format/types.ts'
+import { committedManifest, isLost, type Listed } from './committed-manifest.ts'
+import { deletableEnd, type LedPartition, segmentAfter } from './led-partition.ts'
+import { ask, type Duty, type Task } from './task.ts'
+
+/** What is remembered of a head's manifest, so that an idle partition needs neither requests nor its manifest in memory. */
+interface Summary {
+  readonly head: TierHead
+  readonly manifestStart: number
+  readonly newestMs: number
+  /** The oldest retained segment; null if there is none. */
+  readonly oldest: RemoteSegment | null
+  /** The size of the retained segments. */
+  readonly bytes: number
+}
+
+/** Applies `retention.ms` and `retention.bytes` to both tiers together, by raising the head's start offset. */
+export class TierRetention {
+  private readonly led: LedPartition
+  private summary: Summary | null = null
+
+  /** Expires uploaded segments. */
+  readonly remote: Duty = {
+    action: 'apply retention to the remote tier',
+    due: () => (this.isRemoteDue() ? 'bucket' : null),
+    run: () => this.expireRemote(),
+  }
+
+  /** Expires segments that are not uploaded, and everything before them. It works while the bucket is down. */
+  readonly local: Duty = {
+    action: 'apply retention to segments that are not uploaded',
+    due: () => (this.localTarget() > 0 ? 'controller' : null),
+    run: () => this.raiseStart(this.localTarget()),
+  }
+
+  constructor(led: LedPartition) {
+    this.led = led
+  }
+
+  /** Whether the committed manifest is known to have a lower start offset than the head. */
+  get isManifestBehind(): boolean {
+    const { manifest, startOffset } = this.led.head()
+    return this.summary?.head.manifest === manifest && this.summary.manifestStart < startOffset
+  }
+
+  private isRemoteDue(): boolean {
+    const { led, summary } = this
+    const head = led.head()
+    if (head.manifest === null) return false
+    if (summary?.head.manifest !== head.manifest || summary.head.startOffset !== head.startOffset) return true
+    return summary.oldest !== null && this.isExpired(summary.oldest, summary.bytes + this.bytesAbove(head))
+  }
+
+  private *expireRemote(): Task {
+    const head = this.led.head()
+    try {
+      const listed = yield* committedManifest(this.led.id, head)
+      const { start, ...retained } = yield* this.findOldest(head, listed)
+      yield* this.raiseStart(start)
+      const raised = { ...head, startOffset: start }
+      this.summary = { head: raised, manifestStart: listed.startOffset, newestMs: newestOf(listed), ...retained }
+    } catch (error) {
+      // The objects of a head that has been replaced meanwhile may be gone.
+      if (!isLost(error) || this.led.head().version === head.version) throw error
+    }
+  }
+
+  private *findOldest(head: TierHead, listed: Listed): Task<Pick<Summary, 'oldest' | 'bytes'> & { start: number }> {
+    const localBytes = this.bytesAbove(head)
+    let { bytes, startOffset: start } = head
+    for (const span of [...listed.pages, ...listed.segments]) {
+      if (span.endOffset <= start) {
+        bytes -= span.bytes
+        continue
+      }
+      const read = { kind: 'readPage', partition: this.led.id, name: span.name } as const
+      for (const segment of 'segments' in span ? yield* ask(read) : [span]) {
+        if (segment.endOffset > start && !this.isExpired(segment, bytes + localBytes))
+          return { oldest: segment, bytes, start }
+        bytes -= segment.bytes
+        start = Math.max(start, segment.endOffset)
+      }
+    }
+    return { oldest: null, bytes: 0, start }
+  }
+
+  /** As in a local log, at least `retention.bytes` remain. */
+  private isExpired(oldest: RemoteSegment, totalBytes: number): boolean {
+    const { retentionBytes } = this.led.retention()
+    return (retentionBytes >= 0 && totalBytes - oldest.bytes >= retentionBytes) || this.isOld(timeOf(oldest))
+  }
+
+  private isOld(timestamp: number): boolean {
+    const { retentionMs } = this.led.retention()
+    return retentionMs >= 0 && this.led.ageMs(timestamp) > retentionMs
+  }
+
+  /** The size of the local segments of which no part is uploaded. */
+  private bytesAbove({ endOffset }: TierHead): number {
+    const segments = this.led.isInDoubt() ? [] : this.led.segments()
+    return segments.slice(segmentAfter(segments, endOffset - 1)).reduce((sum, { size }) => sum + size, 0)
+  }
+
+  /** 0 if no such segment has expired. Timestamps need not increase, so age counts only if all earlier remote records are old, too. */
+  private localTarget(): number {
+    const { led, summary } = this
+    if (led.mode === 'off' || led.isInDoubt()) return 0
+    const head = led.head()
+    const isAllLocal = logStartOf(head, led.localStart()) >= led.localStart()
+    const isRemoteOld = summary?.head.manifest === head.manifest && this.isOld(summary.newestMs)
+    const { retentionMs, retentionBytes } = led.retention()
+    const end = led.expiredEnd({ retentionBytes, retentionMs: isAllLocal || isRemoteOld ? retentionMs : -1 })
+    return end > Math.max(deletableEnd(head), led.localStart()) ? end : 0
+  }
+
+  private *raiseStart(startOffset: number): Task {
+    const { id, leaderEpoch } = this.led
+    const commit = { topicId: id.topicId, partition: id.partition, leaderEpoch, startOffset, next: null }
+    if (startOffset > this.led.head().startOffset) yield* ask({ kind: 'commit', commit })
+  }
+}
+
+function timeOf({ maxTimestamp, uploadedMs }: RemoteSegment): number {
+  return maxTimestamp >= 0 ? maxTimestamp : uploadedMs
+}
+
+/** A page has no upload times, but its segments were uploaded before those of the manifest. */
+function newestOf({ pages, segments }: Listed): number {
+  const pagedMs = segments[0]?.uploadedMs ?? Infinity
+  const times = [...pages.map(({ maxTimestamp }) => (maxTimestamp >= 0 ? maxTimestamp : pagedMs)), ...segments.map(timeOf)]
+  return times.reduce((newest, time) => Math.max(newest, time), -1)
+}
