@@ -137,6 +137,7 @@ class BrokerNode implements Broker, BrokerInspection {
       verifyTransaction: (verification: Verification): void => transactions.ask(verification),
       roleChanged: (replica: BrokerReplica): void => {
         streams.roleChanged(replica)
+        tiering?.uploads.replicaChanged(replica)
         groups.replicaChanged(replica)
         transactions.replicaChanged(replica)
         shareCoordinator.replicaChanged(replica)
@@ -212,6 +213,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.shareCoordinator.imageChanged(changes)
     yield* this.replicaSet.imageChanged(changes)
     this.streams.brokersChanged(changes.all ? image.brokers.keys() : changes.brokers)
+    this.tiering?.uploads.imageChanged()
     failures.imageChanged(changes)
     this.lifecycle.imageChanged()
   }

@@ -44,11 +44,11 @@ export interface TickEvents {
 
 /** What a broker does at intervals: ticks of the replicas, retention, compaction, checkpoints, expiry of producers. Measures stalls of the event loop. */
 export class PeriodicTasks {
+  readonly retentionClock: RetentionClock
   private readonly parts: PeriodicTasksParts
   private readonly timers = new Map<string, Timer>()
   private readonly leaderless = new LeaderlessReport()
   private readonly longTransactions: LongTransactions
-  private readonly retentionClock: RetentionClock
   private readonly producerTime: SteadyTime
   private lastTickUs = 0
   private ticks = 0

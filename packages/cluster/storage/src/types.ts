@@ -1,5 +1,6 @@
 import type { Disk, Done, IoError, Uuid } from '@millrace/base'
 import type { LargeState } from './log/large-state.ts'
+import type { LocalRetention, RetentionOptions, RetentionQuery } from './log/retention-types.ts'
 
 export type { BatchVerdict } from '@millrace/records'
 
@@ -30,6 +31,8 @@ export interface LogConfig {
   readonly minCleanableDirtyRatio: number
   /** Segments with a pending compaction do not count toward `retentionBytes`. Default false, as in Kafka. */
   readonly compactsFirst?: boolean
+  /** Only a tiered log has it. It replaces `retentionMs` and `retentionBytes`. */
+  readonly local?: LocalRetention
 }
 
 /** Counts of the compactions in a directory since it was opened. Times are wall time in milliseconds. */
@@ -175,6 +178,7 @@ export interface PartitionLog {
    */
   readonly truncating: boolean
   readonly inspection: LogInspection
+  readonly retention: RetentionQuery
 
   /** Sets the topic's settings. Call it before the first append, and when they change. */
   configure(config: LogConfig): void
@@ -239,18 +243,6 @@ export interface PartitionLog {
    */
   applyRetention(highWatermark: number, nowMs: number, options?: RetentionOptions): number
   close(done: Done<void>): void
-}
-
-export interface RetentionOptions {
-  /** Corrects a timestamp that was taken while the wall clock was wrong. */
-  readonly correctTimestamp?: ((timestampMs: number) => number) | undefined
-  /** Whether the replica leads. Others keep what their leader has. Default true. */
-  readonly isLeader?: boolean
-  /**
-   * With this function the call returns quickly. If it leaves work, `again` is called in a later turn, and should repeat the call. Without
-   * it the call reads the age of all expired segments itself.
-   */
-  readonly again?: () => void
 }
 
 /** The current internal state of a log, for checks in tests and the simulator. */

@@ -10,6 +10,7 @@ import type {
   PartitionState,
 } from '@millrace/replication'
 import type { LogEvents, LogSlice, PartitionLog, TimestampHit } from '@millrace/storage'
+import { deletableEnd } from '@millrace/tiering'
 import type { ProducerView } from '@millrace/transactions'
 import type { Membership } from '../controller-link/membership.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
@@ -336,6 +337,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const options = {
       correctTimestamp,
       isLeader: this.machine.role === 'leader',
+      deletableEnd: deletableEnd(this.tierHead),
       again: () => this.applyRetention(nowMs, correctTimestamp),
     }
     this.guardedLog.change(() => this.log.applyRetention(this.machine.highWatermark, nowMs, options))

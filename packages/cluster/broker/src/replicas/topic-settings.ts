@@ -1,10 +1,12 @@
 import { INTERNAL_TOPICS } from '@millrace/base'
 import {
+  brokerConfigValue,
   effectiveTopicConfig,
   layered,
   mirrorOrigin,
   type MirrorSource,
   mirrorSource,
+  parseWhole,
   type Properties,
   type TopicConfig,
 } from '@millrace/settings'
@@ -66,8 +68,33 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
       // A promoted mirror topic may be far larger than its source until it is compacted.
       compactsFirst: mirrorOrigin(configs) !== null,
       ...(mirror === null ? {} : NO_CLEANUP),
+      ...(config.remoteStorageEnable ? tieredLog(config, properties) : {}),
     },
   }
+}
+
+/** A tiered log is never compacted, whatever the default of this broker is. */
+function tieredLog(config: TopicConfig, properties: Properties): Partial<LogConfig> {
+  const setting = (name: string): number => parseWhole(brokerConfigValue(properties, name))
+  return {
+    cleanupPolicy: ['delete'],
+    local: {
+      retentionMs: stricter(config.localRetentionMs, totalRetention(config).retentionMs),
+      retentionBytes: stricter(config.localRetentionBytes, totalRetention(config).retentionBytes),
+      rollMs: config.remoteLogCopyDisable ? Infinity : Math.min(config.segmentMs, setting('remote.log.roll.ms')),
+      minRollMs: setting('remote.log.manager.task.interval.ms'),
+    },
+  }
+}
+
+/** The limits for both tiers of a topic together. Without the delete policy there are none. */
+export function totalRetention(config: TopicConfig): Pick<LogConfig, 'retentionMs' | 'retentionBytes'> {
+  const { retentionMs, retentionBytes } = config.cleanupPolicy.includes('delete') ? config : NO_CLEANUP
+  return { retentionMs, retentionBytes }
+}
+
+function stricter(limit: number, other: number): number {
+  return limit < 0 || other < 0 ? Math.max(limit, other) : Math.min(limit, other)
 }
 
 /** A mirror topic has the same records as its source: it follows the source's log start, and is not compacted locally. */

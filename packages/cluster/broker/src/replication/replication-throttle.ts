@@ -140,7 +140,7 @@ const NONE: readonly Bucket[] = []
 const MAX_WAIT_US = 1_000_000
 
 /** A token bucket with the bytes of one second. A batch of any size may be sent while the bucket isn't empty; the next one waits until the debt is paid. */
-class Bucket {
+export class Bucket {
   private readonly clock: Clock
   private bytesPerSecond = Number.POSITIVE_INFINITY
   private bytes = 0

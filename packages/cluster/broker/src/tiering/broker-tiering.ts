@@ -1,15 +1,11 @@
-import { MillraceError, type ObjectStore, type World } from '@millrace/base'
-import { brokerConfigValue } from '@millrace/settings'
-import type { Membership } from '../controller-link/membership.ts'
-import type { BrokerConfig } from '../types.ts'
+import { MillraceError, type ObjectStore, withDeadlines } from '@millrace/base'
+import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import { ManifestCache } from '@millrace/tiering'
 import { bucketCounts, countedStore } from './counted-store.ts'
 import type { TieringStatus, UploadBacklog } from './status.ts'
+import { Uploads, type UploadsParts } from './uploads.ts'
 
-export interface TieringParts {
-  readonly world: World
-  readonly config: BrokerConfig
-  readonly membership: Membership
-}
+export type TieringParts = Omit<UploadsParts, 'store' | 'manifests'>
 
 /** Null without `remote.log.storage.url`. */
 export function createTiering(parts: TieringParts): BrokerTiering | null {
@@ -21,35 +17,39 @@ export function createTiering(parts: TieringParts): BrokerTiering | null {
   throw new MillraceError('CONFIG_INVALID', 'remote.log.storage.url is not supported in this environment', { fix })
 }
 
-const NO_BACKLOG: UploadBacklog = { pendingBytes: 0, pendingSegments: 0, oldestPendingMs: 0 }
-
 /** The parts of a broker that use the bucket. */
 export class BrokerTiering {
   /** Its calls have deadlines, and are counted. */
   readonly store: ObjectStore
+  readonly manifests: ManifestCache
+  readonly uploads: Uploads
   private readonly requests = bucketCounts()
 
-  constructor(_parts: TieringParts, bucket: ObjectStore) {
-    this.store = countedStore(bucket, this.requests)
+  constructor(parts: TieringParts, bucket: ObjectStore) {
+    const timeoutUs = parseWhole(brokerConfigValue(parts.config.properties, 'remote.log.request.timeout.ms')) * 1000
+    this.store = countedStore(withDeadlines(bucket, parts.world.timers, timeoutUs), this.requests)
+    this.manifests = new ManifestCache(this.store)
+    this.uploads = new Uploads({ ...parts, store: this.store, manifests: this.manifests })
   }
 
   /** To be called once the log directories are open. */
-  start(): void {}
+  start(): void {
+    this.uploads.start()
+  }
 
   stop(): void {
+    this.uploads.stop()
     this.store.close()
   }
 
   /** Zeros unless this broker leads the partition and uploads its segments. */
-  backlog(_partition: { readonly topicId: string; readonly partition: number }): UploadBacklog {
-    return NO_BACKLOG
+  backlog(partition: { readonly topicId: string; readonly partition: number }): UploadBacklog {
+    return this.uploads.backlog(partition)
   }
 
   status(): TieringStatus {
     return {
-      ...NO_BACKLOG,
-      ...{ uploadedBytes: 0, uploadedSegments: 0, failures: 0, lastError: null, sweeps: 0, sweptObjects: 0 },
-      ...{ topics: [], sweepRounds: 0 },
+      ...this.uploads.status(),
       url: this.store.url,
       requests: structuredClone(this.requests),
     }

@@ -18,3 +18,10 @@ export const DEFAULT_LOG_CONFIG: LogConfig = Object.freeze({
   maxCompactionLagMs: LONG_MAX,
   minCleanableDirtyRatio: 0.5,
 })
+
+const TIERED_DELETE_DELAY_MS = 1000
+
+/** How long the files of a deleted segment stay. The disk of a tiered log may be too small for a minute of writes. */
+export function deleteDelayMs({ fileDeleteDelayMs, local }: LogConfig): number {
+  return local === undefined ? fileDeleteDelayMs : Math.min(fileDeleteDelayMs, TIERED_DELETE_DELAY_MS)
+}

@@ -10,7 +10,6 @@ import type {
   LogSlice,
   PartitionLog,
   ReadMemory,
-  RetentionOptions,
   TimestampHit,
 } from '../types.ts'
 import { dirName, QUARANTINED } from '../disk/file-names.ts'
@@ -27,6 +26,7 @@ import { PurgeMark } from './purge-mark.ts'
 import { lastCopyWarning, markQuarantined, type QuarantineMark } from './quarantine.ts'
 import { LogReads } from './reads.ts'
 import { LogRetention } from './retention.ts'
+import type { RetentionOptions } from './retention-types.ts'
 import { LogSearch } from './search.ts'
 import type { LogServices } from './services.ts'
 import { LogSync } from './sync.ts'
@@ -76,6 +76,7 @@ export class SegmentedLog implements PartitionLog {
   readonly truncation: LogTruncation
   readonly reads: LogReads
   readonly purgeMark: PurgeMark
+  readonly retention: LogRetention
   config: LogConfig
   events: LogEvents = SILENT
   logStart: number
@@ -106,7 +107,6 @@ export class SegmentedLog implements PartitionLog {
   endCheck: LogEndCheck | null = null
   private stopped = false
   private warnOfLastCopy: ((reason: string) => void) | null = null
-  private readonly retention: LogRetention
   private readonly search: LogSearch
 
   constructor(services: LogServices, state: LogState, config: LogConfig) {
@@ -200,10 +200,11 @@ export class SegmentedLog implements PartitionLog {
   }
 
   configure(config: LogConfig): void {
-    const { retentionBytes: before } = this.config
+    const { retentionBytes: before } = this.config.local ?? this.config
+    const { retentionBytes: after } = config.local ?? config
     // A log that was just opened gets its settings for the first time: they were not lowered.
     const isKnown = this.config !== DEFAULT_LOG_CONFIG
-    const isLowered = isKnown && config.retentionBytes >= 0 && (before < 0 || config.retentionBytes < before)
+    const isLowered = isKnown && after >= 0 && (before < 0 || after < before)
     if (isLowered && this.services.space.full) this.mustShrink = true
     this.config = config
     if (this.isUsable) this.writer.completeIndexes()

@@ -1,10 +1,10 @@
 import { type Done, type Steps } from '@millrace/base'
-import type { RetentionOptions } from '../types.ts'
 import { attempted, eachLimited } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
 import { Unreadable } from '../segment/segment-file.ts'
 import { dueBytes } from './dirty-part.ts'
 import type { SegmentedLog } from './partition-log.ts'
+import type { LocalRetention, RetentionLimits, RetentionOptions, RetentionQuery } from './retention-types.ts'
 
 /** Differences up to this between record timestamps and our clock are ignored. */
 const TOLERANCE_MS = 10_000
@@ -19,6 +19,16 @@ type Reason = 'retention.ms' | 'retention.bytes' | typeof LOWERED | null
 /** `unread`: the segment is expired by its batch headers, but its records must confirm that. */
 type Age = 'young' | 'expired' | 'unread'
 
+/** What one check applies. */
+interface Check extends RetentionLimits {
+  /** A leader must free space on a full disk. */
+  readonly makesRoom: boolean
+  /** Reading the ages of segments must not take more than a turn. */
+  readonly isBrief: boolean
+}
+
+const UNLIMITED: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
+
 /**
  * Deletes the oldest segments of a log: those below the log start and, with the delete policy, those that exceed `retention.bytes` or whose
  * newest record is older than `retention.ms`. Deletes only whole segments below the high watermark, and stops at the first one that must
@@ -27,42 +37,50 @@ type Age = 'young' | 'expired' | 'unread'
  * The rest has at least `retention.bytes`, with one exception. On a full disk nothing can be appended that would replace a large segment, so
  * lowering the setting would free nothing. Then a leader also deletes segments while the log is more than twice as large as it should be.
  *
+ * A tiered log uses its local limits, and only as a leader and below `deletableEnd`. Followers adopt the leader's log start.
+ *
  * The age of a segment is in its files. If reading them takes more than a turn, a *survey* does it in the background, and the next check
  * finds the results in memory.
  */
-export class LogRetention {
+export class LogRetention implements RetentionQuery {
   private readonly log: SegmentedLog
+  /** The base offset of the active segment if an earlier process has written to it, so that its creation time is unknown; else -1. */
+  private readonly foundBase: number
   private warnedMs = Number.NEGATIVE_INFINITY
   private correctTimestamp = (timestampMs: number): number => timestampMs
-  private makesRoom = false
   private again: (() => void) | undefined
   private isSurveying = false
 
   constructor(log: SegmentedLog) {
     this.log = log
+    this.foundBase = log.active.size > 0 ? log.active.baseOffset : -1
   }
 
   /** Returns the log's start afterwards. Throws `IoError`. */
   apply(
     highWatermark: number,
     nowMs: number,
-    { correctTimestamp, isLeader = true, again }: RetentionOptions = {},
+    { correctTimestamp, isLeader = true, deletableEnd = 0, again }: RetentionOptions = {},
   ): number {
     const { log } = this
     const { space, background } = log.services
+    this.correctTimestamp = correctTimestamp ?? ((timestampMs) => timestampMs)
     if (again !== undefined && !background.mayContinue()) {
       background.later(again)
       return log.logStart
     }
     const { full } = space
     this.again = again
-    this.correctTimestamp = correctTimestamp ?? ((timestampMs) => timestampMs)
     log.mustShrink &&= full
-    this.makesRoom = log.mustShrink && isLeader
     const rejected = attempted(() => log.writer.writeOut())
     // Continue on a full disk, because deleting segments frees space.
     if (rejected !== null && rejected.code !== 'ENOSPC') throw rejected
-    const reasons = this.deletable(Math.min(highWatermark, log.writer.writtenEnd), nowMs)
+    const { local } = log.config
+    const { retentionMs, retentionBytes } = local === undefined ? log.config : isLeader ? local : UNLIMITED
+    const check = { retentionMs, retentionBytes, makesRoom: log.mustShrink && isLeader, isBrief: again !== undefined }
+    const committed = Math.min(highWatermark, log.writer.writtenEnd)
+    const below = local === undefined ? committed : Math.min(committed, Math.max(deletableEnd, log.logStart))
+    const reasons = this.deletable(below, nowMs, check)
     if (log.quarantined !== null) return log.logStart
     if (reasons.length === log.segments.length && !this.rolled(nowMs)) reasons.pop()
     const first = log.segments[reasons.length]
@@ -70,7 +88,26 @@ export class LogRetention {
       log.truncation.advanceLogStart(first.baseOffset)
       this.logDeletion(reasons)
     }
+    const isExpired = (): boolean => log.segments.length === 1 && this.deletable(committed, nowMs, check).length === 1
+    if (local !== undefined && isLeader) this.rollForUpload(local, isExpired)
     return log.logStart
+  }
+
+  expiredEnd(limits: RetentionLimits, highWatermark: number, nowMs: number): number {
+    const { log } = this
+    const below = Math.min(highWatermark, log.active.baseOffset)
+    const expired = log.isUsable ? this.deletable(below, nowMs, { ...limits, makesRoom: false, isBrief: true }) : []
+    return Math.max(log.logStart, log.segments[expired.length]?.baseOffset ?? 0)
+  }
+
+  private rollForUpload({ rollMs, minRollMs }: LocalRetention, isExpired: () => boolean): void {
+    const { size, baseOffset, createdMs, firstTimestamp } = this.log.active
+    if (size === 0) return
+    const wallMs = this.log.services.world.clock.wallMs()
+    const isFound = baseOffset === this.foundBase && firstTimestamp >= 0
+    // A clock that was set back must not postpone the roll.
+    const ageMs = Math.abs(wallMs - (isFound ? Math.min(createdMs, firstTimestamp) : createdMs))
+    if ((ageMs >= rollMs || (ageMs >= minRollMs && isExpired())) && this.log.isUsable) this.rolled(wallMs)
   }
 
   /** Begins an empty segment after the last one. Returns false if that must wait, as on a full disk; then the last one stays. Throws `IoError`. */
@@ -82,23 +119,25 @@ export class LogRetention {
   }
 
   /** The reason for each of the oldest segments that may be deleted, which can include the active one. */
-  private deletable(below: number, nowMs: number): Reason[] {
+  private deletable(below: number, nowMs: number, check: Check): Reason[] {
+    const { retentionMs, retentionBytes, makesRoom, isBrief } = check
     const { log } = this
     const { segments, config, services } = log
     const deletes = config.cleanupPolicy.includes('delete')
-    let excess = deletes && config.retentionBytes >= 0 ? this.countedBytes(nowMs) - config.retentionBytes : -1
+    let excess = deletes && retentionBytes >= 0 ? this.countedBytes(nowMs, check) - retentionBytes : -1
     const reasons: Reason[] = []
     let reads = 0
-    const mayRead = (): boolean => this.again === undefined || reads++ === 0 || services.background.mayContinue()
+    const mayRead = (): boolean => !isBrief || reads++ === 0 || services.background.mayContinue()
     for (const segment of segments) {
       const successor = segments[reasons.length + 1]
       const end = successor?.baseOffset ?? log.endOffset
       if (end > below || (successor === undefined && segment.size === 0)) break
-      // The last segment has no records either if all were deleted. On a full disk its space is needed.
-      if ((successor !== undefined || services.space.full) && end <= log.logStart) reasons.push(null)
+      // The last segment has no records either if all were deleted. Its space is needed on a full disk, and in a tiered log.
+      const mayGo = successor !== undefined || services.space.full || config.local !== undefined
+      if (mayGo && end <= log.logStart) reasons.push(null)
       else if (excess >= 0 && excess >= segment.size) reasons.push('retention.bytes')
-      else if (this.makesRoom && excess > config.retentionBytes) reasons.push(LOWERED)
-      else if (deletes && config.retentionMs >= 0 && this.isExpired(segment, nowMs, mayRead))
+      else if (makesRoom && excess > retentionBytes) reasons.push(LOWERED)
+      else if (deletes && retentionMs >= 0 && this.isExpired(segment, { nowMs, retentionMs }, mayRead))
         reasons.push('retention.ms')
       else break
       excess -= segment.size
@@ -107,22 +146,26 @@ export class LogRetention {
   }
 
   /** The size for `retention.bytes`. With `compactsFirst` no live key is deleted to free space for records that compaction is about to remove. */
-  private countedBytes(nowMs: number): number {
+  private countedBytes(nowMs: number, { makesRoom }: Check): number {
     const { log } = this
-    const waits = log.config.compactsFirst === true && !this.makesRoom
+    const waits = log.config.compactsFirst === true && !makesRoom
     return log.sizeBytes - (waits ? dueBytes(log, nowMs) : 0)
   }
 
-  private isExpired(segment: Segment, nowMs: number, mayRead: () => boolean): boolean {
-    const age = segment.lastTimestamp !== null || mayRead() ? this.ageOf(segment, nowMs) : null
+  private isExpired(
+    segment: Segment,
+    { nowMs, retentionMs }: { nowMs: number; retentionMs: number },
+    mayRead: () => boolean,
+  ): boolean {
+    const age = segment.lastTimestamp !== null || mayRead() ? this.ageOf(segment, nowMs, retentionMs) : null
     if (age === null || age === 'unread') this.survey(segment, nowMs)
     return age === 'expired'
   }
 
-  private ageOf(segment: Segment, nowMs: number): Age {
+  private ageOf(segment: Segment, nowMs: number, retentionMs: number): Age {
     const { config, services } = this.log
     const { disk } = services.world
-    const isOld = (timeMs: number): boolean => nowMs - this.correctTimestamp(timeMs) > config.retentionMs
+    const isOld = (timeMs: number): boolean => nowMs - this.correctTimestamp(timeMs) > retentionMs
     // In a segment too small for an index entry the last batches are all batches, so the log file alone gives its age.
     const isTiny = segment.index.offsets.count === 0 && segment.size <= config.indexIntervalBytes
     const last = isTiny && isOld(segment.modifiedMs) ? this.lastTimestamp(segment) : -1
@@ -175,7 +218,8 @@ export class LogRetention {
     for (const segment of segments) {
       if (segment.removed) continue
       if (!this.log.isUsable || segment.size === 0 || segment.delayedBytes > 0) break
-      const age = this.log.config.retentionMs < 0 ? 'young' : this.ageOf(segment, nowMs)
+      const { retentionMs } = this.log.config.local ?? this.log.config
+      const age = retentionMs < 0 ? 'young' : this.ageOf(segment, nowMs, retentionMs)
       if (age === 'young') break
       if (age === 'unread') unread.push(segment)
       yield
@@ -184,10 +228,12 @@ export class LogRetention {
   }
 
   private logDeletion(reasons: readonly Reason[]): void {
-    const { topic, partition, logStart, services } = this.log
+    const { topic, partition, logStart, services, config } = this.log
     const settings = [...new Set(reasons)].filter((reason) => reason !== null)
     if (settings.length === 0) return
     const segments = reasons.length
+    if (config.local !== undefined)
+      return services.world.log.debug({ topic, partition, segments, logStart }, 'local copies of segments deleted')
     services.world.log.info(
       { topic, partition, segments, logStart },
       `${segments} old ${segments === 1 ? 'segment' : 'segments'} deleted by ${settings.join(' and ')}; the log now starts at ${logStart}`,

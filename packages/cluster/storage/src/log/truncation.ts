@@ -4,6 +4,7 @@ import { DELETED_FILE } from '../disk/file-names.ts'
 import { attempted, inOrder } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { LogChange } from '../journal/journal.ts'
+import { deleteDelayMs } from './config.ts'
 import { DelayedTruncation } from './delayed-truncation.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
@@ -254,8 +255,8 @@ export class LogTruncation {
     const before = log.logStart
     this.moveStart(Math.min(offset, log.endOffset))
     const { journal, space } = log.services
-    // With a journal nothing was left over before, unless a segment without records became the last but one on a full disk.
-    if (log.logStart > before || journal === null || space.full) this.dropBelowStart()
+    // With a journal nothing was left over before, unless a segment without records became the last but one on a full disk or in a tiered log.
+    if (log.logStart > before || journal === null || space.full || log.config.local !== undefined) this.dropBelowStart()
   }
 
   /** Drops only a few segments. The next ones follow when the files of these are renamed. */
@@ -392,7 +393,7 @@ export class LogTruncation {
     const renamed = segment.paths.map((path) => services.remover.renameAway(path, DELETED_FILE))
     services.remover.removeLater(
       renamed.filter((path) => path !== null),
-      config.fileDeleteDelayMs,
+      deleteDelayMs(config),
     )
   }
 }

@@ -177,6 +177,12 @@ export const LIMIT_TABLE = {
   /** One batch of dead letters. Only a single dead letter makes a larger one. */
   deadLetterBatchBytes: limit(MIB, 1),
 
+  // Uploads to tiered storage.
+  /** The segments of a page, and the most that a manifest lists itself. */
+  manifestSegments: limit(256, 1),
+  /** What an upload reads from the log at a time. */
+  uploadPieceBytes: limit(MIB, 1),
+
   // Reads from tiered storage.
   /** The batches that share an index entry and a checksum in a segment object. */
   remoteBlockBytes: limit(64 * KIB, 1),

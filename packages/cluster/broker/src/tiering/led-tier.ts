@@ -1,0 +1,147 @@
+import { ErrorCode, type LogFields, type World } from '@millrace/base'
+import { NO_TIER_HEAD } from '@millrace/metadata'
+import {
+  bytesOf,
+  createPartitionTier,
+  deletableEnd,
+  type DutyOwner,
+  type DutyRunner,
+  type LedPartition,
+  type PartitionTier,
+  type RemoteSegment,
+  type RunningDuty,
+  segmentAfter,
+} from '@millrace/tiering'
+import type { BrokerReplica } from '../replicas/replica.ts'
+import { totalRetention } from '../replicas/topic-settings.ts'
+import type { RetentionClock } from '../retention-clock.ts'
+import type { UploadBacklog, UploadCounters } from './status.ts'
+import type { TierIo } from './tier-io.ts'
+
+const IN_DOUBT = 'the leader may have an outdated copy of the log; uploads continue when all replicas are in sync'
+const HOLE = 'the remote tier lacks these offsets, because local retention deleted them before they were uploaded'
+
+export const NO_BACKLOG: UploadBacklog = { pendingBytes: 0, pendingSegments: 0, oldestPendingMs: 0 }
+
+/** What all duties of a broker share. */
+export interface UploadServices {
+  readonly world: World
+  readonly io: TierIo
+  readonly runner: DutyRunner
+  readonly retentionClock: RetentionClock
+  readonly counters: UploadCounters
+  failed(fields: LogFields, failure: string): void
+}
+
+/** Null if the replica has no duties in the remote tier. */
+export function tierModeOf({ machine, outOfService, settings, tierHead }: BrokerReplica): LedPartition['mode'] | null {
+  if (machine.role !== 'leader' || outOfService !== ErrorCode.NONE) return null
+  if (!settings.config.remoteStorageEnable) return tierHead === null ? null : 'off'
+  return settings.config.remoteLogCopyDisable ? 'readOnly' : 'copy'
+}
+
+/** Drives the state machine of a partition that this broker leads, for one leader epoch and mode. */
+export class LedTier {
+  readonly led: LedPartition
+  private readonly replica: BrokerReplica
+  private readonly services: UploadServices
+  private readonly tier: PartitionTier
+  private readonly duties: readonly RunningDuty[]
+  private readonly publisher: RunningDuty
+  private readonly unwatch: () => void
+  private readonly sinceUs: number
+
+  constructor(replica: BrokerReplica, mode: LedPartition['mode'], services: UploadServices) {
+    const { world, io, runner, counters } = services
+    const fields = { topic: replica.topic, partition: replica.partition }
+    this.replica = replica
+    this.services = services
+    this.sinceUs = world.clock.monotonicUs()
+    this.led = ledPartition(replica, mode, services)
+    this.tier = createPartitionTier(this.led, {
+      sweepIntervalUs: io.setting('remote.log.sweep.interval.ms') * 1000,
+      counters,
+      events: {
+        published: (segments) => this.published(segments),
+        skipped: (hole) => world.log.warn({ ...fields, ...hole }, HOLE),
+      },
+    })
+    const owner: DutyOwner = {
+      perform: (request, done) => io.perform(request, done, replica),
+      ended: (failure) => (failure === null ? this.check() : services.failed(fields, failure)),
+    }
+    this.duties = this.tier.duties.map((duty) => runner.add(duty, owner))
+    this.publisher = this.duties[this.tier.duties.indexOf(this.tier.publisher)] as RunningDuty
+    this.unwatch = replica.watch(() => this.publisher.check())
+  }
+
+  get sweptUs(): number {
+    return this.tier.sweeper.sweptUs
+  }
+
+  /** Starts what is due. */
+  check(): void {
+    for (const duty of this.duties) duty.check()
+  }
+
+  end(): void {
+    this.unwatch()
+    for (const duty of this.duties) duty.cancel()
+  }
+
+  /** A segment waits from when it is sealed, or from when this broker began to upload the partition. */
+  backlog(): UploadBacklog {
+    const { segments } = this.replica.log.inspection
+    const after = segmentAfter(segments, this.uploadedEnd)
+    const sealedMs = segments[after]?.createdMs
+    if (this.led.mode !== 'copy' || sealedMs === undefined) return NO_BACKLOG
+    const pending = segments.slice(Math.max(after - 1, 0), -1)
+    const { clock } = this.services.world
+    const waitedMs = Math.min(clock.wallMs() - sealedMs, (clock.monotonicUs() - this.sinceUs) / 1000)
+    return {
+      pendingBytes: pending.reduce((sum, { size }) => sum + size, 0),
+      pendingSegments: pending.length,
+      oldestPendingMs: Math.max(0, Math.round(waitedMs)),
+    }
+  }
+
+  /** Why the partition makes no progress, or null. */
+  blocked(): string | null {
+    const failure = this.publisher.failure ?? this.duties.find((duty) => duty.failure !== null)?.failure ?? null
+    if (failure !== null || this.led.mode !== 'copy') return failure
+    if (this.led.isInDoubt()) return IN_DOUBT
+    const segments = this.led.segments()
+    const sealedEnd = segments[segmentAfter(segments, this.uploadedEnd)]?.baseOffset ?? 0
+    const { firstOpenOffset } = this.replica.producers
+    return firstOpenOffset < sealedEnd ? `uploads wait for the open transaction at offset ${firstOpenOffset}` : null
+  }
+
+  private get uploadedEnd(): number {
+    return Math.max(deletableEnd(this.replica.tierHead), this.replica.log.logStart)
+  }
+
+  private published(segments: readonly RemoteSegment[]): void {
+    this.services.counters.uploadedSegments += segments.length
+    this.services.counters.uploadedBytes += bytesOf(segments)
+  }
+}
+
+function ledPartition(replica: BrokerReplica, mode: LedPartition['mode'], services: UploadServices): LedPartition {
+  const { topic, topicId, partition, log, machine, producers } = replica
+  const { world, retentionClock: clock } = services
+  return {
+    id: { topic, topicId, partition },
+    leaderEpoch: machine.leaderEpoch,
+    mode,
+    random: world.random,
+    head: () => replica.tierHead ?? NO_TIER_HEAD,
+    isInDoubt: () => replica.image.doubtEpoch > 0,
+    localStart: () => log.logStart,
+    segments: () => log.inspection.segments,
+    stableEnd: () => Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark)),
+    retention: () => totalRetention(replica.settings.config),
+    expiredEnd: (limits) => log.retention.expiredEnd(limits, machine.highWatermark, clock.nowMs()),
+    ageMs: (timestamp) => clock.nowMs() - clock.correctTimestamp(timestamp),
+    nowUs: () => world.clock.monotonicUs(),
+  }
+}

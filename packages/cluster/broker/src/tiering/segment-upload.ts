@@ -1,0 +1,104 @@
+import {
+  IoError,
+  LIMITS,
+  type ObjectCall,
+  type ObjectDone,
+  type ObjectStore,
+  type Timer,
+  type World,
+} from '@millrace/base'
+import type { LogSlice } from '@millrace/storage'
+import { objectKey, type RemoteSegment, SegmentObjectWriter, type TierRequest } from '@millrace/tiering'
+import type { AbortedTransaction } from '@millrace/transactions'
+import type { BrokerReplica } from '../replicas/replica.ts'
+
+type Request = Extract<TierRequest, { kind: 'writeSegment' }>
+type Supply = ObjectDone<readonly Uint8Array[] | null>
+
+export interface SegmentUploadParts {
+  readonly world: World
+  readonly store: ObjectStore
+  readonly timeoutUs: number
+  /** Calls `proceed` when the broker's rate allows these bytes. */
+  throttle(bytes: number, proceed: () => void): Timer
+}
+
+/** Streams a range of a log into a segment object. It has one piece in memory at a time. */
+export class SegmentUpload implements ObjectCall {
+  private readonly parts: SegmentUploadParts
+  private readonly log: BrokerReplica['log']
+  private readonly request: Request
+  private readonly key: string
+  private readonly writer: SegmentObjectWriter
+  private readonly aborted: readonly AbortedTransaction[]
+  private readonly generation: number
+  private next: number
+  private segment: RemoteSegment | null = null
+  private call: ObjectCall | null = null
+  /** The deadline of a read, or the wait for the rate. */
+  private timer: Timer | null = null
+
+  constructor(parts: SegmentUploadParts, { log, producers }: BrokerReplica, request: Request) {
+    this.parts = parts
+    this.log = log
+    this.request = request
+    this.key = objectKey(request.partition, request.name)
+    this.writer = new SegmentObjectWriter(request.partition)
+    this.aborted = [...producers.abortedWithin(request.from, request.below)]
+    this.generation = log.generation
+    this.next = request.from
+  }
+
+  start(done: ObjectDone<RemoteSegment | null>): this {
+    const ended: ObjectDone<void> = (error) => {
+      this.endWait()
+      done(error, this.segment)
+    }
+    this.call = this.parts.store.upload(this.key, (supply) => this.supply(supply), ended)
+    return this
+  }
+
+  cancel(): void {
+    this.endWait()
+    this.call?.cancel()
+  }
+
+  private supply(supply: Supply): void {
+    if (this.next < this.request.below) return this.read(supply)
+    const last = this.segment === null ? [this.finish()] : null
+    this.timer = this.parts.world.timers.after(0, () => supply(null, last))
+  }
+
+  private finish(): Uint8Array {
+    const { trailer, segment } = this.writer.finish(this.aborted)
+    this.segment = { name: this.request.name, ...segment, uploadedMs: this.parts.world.clock.wallMs() }
+    return trailer
+  }
+
+  private read(supply: Supply): void {
+    const { log, parts } = this
+    const fail = (problem: string): void => {
+      this.endWait()
+      const error = new IoError('EAGAIN', this.key, `cannot read the local log at offset ${this.next}: ${problem}`)
+      this.timer = parts.world.timers.after(0, () => supply(error, null))
+    }
+    const deadline = parts.world.timers.after(parts.timeoutUs, () => fail('the disk does not respond'))
+    const wasRead = (error: IoError | null, slice: LogSlice): void => {
+      if (this.timer !== deadline) return
+      if (error !== null) return fail(error.message)
+      if (slice.bytes === 0 || log.generation !== this.generation) return fail('it has changed')
+      deadline.cancel()
+      this.writer.add(slice.parts)
+      this.next = slice.nextOffset
+      this.timer = parts.throttle(slice.bytes, () => supply(null, slice.parts))
+    }
+    this.timer = deadline
+    const cached = log.readProven(this.next, LIMITS.uploadPieceBytes, this.request.below, wasRead)
+    if (cached !== null) wasRead(null, cached)
+  }
+
+  private endWait(): void {
+    this.timer?.cancel()
+    this.timer = null
+  }
+}

@@ -1,0 +1,113 @@
+import {
+  assert,
+  ErrorCode,
+  errorName,
+  IoError,
+  type ObjectCall,
+  type ObjectDone,
+  type ObjectStore,
+  type Timer,
+  type World,
+} from '@millrace/base'
+import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import { encodeManifest, encodePage, type ManifestCache, objectKey, type TierRequest } from '@millrace/tiering'
+import type { Membership } from '../controller-link/membership.ts'
+import type { BrokerReplica } from '../replicas/replica.ts'
+import { brokerProperties } from '../replicas/topic-settings.ts'
+import { Bucket } from '../replication/replication-throttle.ts'
+import type { BrokerConfig } from '../types.ts'
+import { SegmentUpload } from './segment-upload.ts'
+
+export interface TierIoParts {
+  readonly world: World
+  readonly config: BrokerConfig
+  readonly membership: Membership
+  readonly store: ObjectStore
+  readonly manifests: ManifestCache
+}
+
+/** Carries out the requests of the state machines. All uploads of the broker share one byte rate, and take turns. */
+export class TierIo {
+  private readonly parts: TierIoParts
+  private readonly tokens: Bucket
+  private readonly throttled = new Set<{ readonly bytes: number; readonly proceed: () => void }>()
+  private isAdmitting = false
+
+  constructor(parts: TierIoParts) {
+    this.parts = parts
+    this.tokens = new Bucket(parts.world.clock)
+  }
+
+  /** The current value of a numeric broker setting. */
+  setting(name: string): number {
+    const { membership, config } = this.parts
+    return parseWhole(brokerConfigValue(brokerProperties(membership.image, config.nodeId, config.properties), name))
+  }
+
+  perform(request: TierRequest, done: ObjectDone<unknown>, replica?: BrokerReplica): ObjectCall | void {
+    const { world, store, manifests, membership } = this.parts
+    switch (request.kind) {
+      case 'readManifest':
+        return manifests.manifest(request.partition, request.name, done)
+      case 'readPage':
+        return manifests.page(request.partition, request.name, done)
+      case 'writeManifest':
+        return this.put(request, encodeManifest(request.content), done)
+      case 'writePage':
+        return this.put(request, encodePage(request.content), done)
+      case 'writeSegment': {
+        assert(replica !== undefined, 'only a partition uploads segments')
+        const timeoutUs = this.setting('remote.log.request.timeout.ms') * 1000
+        return new SegmentUpload({ world, store, timeoutUs, throttle: this.throttle }, replica, request).start(done)
+      }
+      case 'list':
+        return store.list(request.query, done)
+      case 'remove':
+        return store.remove(request.key, done)
+      case 'abortUploads':
+        return store.abortUploads(request.prefix, request.ageMs, done)
+      case 'commit':
+        return membership.tiers.commit(request.commit, (code) => done(controllerError(code), undefined))
+      case 'purged':
+        return membership.tiers.purged(request.topicId, (code) => done(controllerError(code), undefined))
+    }
+  }
+
+  private put(
+    { partition, name, content }: Extract<TierRequest, { content: unknown }>,
+    bytes: Uint8Array,
+    done: ObjectDone<void>,
+  ): ObjectCall {
+    return this.parts.store.put(objectKey(partition, name), bytes, (error) => {
+      if (error === null) this.parts.manifests.keep(partition, name, content)
+      done(error)
+    })
+  }
+
+  private readonly throttle = (bytes: number, proceed: () => void): Timer => {
+    const waiter = { bytes, proceed }
+    this.throttled.add(waiter)
+    if (!this.isAdmitting) this.parts.world.timers.endOfTurn(() => this.admit())
+    this.isAdmitting = true
+    return { cancel: () => void this.throttled.delete(waiter) }
+  }
+
+  private admit(): void {
+    this.tokens.rate = this.setting('remote.log.manager.copy.max.bytes.per.second')
+    // A copy: an upload that proceeds may queue its next piece.
+    for (const waiter of Array.from(this.throttled)) {
+      if (this.tokens.waitUs() > 0) break
+      if (!this.throttled.delete(waiter)) continue
+      this.tokens.take(waiter.bytes)
+      waiter.proceed()
+    }
+    this.isAdmitting = this.throttled.size > 0
+    if (this.isAdmitting) this.parts.world.timers.after(this.tokens.waitUs(), () => this.admit())
+  }
+}
+
+function controllerError(code: ErrorCode): IoError | null {
+  if (code === ErrorCode.NONE) return null
+  const hint = code === ErrorCode.INVALID_CONFIG ? '; check that all brokers have the same remote.log.storage.url' : ''
+  return new IoError('EAGAIN', '', `the controller has not confirmed the change: ${errorName(code)}${hint}`)
+}

@@ -1,0 +1,161 @@
+import { ErrorCode, LIMITS, type LogFields, RateLimitedLog, type Timer, type Uuid } from '@millrace/base'
+import { DutyRunner } from '@millrace/tiering'
+import type { BrokerReplica } from '../replicas/replica.ts'
+import type { ReplicaSlots } from '../replicas/replica-slots.ts'
+import type { RetentionClock } from '../retention-clock.ts'
+import { DeletedTopics } from './deleted-topics.ts'
+import { LedTier, NO_BACKLOG, tierModeOf, type UploadServices } from './led-tier.ts'
+import type { TopicUploadStatus, UploadBacklog, UploadStatus } from './status.ts'
+import { TierIo, type TierIoParts } from './tier-io.ts'
+
+const MAX_BACKOFF_US = 10_000_000
+/** A backlog that is this old is logged, and not more often than this. */
+const PROGRESS_MS = 10_000
+
+export interface UploadsParts extends TierIoParts {
+  readonly replicas: ReplicaSlots
+  readonly tasks: { readonly retentionClock: RetentionClock }
+}
+
+/** Keeps a state machine for each tiered partition that this broker leads, and checks all tiered replicas after changes and at intervals. */
+export class Uploads {
+  private readonly parts: UploadsParts
+  private readonly services: UploadServices
+  private readonly deletedTopics: DeletedTopics
+  private readonly warnings: RateLimitedLog
+  private readonly intervalUs: number
+  /** A follower has no state machine. */
+  private readonly tiers = new Map<BrokerReplica, LedTier | null>()
+  private readonly unchecked = new Set<BrokerReplica>()
+  private checkTimer: Timer | null = null
+  private intervalTimer: Timer | null = null
+  private round = { number: 0, beganUs: 0 }
+  /** When progress was last logged; null while there is no backlog to report. */
+  private reportedUs: number | null = null
+
+  constructor(parts: UploadsParts) {
+    const { world, config, membership, tasks } = parts
+    const io = new TierIo(parts)
+    this.parts = parts
+    this.warnings = new RateLimitedLog(world.log, world.clock)
+    this.intervalUs = io.setting('remote.log.manager.task.interval.ms') * 1000
+    this.services = {
+      world,
+      io,
+      runner: new DutyRunner(world, Math.min(this.intervalUs, MAX_BACKOFF_US)),
+      retentionClock: tasks.retentionClock,
+      counters: { uploadedBytes: 0, uploadedSegments: 0, failures: 0, lastError: null, sweeps: 0, sweptObjects: 0 },
+      failed: (fields, failure) => this.failed(fields, failure),
+    }
+    this.deletedTopics = new DeletedTopics(this.services, membership.image, config.nodeId)
+  }
+
+  start(): void {
+    this.intervalTimer = this.parts.world.timers.after(this.intervalUs, () => {
+      this.start()
+      for (const replica of this.tiers.keys()) this.checkSoon(replica)
+      this.deletedTopics.check()
+      this.countRound()
+      this.logProgress()
+    })
+  }
+
+  stop(): void {
+    this.intervalTimer?.cancel()
+    this.intervalTimer = null
+    this.checkTimer?.cancel()
+    this.deletedTopics.end()
+    for (const tier of this.tiers.values()) tier?.end()
+    this.tiers.clear()
+  }
+
+  /** The replica may have another role, leader epoch, head or settings, or be out of service. */
+  replicaChanged(replica: BrokerReplica): void {
+    if (this.intervalTimer === null) return
+    const mode = tierModeOf(replica)
+    const old = this.tiers.get(replica)
+    if (old?.led.mode !== mode || old.led.leaderEpoch !== replica.machine.leaderEpoch) {
+      old?.end()
+      const isTiered = replica.settings.config.remoteStorageEnable && replica.outOfService === ErrorCode.NONE
+      if (mode === null && !isTiered) return void this.tiers.delete(replica)
+      this.tiers.set(replica, mode === null ? null : new LedTier(replica, mode, this.services))
+    }
+    if (mode !== null) this.checkSoon(replica)
+  }
+
+  imageChanged(): void {
+    if (this.intervalTimer !== null) this.deletedTopics.imageChanged()
+  }
+
+  backlog({ topicId, partition }: { readonly topicId: Uuid; readonly partition: number }): UploadBacklog {
+    const replica = this.parts.replicas.local(topicId, partition)
+    return (replica === null ? null : this.tiers.get(replica))?.backlog() ?? NO_BACKLOG
+  }
+
+  status(): UploadStatus {
+    const byTopic = new Map<string, TopicUploadStatus>()
+    for (const [{ topic, partition }, tier] of this.tiers) {
+      if (tier === null) continue
+      const reason = tier.blocked()
+      if (tier.led.mode === 'off' && reason === null) continue
+      const before = byTopic.get(topic)
+      const blocked = before?.blocked ?? (reason === null ? null : `partition ${partition}: ${reason}`)
+      byTopic.set(topic, { topic, blocked, ...together(before ?? NO_BACKLOG, tier.backlog()) })
+    }
+    const topics = [...byTopic.values()]
+    return { ...this.services.counters, ...topics.reduce(together, NO_BACKLOG), sweepRounds: this.round.number, topics }
+  }
+
+  private checkSoon(replica: BrokerReplica): void {
+    this.unchecked.add(replica)
+    this.checkTimer ??= this.parts.world.timers.after(0, () => this.checkSome())
+  }
+
+  private checkSome(): void {
+    const clock = this.services.retentionClock
+    this.checkTimer = null
+    let count = 0
+    for (const replica of this.unchecked) {
+      if (count++ >= LIMITS.replicasPerTurn) return this.checkSoon(replica)
+      this.unchecked.delete(replica)
+      if (replica.settings.config.remoteStorageEnable) replica.applyRetention(clock.nowMs(), clock.correctTimestamp)
+      this.tiers.get(replica)?.check()
+    }
+  }
+
+  private countRound(): void {
+    const { number, beganUs } = this.round
+    for (const tier of this.tiers.values()) if (tier !== null && tier.sweptUs < beganUs) return
+    this.round = { number: number + 1, beganUs: this.parts.world.clock.monotonicUs() }
+  }
+
+  private logProgress(): void {
+    const { log, clock } = this.parts.world
+    if (clock.monotonicUs() - (this.reportedUs ?? -Infinity) < PROGRESS_MS * 1000) return
+    const { topics, uploadedBytes, pendingBytes, pendingSegments, oldestPendingMs } = this.status()
+    const oldest = topics.find((topic) => topic.oldestPendingMs >= Math.max(oldestPendingMs, PROGRESS_MS))
+    if (oldest !== undefined)
+      log.info(
+        { uploadedBytes, pendingBytes, pendingSegments, oldest },
+        'segments remain to be uploaded to remote storage',
+      )
+    else if (this.reportedUs !== null) log.info({ uploadedBytes }, 'uploads to remote storage have caught up')
+    this.reportedUs = oldest === undefined ? null : clock.monotonicUs()
+  }
+
+  private failed(fields: LogFields, message: string): void {
+    const { counters, world } = this.services
+    counters.failures++
+    counters.lastError = { message, atMs: world.clock.wallMs() }
+    // A message begins with the action of its duty, of which there are few.
+    this.warnings.warn(message.slice(0, message.indexOf(':')), fields, `${message}; retrying`)
+  }
+}
+
+function together(a: UploadBacklog, b: UploadBacklog): UploadBacklog {
+  return {
+    pendingBytes: a.pendingBytes + b.pendingBytes,
+    pendingSegments: a.pendingSegments + b.pendingSegments,
+    oldestPendingMs: Math.max(a.oldestPendingMs, b.oldestPendingMs),
+  }
+}
