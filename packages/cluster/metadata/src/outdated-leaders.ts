@@ -8,6 +8,7 @@ import type { Parts } from './parts.ts'
 import type { RecordValue } from './records.ts'
 import type { ResponseOf, RequestOf, MissingRecords, ReplacedLeader } from './requests.ts'
 import { PartitionDecider } from './partition-decider.ts'
+import type { TierHead } from './tier-head.ts'
 
 /**
  * Replaces leaders that lack acknowledged records, according to their followers. The leader's copy is then outdated, for example because
@@ -26,6 +27,7 @@ export function* replaceLeaders(
     const partition = state.partition(report.topicId, report.partition)
     const key = partitionKey(report)
     if (partition === null || replaced.has(key) || !isOutdated(partition, report, brokerId)) return null
+    if (contradicts(report, state.tierHead(report.topicId, report.partition))) return null
     // A broker that cannot lead yet resends its report.
     if (!decider.eligible(brokerId, partition.directories[partition.replicas.indexOf(brokerId)] as string)) return null
     // The outdated copy may have led before its current lineage began, if its broker has restarted. An empty log does not show since when.
@@ -57,6 +59,11 @@ function isOutdated(
     return false
   if (isLost(partition, writtenEpoch)) return false
   return writtenEpoch < lineEpoch || isr.includes(reporter) || elr.includes(reporter)
+}
+
+/** Uploaded records are final. A follower with others in their place would have to give up its log as a leader, too. */
+function contradicts({ from, writtenEpoch }: MissingRecords, head: TierHead | null): boolean {
+  return head !== null && writtenEpoch >= 0 && (from < head.endOffset || writtenEpoch < head.lastEpoch)
 }
 
 function withoutLeader({ isr, leader }: PartitionImage, outdated: OutdatedLeader): RequestedChange {

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { epochError } from './brokers.ts'
-import { type ClusterImage, partitionKey } from './image.ts'
+import { type ClusterImage, type PartitionImage, partitionKey } from './image.ts'
 import type { MachineContext } from './machine.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, RequestOf, ResponseOf } from './requests.ts'
@@ -26,7 +26,7 @@ export function commitTiers(
     const { topicId, partition, next } = commit
     const old = changed.get(partitionKey(commit)) ?? state.tierHead(topicId, partition) ?? NO_TIER_HEAD
     if (isElsewhere && next !== null) return ErrorCode.INVALID_CONFIG
-    const error = leaderError(state, brokerId, commit) ?? successorError(old, commit)
+    const error = leaderError(state, brokerId, commit) ?? successorError(old, commit) ?? doubtError(state, old, commit)
     if (error !== null) return error
     const startOffset = Math.max(old.startOffset, commit.startOffset)
     const head = { ...(next === null || next.version === old.version ? old : next), startOffset }
@@ -42,6 +42,18 @@ export function commitTiers(
   }
   divider.visited += response.length
   return { records, response }
+}
+
+/** Uploaded records are final, so a leader uploads none while it may be a stale copy that a better one will replace. */
+export function mayUpload({ doubtEpoch, uncompared }: PartitionImage): boolean {
+  return doubtEpoch === 0 || uncompared.length === 0
+}
+
+function doubtError(image: ClusterImage, old: TierHead, { topicId, partition, next }: TierCommit): ErrorCode | null {
+  const grows = next !== null && next.endOffset > old.endOffset
+  return grows && !mayUpload(image.partition(topicId, partition) as PartitionImage)
+    ? ErrorCode.REPLICA_NOT_AVAILABLE
+    : null
 }
 
 function leaderError(image: ClusterImage, brokerId: number, commit: TierCommit): ErrorCode | null {

@@ -173,13 +173,15 @@ export class Follower {
    */
   private mayTruncateCommitted(from: number, to: number, nextEpoch: number | null): boolean {
     const { log, out } = this.replica
-    const { uncleanlyElected, lineEpoch, lostEpochs } = this.state
+    const { uncleanlyElected, lineEpoch, lostEpochs, uploaded = null } = this.state
     const writtenEpoch = log.epochAt(to - 1)
     const isLost = this.isLost(writtenEpoch)
     if (isLost && uncleanlyElected) return true
     const isOverruled = nextEpoch !== null && nextEpoch < lostEpochs.to && !this.isLost(nextEpoch)
     const records = `leader ${this.leader} does not have the acknowledged records at offsets ${from} to ${to - 1}`
     if (isLost) out.quarantine = `${records}, whose loss an unclean election accepted`
+    else if (uploaded !== null && writtenEpoch >= 0 && (from < uploaded.endOffset || writtenEpoch < uploaded.lastEpoch))
+      out.quarantine = `${records}, and other records were uploaded in their place`
     else if (!isOverruled && (writtenEpoch < lineEpoch || this.mayBeElected)) {
       out.missingAtLeader = {
         leaderEpoch: this.epoch,

@@ -25,6 +25,8 @@ export interface PartitionState {
   readonly keptEpochs?: readonly EpochRange[]
   /** From this leader epoch on the leaders descend from an older copy, and other replicas may have more; 0 if they don't. */
   readonly doubtEpoch?: number
+  /** The end of the remote tier, and the leader epoch of its last record. Every leader's log agrees with it. */
+  readonly uploaded?: { readonly endOffset: number; readonly lastEpoch: number } | null
   /** Already capped to the number of replicas. */
   readonly minInsyncReplicas: number
 }

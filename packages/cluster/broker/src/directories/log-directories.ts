@@ -210,7 +210,7 @@ export class LogDirectories {
   // oxlint-disable-next-line max-params -- the log, its settings, and the two callbacks of `create`.
   replace(
     { directory, log }: FoundLog,
-    config: LogConfig,
+    empty: { readonly config: LogConfig; readonly startOffset: number },
     wanted: () => boolean,
     done: (found: FoundLog | null) => void,
   ): void {
@@ -220,8 +220,13 @@ export class LogDirectories {
         if (!wanted() && !this.closing && directory.failure === null) directory.logs.delete(log)
         return done(null)
       }
-      this.create(directory, { topic, topicId, partition, config, startOffset: 0 }, wanted, done)
+      this.create(directory, { topic, topicId, partition, ...empty }, wanted, done)
     })
+  }
+
+  delete({ directory, log }: FoundLog): void {
+    directory.replicas--
+    if (directory.failure === null) directory.logs.delete(log)
   }
 
   /** Uses a repaired log from now on. A new topic with the same name waits for it. */

@@ -36,9 +36,10 @@ export class LogStartWaiters {
   }
 }
 
-/** The smallest log start in the ISR of this leader. A follower that has not reported its log start counts as 0. */
-export function lowWatermarkOf({ machine, log }: ReplicaState, brokerId: number): number {
+/** The smallest log start in the ISR of this leader, and in its head. A follower that has not reported its log start counts as 0. */
+export function lowWatermarkOf({ machine, log, settings, tierHead }: ReplicaState, brokerId: number): number {
   let low = log.logStart
+  if (settings.config.remoteStorageEnable) low = Math.min(low, tierHead?.startOffset ?? 0)
   for (const member of machine.isr) {
     if (member === brokerId) continue
     const follower = machine.followers.find((each) => each.brokerId === member)

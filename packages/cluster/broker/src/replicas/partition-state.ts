@@ -5,11 +5,16 @@ import {
   isElectedUncleanly,
   neededInSync,
   type PartitionImage,
+  type TierHead,
 } from '@millrace/metadata'
 import type { BrokerState, PartitionState } from '@millrace/replication'
 
 /** The committed metadata of a partition in the form that its state machine takes. */
-export function partitionState(image: PartitionImage, minInsyncReplicas: number): PartitionState {
+export function partitionState(
+  image: PartitionImage,
+  minInsyncReplicas: number,
+  head: TierHead | null = null,
+): PartitionState {
   const { replicas, isr, elr, leader, leaderEpoch, partitionEpoch, lineEpoch, keptEpochs, doubtEpoch } = image
   const uncleanlyElected = image.leaderRecovery === 'recovering'
   // Metadata of older versions doesn't name the epochs that an unclean election lost: then it may be all of them.
@@ -27,6 +32,7 @@ export function partitionState(image: PartitionImage, minInsyncReplicas: number)
     lostEpochs,
     keptEpochs,
     doubtEpoch,
+    uploaded: head,
     minInsyncReplicas: neededInSync(image, minInsyncReplicas),
   }
 }

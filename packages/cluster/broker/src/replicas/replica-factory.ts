@@ -1,6 +1,7 @@
 import type { Uuid } from '@millrace/base'
 import { minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
 import { createPartition } from '@millrace/replication'
+import { brokerConfigValue, storageLocation } from '@millrace/settings'
 import type { CollectedChanges } from '../controller-link/image-changes.ts'
 import type { FoundLog } from '../directories/log-directory.ts'
 import type { BrokerConfig } from '../types.ts'
@@ -67,7 +68,7 @@ export class ReplicaFactory {
       replica.touch()
     }
     const minInsync = minInsyncReplicas(this.services.membership.image, image.topic)
-    replica.update(image, partitionState(image, minInsync), this.brokers.map)
+    replica.update(image, partitionState(image, minInsync, head), this.brokers.map)
   }
 
   settingsOf({ topicId, topic }: PartitionImage): TopicSettings {
@@ -77,7 +78,18 @@ export class ReplicaFactory {
       const { nodeId, properties } = this.config
       settings = topicSettings(image, topic, brokerProperties(image, nodeId, properties))
       this.settings.set(topicId, settings)
+      if (settings.config.remoteStorageEnable) this.checkLocation(topic)
     }
     return settings
+  }
+
+  private checkLocation(topic: string): void {
+    const own = storageLocation(brokerConfigValue(this.config.properties, 'remote.log.storage.url'))
+    const { tierLocation } = this.services.membership.image
+    if (own === tierLocation) return
+    this.services.partitionLogger.error(
+      { topic },
+      `this broker has replicas of a tiered topic, but its remote.log.storage.url is ${own || 'not set'}: it cannot upload or serve remote records; set it to ${tierLocation} and restart the broker`,
+    )
   }
 }

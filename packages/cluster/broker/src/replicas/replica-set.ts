@@ -9,8 +9,9 @@ import { affectedReplicas } from './affected-replicas.ts'
 import { assignedDirectory, hasAcceptedLoss, isReliedOn } from './partition-state.ts'
 import type { BrokerReplica, ReplicaOwner, ReplicaServices } from './replica.ts'
 import { ReplicaFactory } from './replica-factory.ts'
-import { ReplicaReports } from './replica-reports.ts'
+import { LOG_MISSING, REPAIRED, ReplicaReports } from './replica-reports.ts'
 import type { Quarantine, ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
+import { TierAlignment } from './tier-alignment.ts'
 
 export interface ReplicaSetParts {
   readonly config: BrokerConfig
@@ -28,10 +29,6 @@ const RESTART_US = 1_000_000
  */
 const KEPT_AFTER_UNCLEAN_ELECTION_US = 2_000_000
 
-// These reasons are sent to the controller and appear in its log.
-const LOG_MISSING = 'its log directory does not contain it'
-const REPAIRED = 'its log was repaired, and other replicas may have the records that it lacks'
-
 /** Creates, replaces and removes the replicas of this broker, according to the committed metadata. */
 export class ReplicaSet implements ReplicaOwner {
   private readonly nodeId: number
@@ -41,6 +38,7 @@ export class ReplicaSet implements ReplicaOwner {
   private readonly services: ReplicaServices
   private readonly factory: ReplicaFactory
   private readonly reports: ReplicaReports
+  private readonly alignment: TierAlignment
   /** How many logs are being created. */
   private creating = 0
   /** While a change of the image is being followed: the slots that get their replica after that. */
@@ -55,6 +53,7 @@ export class ReplicaSet implements ReplicaOwner {
     this.stamps = stamps
     this.services = services
     this.factory = new ReplicaFactory(config, services)
+    this.alignment = new TierAlignment(services)
     this.reports = new ReplicaReports(config.nodeId, directories, services.membership.quarantines)
   }
 
@@ -130,6 +129,7 @@ export class ReplicaSet implements ReplicaOwner {
     slot.image = image
     if (slot.phase === 'offline' && !isReliedOn(image, this.nodeId)) this.reports.done(image)
     else if (slot.phase === 'offline' && slot.found !== null) this.reports.misplaced(image, slot.found.directory)
+    if (this.alignment.isDue(slot)) this.slots.endReplica(slot, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if (slot.phase === 'quarantined') this.tryReplace(slot)
     else if (slot.replica !== null) {
       this.factory.update(slot.replica, image)
@@ -233,7 +233,7 @@ export class ReplicaSet implements ReplicaOwner {
     this.creating++
     directory.replicas++
     const config = this.factory.settingsOf(slot.image).log
-    const request = { topic, topicId, partition, config, startOffset: 0 }
+    const request = { topic, topicId, partition, config, startOffset: this.alignment.startOf(slot) }
     const wanted = (): boolean => !slot.removed
     this.directories.create(directory, request, wanted, (found) => {
       this.creating--
@@ -249,7 +249,7 @@ export class ReplicaSet implements ReplicaOwner {
       return
     }
     slot.found = found
-    if (slot.removed) this.deleteLog(found)
+    if (slot.removed) this.directories.delete(found)
     else if (directory.failure !== null) slot.phase = 'offline'
     else {
       slot.phase = 'serving'
@@ -276,6 +276,7 @@ export class ReplicaSet implements ReplicaOwner {
     slot.quarantine = null
     // A state machine is bound to its broker epoch. `imageChanged` creates one for the next epoch.
     if (!this.services.membership.applied) return
+    if (!this.alignment.align(slot, found.log)) return this.replace(slot)
     const replica = this.factory.create(image, found, this)
     this.slots.setReplica(slot, replica)
     replica.tick(this.services.world.clock.monotonicUs())
@@ -369,10 +370,11 @@ export class ReplicaSet implements ReplicaOwner {
     this.creating++
     const { directory } = slot.found
     const wanted = (): boolean => !slot.removed
-    this.directories.replace(slot.found, this.factory.settingsOf(slot.image).log, wanted, (found) => {
+    const empty = { config: this.factory.settingsOf(slot.image).log, startOffset: this.alignment.startOf(slot) }
+    this.directories.replace(slot.found, empty, wanted, (found) => {
       this.creating--
       const event = 'quarantined replica restarts with an empty log'
-      if (found !== null) this.services.partitionLogger.warn({ topic, partition }, event)
+      if (found !== null && slot.quarantine !== null) this.services.partitionLogger.warn({ topic, partition }, event)
       this.created(slot, directory, found)
     })
   }
@@ -390,11 +392,6 @@ export class ReplicaSet implements ReplicaOwner {
     this.services.partitionLogger.info({ topic, partition, epoch: leaderEpoch }, 'replica removed')
     // While a log is being created, the callback deletes it.
     const isCreating = slot.phase === 'creating' || slot.phase === 'replacing'
-    if (slot.found !== null && !isCreating) this.deleteLog(slot.found)
-  }
-
-  private deleteLog({ directory, log }: FoundLog): void {
-    directory.replicas--
-    if (directory.failure === null) directory.logs.delete(log)
+    if (slot.found !== null && !isCreating) this.directories.delete(slot.found)
   }
 }

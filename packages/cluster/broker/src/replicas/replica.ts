@@ -33,6 +33,7 @@ import { producersOf, type ReplicaProducers } from './replica-producers.ts'
 import type { ReplicaReads } from './replica-reads.ts'
 import type { LeaderReplica } from './replica-state.ts'
 import type { ReplicaTicks } from './replica-ticks.ts'
+import { TieredLogStart } from './tiered-log-start.ts'
 import type { TopicSettings } from './topic-settings.ts'
 import { TransactionalAppends, type TransactionalServices } from './transactional-appends.ts'
 
@@ -120,6 +121,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   private readonly guardedLog: GuardedLog
   private readonly watchers = new Set<() => void>()
   private readonly logStartWaiters = new LogStartWaiters()
+  private tieredLogStart: TieredLogStart | null = null
   /** The number of the last `touch`, from the same counter as `steps`. What consumers see can change without an input of the state machine. */
   private touched = 0
   private knownWatermark: number
@@ -217,9 +219,14 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (error === ErrorCode.NONE && (target < 0 || target > this.machine.highWatermark))
       error = ErrorCode.OFFSET_OUT_OF_RANGE
     if (error !== ErrorCode.NONE) return this.services.world.timers.after(0, () => done(error, -1))
-    this.moveLogStart(target)
+    const isTiered = this.settings.config.remoteStorageEnable
+    const start = isTiered ? Math.max(target, this.logStart) : target
+    if (isTiered) {
+      this.tieredLogStart ??= new TieredLogStart(this, this.services.membership.tiers, this.logStartWaiters)
+      this.tieredLogStart.raise(start)
+    } else this.moveLogStart(start)
     this.touch()
-    return this.logStartWaiters.add(target, done)
+    return this.logStartWaiters.add(start, done)
   }
 
   activeProducers(): Iterable<ProducerView> | ErrorCode {
@@ -273,6 +280,9 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const before = this.machine.leaderEpoch
     if (state.leaderEpoch !== before && state.leader === this.services.brokerId) this.produced.settle()
     this.step({ kind: 'metadata', state, brokers })
+    // Followers adopt the log start from their leader, once their logs are compared.
+    const deletedEnd = this.machine.role === 'leader' ? (this.tierHead?.startOffset ?? 0) : 0
+    if (deletedEnd > this.log.logStart && this.ended === ErrorCode.NONE) this.moveLogStart(deletedEnd)
     this.services.roleChanged(this)
     if (this.machine.role !== 'leader') this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.closeStaleSessions()

@@ -1,0 +1,79 @@
+import { IoError } from '@millrace/base'
+import type { TierHead } from '@millrace/metadata'
+import type { PartitionLog } from '@millrace/storage'
+import type { ReplicaServices } from './replica.ts'
+import type { ReplicaSlot } from './replica-slots.ts'
+
+/**
+ * How a log relates to the head of its partition. `behind`: it ends too early, and has no record that is worth keeping. `diverged`: it has
+ * other records than those that were uploaded, or may have.
+ */
+export type Alignment = 'aligned' | 'behind' | 'diverged'
+
+/** The lowest offset that a leader may give to a new record. */
+function firstFreeOffset({ startOffset, endOffset }: TierHead): number {
+  return Math.max(startOffset, endOffset)
+}
+
+/** Two logs with a record of the same leader epoch at the same offset are equal below it. */
+export function alignmentOf(log: Pick<PartitionLog, 'logStart' | 'endOffset' | 'epochEnd'>, head: TierHead): Alignment {
+  const overlapEnd = Math.min(log.endOffset, head.endOffset)
+  if (log.logStart < overlapEnd) {
+    const own = log.epochEnd(head.lastEpoch)
+    if (own?.epoch !== head.lastEpoch || own.endOffset < overlapEnd) return 'diverged'
+  }
+  return log.endOffset < firstFreeOffset(head) ? 'behind' : 'aligned'
+}
+
+/** Keeps a new leader from reusing offsets that were uploaded or deleted. The check precedes every leader epoch, so a crash only repeats it. */
+export class TierAlignment {
+  private readonly services: ReplicaServices
+
+  constructor(services: ReplicaServices) {
+    this.services = services
+  }
+
+  /** Whether the replica is elected, and must not lead with its log as it is. */
+  isDue(slot: ReplicaSlot): boolean {
+    return slot.replica?.machine.leaderEpoch !== slot.image.leaderEpoch && this.check(slot) !== 'aligned'
+  }
+
+  /** Where a new log of this replica begins. */
+  startOf(slot: ReplicaSlot): number {
+    const head = this.headOf(slot)
+    return head === null ? 0 : firstFreeOffset(head)
+  }
+
+  /** Restarts a log that is behind; it must have no state machine. Returns false if the log must be replaced instead. */
+  align(slot: ReplicaSlot, log: PartitionLog): boolean {
+    const alignment = this.check(slot)
+    if (alignment === 'aligned') return true
+    const { topic, partition, leaderEpoch: epoch } = slot.image
+    const fields = { topic, partition, epoch, endOffset: log.endOffset, restartAt: this.startOf(slot) }
+    const isRestarted = alignment === 'behind' && restart(log, fields.restartAt)
+    const event = 'this leader lacks records that were uploaded or deleted: its log restarts after them'
+    this.services.partitionLogger.warn(fields, isRestarted ? event : `${event}, and the old one is moved to stray/`)
+    return isRestarted
+  }
+
+  private check(slot: ReplicaSlot): Alignment {
+    const head = this.headOf(slot)
+    return head === null || slot.found === null ? 'aligned' : alignmentOf(slot.found.log, head)
+  }
+
+  /** Null for a follower, which is compared with its leader. */
+  private headOf({ image: { topicId, partition, leader } }: ReplicaSlot): TierHead | null {
+    const { brokerId, membership } = this.services
+    return leader === brokerId ? membership.image.tierHead(topicId, partition) : null
+  }
+}
+
+function restart(log: PartitionLog, offset: number): boolean {
+  try {
+    log.restart(offset)
+    return true
+  } catch (error) {
+    if (error instanceof IoError) return false
+    throw error
+  }
+}
