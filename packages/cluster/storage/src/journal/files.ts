@@ -1,4 +1,4 @@
-import { type Disk, type Done, type File, LIMITS, replaceSmallFile, type World } from '@millrace/base'
+import { type Disk, type Done, type File, isShortage, LIMITS, replaceSmallFile, type World } from '@millrace/base'
 import { crc32c } from '@millrace/records'
 import { journalFileName, JOURNAL_ID } from '../disk/file-names.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
@@ -99,11 +99,25 @@ export class JournalFiles {
       this.active.position = 0
       return done(null)
     }
+    this.create(done)
+  }
+
+  /** Skips the names that something else has taken, also since startup. */
+  private create(done: Done<void>): void {
     const { disk, path } = this.options
     while (this.taken.has(this.slots)) this.slots++
     const name = `${path}/${journalFileName(this.slots)}`
+    const skip = (): void => {
+      this.slots++
+      this.create(done)
+    }
     disk.open(name, 'overwrite', (error, file) => {
-      if (error !== null) return done(error)
+      if (error !== null && isShortage(error)) return done(error)
+      if (error !== null)
+        return listSlots(disk, path, (unlisted, { taken }) =>
+          unlisted === null && taken.has(this.slots) ? skip() : done(error),
+        )
+      if (file.size > 0) return file.close(skip)
       disk.syncDir(path, (unsynced) => {
         if (unsynced === null) {
           this.slots++

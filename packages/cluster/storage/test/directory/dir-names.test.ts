@@ -115,6 +115,16 @@ describe('the folder of a log', () => {
   })
 })
 
+it.each(['journal-1', 'journal-1/note'])('the journal avoids %s, which appears while it runs', (name) => {
+  const one = new Directory()
+  one.disk.put(`/data/${name}`, NOTE)
+  const [log] = one.create(['orders', 0])
+  one.write(log!, 8)
+  expect(one.names).toContain('journal-2')
+  one.restart('crash')
+  expect(NOTE.equals(one.disk.file(`/data/${name}`).content)).toBe(true)
+})
+
 describe('a creation that fails and cannot remove its folder', () => {
   it.each([1, 2, 3, 4])('leaves nothing that a start prefers to the log of the next attempt, seed %i', (seed) => {
     const one = new Directory(seed)
