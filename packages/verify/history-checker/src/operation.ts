@@ -87,6 +87,8 @@ export interface Operation {
   readonly final?: boolean
   /** Lookups: `earliest`, `latest`, `timestamp` or `epoch-end`. Admin requests: `delete-records`, `retention` and others. */
   readonly asked?: string
+  /** Changes of `min.insync.replicas`: the new value. */
+  readonly minInSync?: number
   /** The offset that a lookup returned, or the committed offset; -1 for none. The offset of a `commit` is in `from`. */
   readonly answer?: number
   /** The group, and its generation or the member epoch. */

@@ -1,7 +1,7 @@
 import { TRANSACTION_STATE_TOPIC, type Uuid, type World } from '@millrace/base'
 import type { TopicLife } from '@millrace/history-checker'
 import type { BrokerInspection, ReplicaInspection } from '@millrace/broker'
-import { type ClusterImage, minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
+import { type ClusterImage, hasDividedDecisions, minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
 import type { NodeView } from '@millrace/server'
 import { DISK_FAILED } from '@millrace/sim-world'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
@@ -74,7 +74,8 @@ export class ClusterInvariants implements Invariants {
       counts: zeroCounts(),
       uncleanElection: (topic) => allowsUncleanElection(this.metadata.image, topic) ?? uncleanElection,
       minInsyncReplicas: (topic) => minInsyncReplicas(this.metadata.image, topic),
-      changesMinimum: options.changesMinimum ?? (() => false),
+      nextMinimums: (topic) =>
+        hasDividedDecisions(this.metadata.image) ? (options.requestedMinimums?.(topic) ?? []) : [],
       limited: (topic) => hasRetention(this.metadata.image, topic),
       brokerEpoch: (id) => this.metadata.image.brokers.get(id)?.epoch,
       isFull: ({ replicas, directories }, id) =>

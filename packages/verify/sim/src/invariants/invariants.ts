@@ -15,8 +15,8 @@ export interface InvariantsOptions extends Files {
   readonly uncleanElection?: boolean
   /** Topics besides `COMPACTED_TOPIC` whose replicas compact their logs. These are not compared with each other. */
   readonly compacted?: readonly string[]
-  /** Whether a client's change of this topic's `min.insync.replicas` may be under way. */
-  readonly changesMinimum?: (topic: string) => boolean
+  /** The values of this topic's `min.insync.replicas` in requests that a controller may still execute. */
+  readonly requestedMinimums?: (topic: string) => readonly number[]
   /** The virtual time. The default is always 0. */
   readonly nowUs?: () => number
   /** Called when a partition continues under a leader that has lost committed records to disk damage, because no other replica was known to have them. */

@@ -112,7 +112,8 @@ export class PartitionModel {
     if (now.isr.length >= enough || this.committed.length === 0 || !this.rules.fsync) return
     // A divided decision empties the ELR before it lowers the minimum.
     const isSameIsr = now.leader !== -1 && now.isr.join() === old.isr.join()
-    if (isSameIsr && now.elr.length === 0 && this.rules.changesMinimum(now.topic)) return
+    const isMet = (minimum: number): boolean => now.isr.length >= minimum
+    if (isSameIsr && now.elr.length === 0 && this.rules.nextMinimums(now.topic).some(isMet)) return
     for (const id of [...old.isr, ...old.elr]) {
       if (now.isr.includes(id) || now.elr.includes(id) || !now.replicas.includes(id)) continue
       const mirror = this.mirrors.get(id)

@@ -7,8 +7,8 @@ export interface PartitionRules {
   /** Whether unclean leader elections are enabled for this topic. */
   uncleanElection(topic: string): boolean
   minInsyncReplicas(topic: string): number
-  /** Whether a change of `min.insync.replicas` may be under way. */
-  changesMinimum(topic: string): boolean
+  /** The values to which a divided decision may be changing `min.insync.replicas`. */
+  nextMinimums(topic: string): readonly number[]
   /** Whether the topic has a retention limit. Then each replica moves its log start by itself, at slightly different times. */
   limited(topic: string): boolean
   /** The epoch of the registered broker. */

@@ -309,9 +309,9 @@ export class Simulation implements NodeWatcher {
       wipes: (node) => this.faultBudget.wipesOf(node),
       compacted: [...compactedTopicsOf(this.plan), ...compactedQueueTopics(this.plan.queues)],
       fsync: !this.losses.inPageCache,
-      changesMinimum: (name) =>
-        this.workload.history.some(
-          ({ topic, asked, outcome }) => topic === name && asked === 'min.insync.replicas' && outcome !== 'ok',
+      requestedMinimums: (name) =>
+        this.workload.history.flatMap(({ topic, minInSync, outcome }) =>
+          topic === name && outcome === 'info' ? (minInSync ?? []) : [],
         ),
       nowUs: () => this.schedule.nowUs,
       allowedLoss: (partition) => this.losses.allow(partition),

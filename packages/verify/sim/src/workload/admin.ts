@@ -125,7 +125,8 @@ export class Admin implements Role {
       resourceName: topic.name,
       configs: [{ name, configOperation: SET, value: configs[name] as string }],
     }
-    this.ask(connection, this.begin({ kind: 'admin', topic: topic.name, asked }), {
+    const value = name === 'min.insync.replicas' && { minInSync: Number(configs[name]) }
+    this.ask(connection, this.begin({ kind: 'admin', topic: topic.name, asked, ...value }), {
       api: IncrementalAlterConfigsApi,
       request: { resources: [resource], validateOnly: false },
       error: ({ responses }) => responses[0]?.errorCode ?? -1,
@@ -230,7 +231,7 @@ export class Admin implements Role {
   }
 
   private begin(
-    told: Pick<Operation, 'kind' | 'topic' | 'asked' | 'from'> & { readonly partition?: number },
+    told: Pick<Operation, 'kind' | 'topic' | 'asked' | 'from' | 'minInSync'> & { readonly partition?: number },
   ): Operation {
     const { client } = this
     const operation: Operation = {

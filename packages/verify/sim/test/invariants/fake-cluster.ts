@@ -268,7 +268,7 @@ export class FakeCluster {
   private lives = 0
   private partitionEpoch = 0
 
-  constructor(options: Pick<InvariantsOptions, 'fsync' | 'uncleanElection' | 'damageCost' | 'changesMinimum'> = {}) {
+  constructor(options: Pick<InvariantsOptions, 'fsync' | 'uncleanElection' | 'damageCost' | 'requestedMinimums'> = {}) {
     this.invariants = createInvariants({
       peek: (node, _path, at, into) => {
         const bytes = this.node(node).replica.log.bytes.subarray(at, at + into.length)

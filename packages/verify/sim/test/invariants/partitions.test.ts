@@ -359,17 +359,19 @@ describe('the invariants of partitions', () => {
     expect(() => cluster.decide({ isr: [1] })).toThrow('ElrIsKept: ')
   })
 
-  it('ElrIsKept: the ELR is emptied below the minimum only while the minimum is being changed', () => {
-    const belowMinimum = (isChanging: boolean): FakeCluster => {
-      const cluster = withRecord({ changesMinimum: () => isChanging })
+  it('ElrIsKept: the ELR is emptied below the minimum only by a divided decision that lowers the minimum to the ISR', () => {
+    const belowMinimum = (requested: readonly number[], level = 3): FakeCluster => {
+      const cluster = withRecord({ requestedMinimums: () => requested })
+      cluster.commit([{ name: 'featureLevel', value: { name: 'metadata.version', level } }])
       const value = { resourceKind: 2, resourceName: 'events', name: 'min.insync.replicas', value: '3' }
       cluster.commit([{ name: 'config', value }])
       cluster.decide({ isr: [1, 2], elr: [3] })
       return cluster
     }
-    expect(() => belowMinimum(true).decide({ isr: [1, 2], elr: [] })).not.toThrow()
-    expect(() => belowMinimum(true).decide({ isr: [1], elr: [] })).toThrow('ElrIsKept: ')
-    expect(() => belowMinimum(false).decide({ isr: [1, 2], elr: [] })).toThrow('ElrIsKept: ')
+    expect(() => belowMinimum([2]).decide({ isr: [1, 2], elr: [] })).not.toThrow()
+    expect(() => belowMinimum([1]).decide({ isr: [1], elr: [] })).toThrow('ElrIsKept: ')
+    for (const cluster of [belowMinimum([]), belowMinimum([3]), belowMinimum([2], 1)])
+      expect(() => cluster.decide({ isr: [1, 2], elr: [] })).toThrow('ElrIsKept: ')
   })
 
   it('a replica that leaves the ISR below the minimum is in the ELR, unless it is quarantined', () => {
