@@ -1,7 +1,7 @@
 import { assert, ErrorCode } from '@millrace/base'
 import type { Accepted, Done, Lane, PeerHandler, PeerStream, Refusal, Steps, Uuid, World } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
-import { applyingWork, type ClusterImage, type ImageChanges } from '@millrace/metadata'
+import { applyingWork, type ClusterImage, hasDividedDecisions, type ImageChanges } from '@millrace/metadata'
 import type { RaftView } from '@millrace/raft'
 import {
   CONTROLLERS_LEARNED_SINCE,
@@ -157,6 +157,7 @@ class ControllerNode implements Controller, QuorumListener {
   committed(index: number, term: number, payload: Uint8Array): number {
     // An entry of a later term was committed, so another node has taken over and this one had not heard of it yet.
     if (this.activeController !== null && term > this.activeController.term) this.resign(null)
+    const wasDivided = hasDividedDecisions(this.state.image)
     let changes: ImageChanges | null = null
     try {
       assert(
@@ -168,6 +169,8 @@ class ControllerNode implements Controller, QuorumListener {
       this.cannotApply(error)
     }
     if (changes === null) return 0
+    if (!wasDivided && hasDividedDecisions(this.state.image))
+      this.world.log.info({ index }, 'the metadata has switched to the format for large clusters')
     this.activeController?.committed(index, changes)
     return applyingWork(payload, changes)
   }

@@ -263,6 +263,8 @@ describe('nodes of an older release', () => {
     cluster.quorum.outdated = []
     upgraded.heartbeat()
     expect(hasDividedDecisions(cluster.controller.image)).toBe(true)
+    upgraded.heartbeat({ wantFence: true })
+    expect(cluster.log.lines.filter(({ event }) => event.startsWith('the metadata has switched'))).toHaveLength(1)
   })
 
   test('may be among the controllers that are not connected', () => {

@@ -2,6 +2,7 @@
 // adds ten more consumers. Reports pauses and lost or duplicate records. With --from, it is a rolling upgrade.
 // Takes some minutes.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { LIMITS } from '@millrace/base'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import type { MemberClient } from '../../harness/cluster/members/member.ts'
 import { longestWithin, median, type Span } from '../../harness/cluster/members/pauses.ts'
@@ -20,7 +21,8 @@ import { exitWith, program } from '../../harness/program.ts'
 const USAGE = `npm run e2e -- rolling [--client kafkajs|platformatic] [--members 10] [--add 10] [--partitions 900] [--rate 200] [--json] [--kafka | --from RELEASE]
 kafkajs uses the classic group protocol, platformatic the new one (KIP-848). Without --client, both are tested. --kafka tests Apache Kafka instead of Millrace
 (needs Java and KAFKA_LIBS=<directory of its jars>). Its log has no rebalances, so only the pauses of members are reported.
---from starts with a released version, such as 3521d7e3, so that the restarts upgrade the cluster. One more restart follows.`
+--from starts with a released version, such as 3521d7e3, so that the restarts upgrade the cluster. One more restart follows.
+With more than ${LIMITS.undividedPartitions} partitions, the metadata must have switched to the format for large clusters before that restart.`
 const { values, say } = program(USAGE, {
   client: ['kafkajs', 'platformatic'],
   members: '10',
@@ -77,6 +79,16 @@ async function restart(cluster: ProcessCluster, scenario: GroupScenario, id: num
   })
 }
 
+async function awaitLargeFormat({ nodes }: ProcessCluster): Promise<void> {
+  const switched = 'the metadata has switched to the format for large clusters'
+  const line = await waitFor(
+    `a controller to log "${switched}"`,
+    TIMEOUT_MS,
+    async () => nodes.flatMap((node) => node.lines()).find(({ event }) => event === switched) ?? null,
+  )
+  say(`${switched} with entry ${String(line['index'])}`)
+}
+
 interface Run {
   readonly client: string
   readonly steps: readonly Step[]
@@ -102,7 +114,7 @@ async function run(client: MemberClient): Promise<Run> {
     const steps: Step[] = []
     for (const { id } of cluster.nodes)
       steps.push(await step(cluster, scenario, `restart of node ${id}`, () => restart(cluster, scenario, id)))
-    // A large cluster has now switched to the newer metadata format.
+    if (first !== MILLRACE && partitions > LIMITS.undividedPartitions) await awaitLargeFormat(cluster)
     if (first !== MILLRACE)
       steps.push(await step(cluster, scenario, 'second restart of node 1', () => restart(cluster, scenario, 1)))
     const adding = async (): Promise<void> => {
