@@ -73,8 +73,7 @@ export class ActiveController {
       closeSession: (brokerId, reason) => this.sessions.close(brokerId, reason),
     })
     this.balancing = new Balancing({ ...parts, image: committed.image, proposals: this.proposals })
-    const admin = new Admin({
-      proposals: this.proposals,
+    const admin = new Admin(this.proposals, {
       quorum,
       image: machine.image,
       properties,

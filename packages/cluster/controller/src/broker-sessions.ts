@@ -125,7 +125,7 @@ export class BrokerSessions implements SessionHandler {
         previousIsLive,
       },
       (response, index) => this.registered(session, frame, response, index),
-      () => this.admit(session),
+      { decided: () => this.admit(session) },
     )
   }
 

@@ -39,16 +39,19 @@ export interface TurnOptions {
   readonly kind?: TaskKind
   /** Called in place of `run` if this controller resigns before. */
   readonly dropped?: () => void
-  /** Called in place of the response of a submitted request that fails in a later turn, before it has written anything. */
+}
+
+export interface SubmitOptions {
+  /** Called as soon as the image has the whole decision. */
+  readonly decided?: () => void
+  /** Called in place of the response if the request fails in a later turn, before it has written anything. */
   readonly failed?: (error: unknown) => void
 }
 
 /** A request from its submission to its last part. */
-interface Submitted<K extends RequestKind> {
+interface Submitted<K extends RequestKind> extends SubmitOptions {
   readonly request: RequestOf<K>
   readonly callback: ResponseCallback<ResponseOf<K>>
-  readonly decided: (() => void) | undefined
-  readonly failed: TurnOptions['failed']
   parts: Parts<ResponseOf<K>> | null
   /** How many of its parts had records. */
   written: number
@@ -78,8 +81,6 @@ export class Proposals {
   private readonly queue: DecisionQueue
   private replayed = 0
   private isDeciding = false
-  /** The options of the `inTurn` callback that is running. */
-  private turn: TurnOptions = {}
   private runs: Uint8Array[] = []
   private runBytes = 0
   private records = 0
@@ -132,12 +133,7 @@ export class Proposals {
   inTurn(run: () => void, options: TurnOptions = {}): void {
     const task = {
       run: (): boolean => {
-        this.turn = options
-        try {
-          run()
-        } finally {
-          this.turn = {}
-        }
+        run()
         return false
       },
       dropped: () => options.dropped?.(),
@@ -147,15 +143,15 @@ export class Proposals {
   }
 
   /**
-   * Decides when the earlier requests are decided; the response comes at the end of that turn at the earliest. `decided` is called as soon as
-   * the image has the whole decision. If the decision begins at once, this throws {@link DecisionTooLarge}, and errors of the machine.
+   * Decides when the earlier requests are decided; the response comes at the end of that turn at the earliest.
+   * If the decision begins at once, this throws {@link DecisionTooLarge}, and errors of the machine.
    */
   submit<K extends RequestKind>(
     request: RequestOf<K>,
     callback: ResponseCallback<ResponseOf<K>>,
-    decided?: () => void,
+    options: SubmitOptions = {},
   ): void {
-    const submitted: Submitted<K> = { request, callback, decided, failed: this.turn.failed, parts: null, written: 0 }
+    const submitted: Submitted<K> = { request, callback, parts: null, written: 0, ...options }
     let isLater = false
     const task = {
       run: () => (isLater ? this.decideOrResign(submitted) : this.decidePart(submitted)),

@@ -19,7 +19,6 @@ import { createPartitions, createTopics, deleteTopics } from './topics.ts'
 import { addRaftVoter, removeRaftVoter } from './voters.ts'
 
 export interface AdminParts {
-  readonly proposals: Proposals
   readonly quorum: Quorum
   readonly image: ClusterImage
   readonly properties: Properties
@@ -29,6 +28,8 @@ export interface AdminParts {
 
 /** What the handler of one request uses. */
 export interface RequestParts extends AdminParts {
+  /** If a decision fails, the client gets an error. */
+  readonly proposals: Pick<Proposals, 'submit'>
   readonly mutationQuota: MutationQuota
 }
 
@@ -87,10 +88,12 @@ const MAX_BODY_BYTES = 15 * 1024 * 1024
 
 /** Handles the admin requests of Kafka clients. */
 export class Admin {
+  private readonly proposals: Proposals
   private readonly parts: AdminParts
   private readonly mutationQuotas: MutationQuotas
 
-  constructor(parts: AdminParts) {
+  constructor(proposals: Proposals, parts: AdminParts) {
+    this.proposals = proposals
     this.parts = parts
     this.mutationQuotas = new MutationQuotas(parts)
   }
@@ -119,20 +122,22 @@ export class Admin {
       this.parts.log.error({ api: api.name, error }, 'the controller failed to handle a request')
       refuse(error instanceof DecisionTooLarge ? ErrorCode.POLICY_VIOLATION : ErrorCode.UNKNOWN_SERVER_ERROR)
     }
+    const { proposals } = this
+    const submit: Proposals['submit'] = (change, callback, options) =>
+      proposals.submit(change, callback, { failed, ...options })
     const run = (): void => {
       try {
         const mutationQuota = this.mutationQuotas.of(forwarded)
-        handler({ ...this.parts, mutationQuota }, request as never, reply, apiVersion)
+        handler({ ...this.parts, proposals: { submit }, mutationQuota }, request as never, reply, apiVersion)
       } catch (error) {
         failed(error)
       }
     }
-    const { proposals, log } = this.parts
     const dropped = (): void => reply(null, NOT_APPLIED)
     if (ASK_QUORUM.has(handler)) return proposals.confirm((leads) => (leads ? run() : dropped()))
     if (proposals.waitingBytes < LIMITS.waitingDecisionBytes)
-      return proposals.inTurn(run, { kind: 'client', bytes: body.length + WAITING_OVERHEAD_BYTES, dropped, failed })
-    log.warn(
+      return proposals.inTurn(run, { kind: 'client', bytes: body.length + WAITING_OVERHEAD_BYTES, dropped })
+    this.parts.log.warn(
       { api: api.name, bytes: proposals.waitingBytes },
       'a request was rejected: too many wait for the controller',
     )
