@@ -8,7 +8,9 @@ import {
   createSchedule,
   type DiskCopy,
   drive,
+  type Life,
   type Network,
+  SimBucket,
   type SimSchedule,
   VirtualMachine,
 } from '@millrace/sim-world'
@@ -37,6 +39,7 @@ export class VirtualCluster {
   private readonly machines: readonly Machine[]
   private readonly properties: BrokerConfig['properties']
   private starts = 0
+  private simBucket: SimBucket | null = null
   /** The log directories of brokers that start from now on, besides `/data`. */
   moreLogDirs: BrokerConfig['logDirs'] = []
 
@@ -67,6 +70,11 @@ export class VirtualCluster {
     for (const id of ids) this.start(id)
   }
 
+  /** What `remote.log.storage.url` names. */
+  get bucket(): SimBucket {
+    return (this.simBucket ??= new SimBucket({ schedule: this.schedule, random: this.random.fork('bucket') }))
+  }
+
   /** The brokers whose process runs. */
   get running(): readonly number[] {
     return this.machines.filter(({ broker }) => broker !== null).map(({ id }) => id)
@@ -80,7 +88,8 @@ export class VirtualCluster {
       random: this.random.fork(`${name}#${++this.starts}`),
       log: this.log.child({ node: id }),
     })
-    const broker = createBroker(world, this.configOf(machine, world))
+    const openObjectStore = { value: () => this.bucket.store(machine.hardware.life as Life) }
+    const broker = createBroker(Object.create(world, { openObjectStore }) as World, this.configOf(machine, world))
     machine.broker = broker
     const accept = (bytes: Uint8Array, ...rest: readonly unknown[]): ReturnType<Broker['accept']> =>
       broker.accept(Hello.decode(bytes), ...(rest as [never, never]))
