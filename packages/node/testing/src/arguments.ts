@@ -34,6 +34,7 @@ export const OPTIONS = objectOf<TestClusterOptions>(
     topics: optional(valuesOf(TOPIC, 'an object of topics by their names')),
     properties: optional(valuesOf(argument.simple, 'an object of settings')),
     http: optional(flag),
+    tieredStorage: optional(flag),
     registry: optional(flag),
     console: optional(flag),
     users: optional(valuesOf(argument.secret, 'an object of passwords by user')),

@@ -4,11 +4,13 @@ import { type Logger, MillraceError, type RaftStoreFactory, RateLimitedLog, type
 import {
   type DirectNetwork,
   MemoryDisk,
+  MemoryObjectStore,
   MemoryRaftStores,
   memoryWorld,
   type MortalWorld,
   mortalWorld,
   NodeTls,
+  openObjectStore,
   Path,
   TcpStreams,
 } from '@millrace/runtime'
@@ -16,6 +18,7 @@ import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import { DEFAULTS } from './arguments.ts'
 import { BreakableDisk } from './faults/disk.ts'
 import { ClientNetwork } from './faults/clients.ts'
+import { MEMORY_BUCKET_URL } from './node-settings.ts'
 import { withPresentTimestamps } from './present-timestamps.ts'
 import type { TestClock } from './test-clock.ts'
 
@@ -23,6 +26,8 @@ import type { TestClock } from './test-clock.ts'
 export interface SharedWorld {
   readonly network: DirectNetwork
   readonly clock: TestClock
+  /** The objects of the cluster's own bucket. */
+  readonly objects: Map<string, Uint8Array>
 }
 
 /** One run of a node, from start to exit. */
@@ -132,7 +137,7 @@ export class ClusterNode {
   }
 
   private run(): NodeRun {
-    const { clock, network } = this.shared
+    const { clock, network, objects } = this.shared
     const timers = clock.newTimers()
     const world = memoryWorld({
       name: this.name,
@@ -141,6 +146,7 @@ export class ClusterNode {
       clock,
       disk: this.disk.disk,
       raftStore: this.raftStore,
+      openObjectStore: (url) => (url === MEMORY_BUCKET_URL ? new MemoryObjectStore(objects) : openObjectStore(url)),
       streams: withPresentTimestamps(this.clients, clock),
       log: this.log,
       fatal: (_, cause) => {

@@ -61,7 +61,7 @@ export class InProcessCluster implements TestCluster {
     this.bootstrap = reserved.ports.slice(0, configs.length).map((port) => `127.0.0.1:${port}`)
     this.http = configs.flatMap(({ http }) => (http === null ? [] : [`${scheme}://127.0.0.1:${http.bind.port}`]))
     this.reserved = reserved
-    const shared = { network: this.network, clock: this.clock }
+    const shared = { network: this.network, clock: this.clock, objects: new Map() }
     this.nodes = configs.map(
       (config) => new ClusterNode(config, options.log?.(config.nodeId) ?? new MemoryLogger(), shared),
     )

@@ -1,6 +1,16 @@
 import { MillraceError } from '@millrace/base'
 import { type NodeConfig, readNodeConfig } from '@millrace/server'
 
+/** The URL that stands for a test cluster's own bucket. */
+export const MEMORY_BUCKET_URL = 'file:///test-cluster-memory'
+
+/** A test should not wait for uploads and local retention. */
+export const TIERED_STORAGE: Readonly<Record<string, string>> = {
+  'remote.log.storage.url': MEMORY_BUCKET_URL,
+  'remote.log.manager.task.interval.ms': '100',
+  'log.retention.check.interval.ms': '100',
+}
+
 /**
  * The name of a node on the network between nodes. With secured listeners it is an address of this machine, where connections between nodes need
  * no TLS.

@@ -5,7 +5,7 @@ import type { Node } from '@millrace/server'
 import { check, OPTIONS } from './arguments.ts'
 import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
 import { InProcessCluster } from './in-process-cluster.ts'
-import { configOf } from './node-settings.ts'
+import { configOf, TIERED_STORAGE } from './node-settings.ts'
 import { reservePorts } from './ports.ts'
 import { securedListener } from './secured-listener.ts'
 import type { Duration } from './test-clock.ts'
@@ -24,6 +24,8 @@ export interface TestClusterOptions {
   readonly registry?: boolean
   /** Whether to start the web console, for inspecting the cluster while a test waits. */
   readonly console?: boolean
+  /** Whether the cluster has a bucket in memory, so that topics can set `remote.storage.enable`. */
+  readonly tieredStorage?: boolean
   /** Passwords by user name. Clients must then use TLS, trust the CA in `cluster.authority`, and authenticate with SASL PLAIN or SCRAM. */
   readonly users?: Readonly<Record<string, string>>
   /** Creates the logger of a node. By default, log messages are kept in memory. */
@@ -146,7 +148,12 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
     const configs = ports.map((_, at) => {
       const httpPort = reserved.ports[count + at]
       const http = httpPort === undefined ? {} : { 'http.listener': `127.0.0.1:${httpPort}` }
-      const own = { ...http, ...properties, ...access?.properties }
+      const own = {
+        ...http,
+        ...(options.tieredStorage === true && TIERED_STORAGE),
+        ...properties,
+        ...access?.properties,
+      }
       return configOf(at + 1, ports, own, { isSecured: access !== null })
     })
     cluster = new InProcessCluster(configs, reserved, { ...options, access })
