@@ -95,18 +95,31 @@ describe('the checks of a cluster', () => {
   })
 
   it('report a disk that does not answer', () => {
-    const directory = { broker: 1, path: '/d', error: { code: ErrorCode.REQUEST_TIMED_OUT } } as unknown as LogDir
+    const directory = {
+      broker: 1,
+      path: '/d',
+      replicas: [],
+      error: { code: ErrorCode.REQUEST_TIMED_OUT },
+    } as unknown as LogDir
     expect(checkDisks([directory])).toMatchObject([
       { severity: 'problem', message: 'The disk of log directory /d of broker 1 does not respond.' },
     ])
   })
 
   it('report a disk that is almost full', () => {
-    const directory = { broker: 1, path: '/d', error: null, totalBytes: 100 } as unknown as LogDir
+    const directory = { broker: 1, path: '/d', replicas: [], error: null, totalBytes: 100 } as unknown as LogDir
     expect(checkDisks([{ ...directory, usableBytes: 7 }])).toMatchObject([{ severity: 'warning' }])
     expect(checkDisks([{ ...directory, usableBytes: 50 }])).toMatchObject([{ severity: 'ok' }])
     const rules = { settings: new Map([[1, [{ name: 'log.dir.min.free.bytes', value: '60' } as ConfigEntry]]]) }
     expect(checkDisks([{ ...directory, usableBytes: 50 }], rules)).toMatchObject([{ severity: 'problem' }])
+  })
+
+  it('report a topic whose uploads are behind', () => {
+    const replicas = [{ topic: 't', partition: 0, remote: { pendingBytes: 2e9, pendingMs: 3_600_000 } }]
+    const directory = { broker: 1, error: null, totalBytes: 100, usableBytes: 50, replicas } as unknown as LogDir
+    expect(checkDisks([directory])).toMatchObject([
+      { severity: 'warning', message: expect.stringContaining('Topic t has 2 GB') },
+    ])
   })
 
   it('report settings that differ, except those of each node', () => {

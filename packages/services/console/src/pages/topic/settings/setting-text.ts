@@ -56,6 +56,10 @@ export function effectOf({ name, from, to, replicas }: Change): string | null {
     return 'Records are deleted when their retention expires, even the latest record of a key.'
   if (name === 'min.insync.replicas' && Number(to) === replicas && replicas > 1)
     return 'When one broker stops, writes with acks=all are rejected until it is back.'
+  if (name === 'remote.storage.enable')
+    return to.trim().toLowerCase() === 'true'
+      ? 'Sealed segments are uploaded. To free disk space, also set local.retention.ms or local.retention.bytes.'
+      : 'All records that are only in tiered storage are deleted. This cannot be undone.'
   if (name === 'compression.type') return 'It applies to new records only.'
   return null
 }
