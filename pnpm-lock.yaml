@@ -8,6 +8,9 @@ importers:
 
   .:
     dependencies:
+      '@aws-sdk/client-s3':
+        specifier: ^3.1194.0
+        version: 3.1194.0
       '@fastify/compress':
         specifier: ^9.2.1
         version: 9.2.1
@@ -409,6 +412,9 @@ importers:
       '@millrace/rpc':
         specifier: workspace:*
         version: link:../rpc
+      '@millrace/s3':
+        specifier: workspace:*
+        version: link:../../core/s3
       level:
         specifier: ^10.0.0
         version: 10.0.0
@@ -637,6 +643,9 @@ importers:
       '@millrace/registry':
         specifier: workspace:*
         version: link:../../sdk/registry
+      '@millrace/s3':
+        specifier: workspace:*
+        version: link:../../core/s3
       avsc:
         specifier: ^5.7.9
         version: 5.7.9
@@ -693,6 +702,15 @@ importers:
       snappyjs:
         specifier: ^0.7.0
         version: 0.7.0
+
+  packages/core/s3:
+    dependencies:
+      '@aws-sdk/client-s3':
+        specifier: ^3.1194.0
+        version: 3.1194.0
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../base
 
   packages/core/security:
     dependencies:
@@ -975,6 +993,9 @@ importers:
       '@aws-sdk/client-s3':
         specifier: ^3.1194.0
         version: 3.1194.0
+      '@millrace/s3':
+        specifier: workspace:*
+        version: link:../../core/s3
       '@millrace/streams':
         specifier: workspace:*
         version: link:../streams

@@ -2,7 +2,7 @@
 import { runSink } from '@millrace/connect'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { s3Sink } from '../src/index.ts'
-import { S3Server } from '../test/s3-server.ts'
+import { S3Server } from '../../../core/s3/test/s3-server.ts'
 import { SAMPLE, SAMPLE_VALUES } from '../test/sample.ts'
 import { HAS_PYTHON, installJudge, judge } from './judge.ts'
 

@@ -1,5 +1,6 @@
-import { HeadBucketCommand, S3Client, type S3ClientConfig } from '@aws-sdk/client-s3'
+import { HeadBucketCommand, type S3Client, type S3ClientConfig } from '@aws-sdk/client-s3'
 import type { ConfigKeys, ConfigOf, ConfigProblem } from '@millrace/connect'
+import { createClient, type S3Error } from '@millrace/s3'
 
 /** How the sink and the source reach their bucket. */
 export const CONNECTION_KEYS = {
@@ -74,32 +75,16 @@ export const CONNECTION_KEYS = {
 
 export type ConnectionConfig = ConfigOf<typeof CONNECTION_KEYS>
 
-const CONNECT_MS = 10_000
-const SILENCE_MS = 30_000
-
 export function s3Client(config: ConnectionConfig): S3Client {
   const { 'store.url': endpoint } = config
   const credentials = credentialsOf(config)
-  const client = new S3Client({
+  return createClient({
     region: config['s3.region'],
     forcePathStyle: config['s3.path.style.access.enabled'],
     maxAttempts: config['s3.part.retries'] + 1,
-    requestHandler: { connectionTimeout: CONNECT_MS, socketTimeout: SILENCE_MS },
     ...(credentials !== null && { credentials }),
-    // Not all S3-compatible services support the newer checksums.
-    ...(endpoint !== null && {
-      endpoint,
-      requestChecksumCalculation: 'WHEN_REQUIRED',
-      responseChecksumValidation: 'WHEN_REQUIRED',
-    }),
+    ...(endpoint !== null && { endpoint }),
   })
-  client.middlewareStack.add((next) => (request) => next(request).catch(throwAsS3Error), { step: 'initialize' })
-  return client
-}
-
-/** `$metadata` distinguishes a failed request from a corrupt object. The SDK omits it if a request fails before it is sent, for example without credentials. */
-function throwAsS3Error(error: S3Error): never {
-  throw Object.assign(error, { $metadata: error.$metadata ?? {} })
 }
 
 type Credentials = NonNullable<S3ClientConfig['credentials']>
@@ -154,35 +139,4 @@ export async function bucketProblems(config: ConnectionConfig, signal: AbortSign
   } finally {
     client.destroy()
   }
-}
-
-/** An error of the SDK. Network errors have no status. */
-export interface S3Error extends Error {
-  readonly $metadata?: { readonly httpStatusCode?: number }
-}
-
-/** Transient errors, even if the response has a status such as 400 or 200: S3 detects some only after it has begun to respond. */
-const TRANSIENT = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|OperationAborted|Throttl.*)$/
-/** Errors without a response that are not retriable: invalid settings, and untrusted certificates. */
-const LASTING =
-  /^(?:CredentialsProviderError|AbortError|TypeError|ERR_INVALID_URL|ERR_TLS_CERT.*|CERT_.*|.*SELF_SIGNED.*|UNABLE_TO_.*)$/
-/** Operations that the service does not implement. */
-const UNSUPPORTED = [501, 505]
-
-/** Whether the request is retriable. */
-export function isRetriable(error: unknown): boolean {
-  const { name, code = '', $metadata } = error as S3Error & { readonly code?: string }
-  if (TRANSIENT.test(name)) return true
-  const status = $metadata?.httpStatusCode
-  if (status === undefined) return !LASTING.test(name) && !LASTING.test(code)
-  return (status >= 500 && !UNSUPPORTED.includes(status)) || status === 408 || status === 429
-}
-
-/** Describes a failed request: the SDK's message alone is sometimes only `UnknownError`. */
-export function reasonOf(error: unknown): string {
-  const { name, message, $metadata, code } = error as S3Error & { readonly code?: string }
-  const status = $metadata?.httpStatusCode
-  return [message || code || name, status === undefined ? null : `(${name}, status ${status})`]
-    .filter(Boolean)
-    .join(' ')
 }

@@ -2,7 +2,7 @@
 import { type Properties, runSink, runSource } from '@millrace/connect'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'
-import { S3Server } from './s3-server.ts'
+import { S3Server } from '../../../core/s3/test/s3-server.ts'
 
 let server: S3Server
 beforeEach(async () => {

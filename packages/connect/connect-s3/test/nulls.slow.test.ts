@@ -2,7 +2,7 @@
 import { type Properties, runSink, runSource, type Schema } from '@millrace/connect'
 import { describe, expect, it } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'
-import { S3Server } from './s3-server.ts'
+import { S3Server } from '../../../core/s3/test/s3-server.ts'
 
 const DISCOUNT = { name: 'discount', schema: { type: 'int32', optional: true, default: 10 } } as const
 const COUNT = { name: 'count', schema: { type: 'int32', default: 1 } } as const

@@ -18,7 +18,7 @@ import { jsonFormat } from '../src/formats/text-files.ts'
 import { s3Sink } from '../src/index.ts'
 import { ObjectWriter } from '../src/sink/object-writer.ts'
 import { Uploads } from '../src/sink/uploads.ts'
-import { S3Server } from './s3-server.ts'
+import { S3Server } from '../../../core/s3/test/s3-server.ts'
 
 const BYTES: Schema = { type: 'bytes' }
 

@@ -7,7 +7,7 @@ import type { SchemaElement } from 'hyparquet'
 import { parquetWriteBuffer } from 'hyparquet-writer'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'
-import { S3Server, type StoredObject } from './s3-server.ts'
+import { S3Server, type StoredObject } from '../../../core/s3/test/s3-server.ts'
 import { SAMPLE, SAMPLE_VALUES } from './sample.ts'
 
 let server: S3Server

@@ -2,7 +2,7 @@
 import { runSource, type SourcePosition, type SourceRun } from '@millrace/connect'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { s3Source } from '../src/index.ts'
-import { S3Server } from './s3-server.ts'
+import { S3Server } from '../../../core/s3/test/s3-server.ts'
 
 let server: S3Server
 beforeEach(async () => {

@@ -2,7 +2,7 @@
 import { runSink } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import { s3Sink } from '../src/index.ts'
-import { S3Server } from './s3-server.ts'
+import { S3Server } from '../../../core/s3/test/s3-server.ts'
 
 it('stores and commits the records that follow a truncation of the partition', async () => {
   await using server = await S3Server.start()

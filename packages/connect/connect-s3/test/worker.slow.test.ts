@@ -4,7 +4,7 @@ import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { configure, startCluster, startTestWorker } from '../../connect/test/workers.ts'
 import { s3Sink, s3Source } from '../src/index.ts'
-import { S3Server } from './s3-server.ts'
+import { S3Server } from '../../../core/s3/test/s3-server.ts'
 
 let cluster: TestCluster
 let worker: Worker

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { S3Server } from '../../../connect/connect-s3/test/s3-server.ts'
+import { S3Server } from '../../../core/s3/test/s3-server.ts'
 import { storageContract } from '../../streams/test/run/storage-contract.ts'
 import { s3 } from '../src/index.ts'
 

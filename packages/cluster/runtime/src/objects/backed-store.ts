@@ -3,6 +3,7 @@ import { IoError } from '@millrace/base'
 import type {
   ByteRange,
   ObjectCall,
+  ObjectContent,
   ObjectDone,
   ObjectEntry,
   ObjectPage,
@@ -12,12 +13,9 @@ import type {
 } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
 
-/** The bytes of an object, piece by piece. */
-export type Content = AsyncIterable<readonly Uint8Array[]> | Iterable<readonly Uint8Array[]>
-
 /** Where the objects of a store are. Keys are valid, and `signal` is aborted when the call is cancelled or has ended. */
 export interface ObjectBackend {
-  write(key: string, content: Content, signal: AbortSignal): Promise<void>
+  write(key: string, content: ObjectContent, signal: AbortSignal): Promise<void>
   read(key: string, range: ByteRange | null, signal: AbortSignal): Promise<Uint8Array>
   list(query: ObjectQuery, signal: AbortSignal): Promise<ObjectPage>
   remove(key: string, signal: AbortSignal): Promise<void>
@@ -52,6 +50,8 @@ export class BackedStore implements ObjectStore {
   }
 
   get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall {
+    // HTTP has no empty range.
+    if (range?.bytes === 0) return this.call(key, done, async () => new Uint8Array())
     return this.call(key, done, (signal) => this.backend.read(validKey(key), range && validRange(range), signal))
   }
 

@@ -4,12 +4,12 @@ import type { FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { IoError } from '@millrace/base'
-import type { ByteRange, Done, ObjectEntry, ObjectPage, ObjectQuery } from '@millrace/base'
+import type { ByteRange, Done, ObjectContent, ObjectEntry, ObjectPage, ObjectQuery } from '@millrace/base'
 import { NameChanges } from '../disk/name-changes.ts'
 import { ioError } from '../io-error.ts'
 import { SYSTEM_FILES, thisSystem } from '../system.ts'
 import { PAGE_ENTRIES, beyondEnd, pageOf } from './backed-store.ts'
-import type { Content, ObjectBackend } from './backed-store.ts'
+import type { ObjectBackend } from './backed-store.ts'
 import { ThreadShare } from './thread-share.ts'
 
 /** An empty directory in the root. It distinguishes the store from the bare mount point that remains after an unmount. */
@@ -40,7 +40,7 @@ export class FileBackend implements ObjectBackend {
     this.pageEntries = pageEntries
   }
 
-  async write(key: string, content: Content, signal: AbortSignal): Promise<void> {
+  async write(key: string, content: ObjectContent, signal: AbortSignal): Promise<void> {
     const path = join(this.root, key)
     const temporary = join(dirname(path), `.upload-${Date.now()}-${randomUUID()}`)
     try {
@@ -166,7 +166,7 @@ export class FileBackend implements ObjectBackend {
   }
 }
 
-async function fill(file: FileHandle, content: Content, signal: AbortSignal): Promise<void> {
+async function fill(file: FileHandle, content: ObjectContent, signal: AbortSignal): Promise<void> {
   let unsyncedBytes = 0
   for await (const piece of content) {
     const bytes = piece.length === 1 ? (piece[0] as Uint8Array) : Buffer.concat(piece)

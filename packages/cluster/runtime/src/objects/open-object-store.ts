@@ -1,11 +1,13 @@
-import { fileURLToPath } from 'node:url'
-import { MillraceError } from '@millrace/base'
 import type { ObjectStore } from '@millrace/base'
 import { BackedStore } from './backed-store.ts'
 import { FileBackend } from './file-backend.ts'
+import { S3Backend } from './s3-backend.ts'
+import { directoryOf, s3Location } from './store-url.ts'
 
-/** Opens the store of a URL without contacting it. Throws a `MillraceError` CONFIG_INVALID for an invalid URL. */
-export function openObjectStore(url: string): ObjectStore {
-  if (!url.startsWith('file:///')) throw new MillraceError('CONFIG_INVALID', 'The URL must begin with file:///.')
-  return new BackedStore(url, new FileBackend(fileURLToPath(url)))
+/** Opens the store of an `s3://` or `file://` URL without contacting it. Throws a `MillraceError` CONFIG_INVALID for an invalid URL. */
+export function openObjectStore(text: string): ObjectStore {
+  const url = text.trim()
+  if (!url.startsWith('s3://')) return new BackedStore(url.replace(/\/+$/, ''), new FileBackend(directoryOf(url)))
+  const location = s3Location(url, process.env)
+  return new BackedStore(location.url, new S3Backend(location))
 }

@@ -1,6 +1,6 @@
 import { HeadObjectCommand, paginateListObjectsV2, type S3Client } from '@aws-sdk/client-s3'
 import type { Logger, SinkRecord } from '@millrace/connect'
-import { isRetriable, reasonOf, type S3Error } from '../connection.ts'
+import { isRetriable, isUnauthenticated, reasonOf, type S3Error } from '@millrace/s3'
 import { markOf, nameIn, nameStart, TOPIC_ID } from '../object-names.ts'
 import type { SinkConfig } from './sink-config.ts'
 
@@ -40,12 +40,9 @@ export async function findArchive(
   }
 }
 
-/** S3 returns these with the same status as a missing permission. */
-const NOT_AUTHENTICATED = /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|RequestTimeTooSkewed)$/
-
 /** Whether the request is denied or unsupported. After any other error a later upload can succeed, and must not replace objects that were not seen. */
-function isDeniedOrUnsupported({ name, $metadata }: S3Error): boolean {
-  return [403, 405, 501].includes($metadata?.httpStatusCode ?? 0) && !NOT_AUTHENTICATED.test(name)
+function isDeniedOrUnsupported(error: S3Error): boolean {
+  return [403, 405, 501].includes(error.$metadata?.httpStatusCode ?? 0) && !isUnauthenticated(error)
 }
 
 async function findMark(

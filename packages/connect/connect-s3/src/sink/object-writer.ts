@@ -1,22 +1,11 @@
-import {
-  AbortMultipartUploadCommand,
-  CompleteMultipartUploadCommand,
-  type CompletedPart,
-  CreateMultipartUploadCommand,
-  HeadObjectCommand,
-  PutObjectCommand,
-  PutObjectTaggingCommand,
-  UploadPartCommand,
-} from '@aws-sdk/client-s3'
+import { type CompletedPart, PutObjectCommand, PutObjectTaggingCommand } from '@aws-sdk/client-s3'
 import type { Data } from '@millrace/connect'
+import { MAX_PARTS, MIN_PART_BYTES, MultipartUpload } from '@millrace/s3'
 import type { Encoder } from '../formats/format.ts'
 import { OFFSETS, TOPIC_ID } from '../object-names.ts'
 import { RecordOffsets } from '../record-offsets.ts'
 import type { AbortSignals, Uploads } from './uploads.ts'
 
-/** The minimum part size of S3, except for the last part of an object. */
-export const MIN_PART_BYTES = 5 << 20
-const MAX_PARTS = 10_000
 const LAST_PARTS = 10
 
 /** What all objects of a task have in common. */
@@ -55,11 +44,10 @@ export class ObjectWriter {
   /** What is encoded and not sent yet. */
   private chunks: Uint8Array[] = []
   private chunkBytes = 0
-  private upload: Promise<string> | null = null
+  private upload: Promise<MultipartUpload> | null = null
   private readonly sent: Promise<CompletedPart>[] = []
   /** The size of all parts but the last one: some services, such as Cloudflare R2, complete no other uploads. Null before the first part. */
   private partBytes: number | null = null
-  private sentBytes = 0
 
   constructor(parts: ObjectParts) {
     this.parts = parts
@@ -105,9 +93,9 @@ export class ObjectWriter {
     } else {
       this.sendParts(this.partBytes ?? settings.partBytes)
       if (this.chunkBytes > 0) this.sendPart(this.chunkBytes)
-      const [UploadId, Parts] = await Promise.all([this.upload, Promise.all(this.sent)])
+      const [upload, sent] = await Promise.all([this.upload, Promise.all(this.sent)])
       await mayAppear
-      await this.complete(UploadId, Parts)
+      await uploads.send(0, (_, signal) => upload.complete(sent, signal), signals)
     }
     this.upload = null
     if (settings.tagsObjects) await this.tag()
@@ -118,11 +106,9 @@ export class ObjectWriter {
     const { uploads, signals } = this.parts
     uploads.heldBytes -= this.bytes
     this.chunks = []
-    const UploadId = await this.upload?.catch(() => undefined)
+    const upload = await this.upload?.catch(() => undefined)
     await Promise.allSettled(this.sent)
-    if (UploadId === undefined) return
-    const abort = new AbortMultipartUploadCommand({ ...this.place, UploadId })
-    await uploads.send(0, (client, signal) => client.send(abort, signal), signals)
+    if (upload !== undefined) await uploads.send(0, (_, signal) => upload.abort(signal), signals)
   }
 
   private add(add: () => void, offset: number): void {
@@ -192,56 +178,16 @@ export class ObjectWriter {
     this.upload = upload
     const { uploads, signals } = this.parts
     const [PartNumber, Body] = [this.sent.length + 1, this.joined(bytes)]
-    this.sentBytes += bytes
-    const sending = uploads.send(
-      bytes,
-      async (client, signal) => {
-        const part = new UploadPartCommand({ ...this.place, UploadId: await upload, PartNumber, Body })
-        const { ETag, ChecksumCRC32 } = await client.send(part, signal)
-        return { ETag, PartNumber, ...(ChecksumCRC32 !== undefined && { ChecksumCRC32 }) }
-      },
-      signals,
-    )
+    const sending = uploads.send(bytes, async (_, signal) => (await upload).sendPart(PartNumber, Body, signal), signals)
     // `finish` waits for it. Until then `Uploads` knows of an error.
     sending.catch(() => undefined)
     this.sent.push(sending)
   }
 
-  private async begin(): Promise<string> {
+  private begin(): Promise<MultipartUpload> {
     const { uploads, signals } = this.parts
-    const { UploadId = '' } = await uploads.send(
-      0,
-      async (client, signal) => {
-        // The parts then get this checksum. AWS's own uploader specifies it, and some bucket configurations require it.
-        const hasChecksums = (await client.config.requestChecksumCalculation()) === 'WHEN_SUPPORTED'
-        const checksum = hasChecksums && ({ ChecksumAlgorithm: 'CRC32' } as const)
-        return client.send(
-          new CreateMultipartUploadCommand({ ...this.place, ...this.creation(null), ...checksum }),
-          signal,
-        )
-      },
-      signals,
-    )
-    return UploadId
-  }
-
-  private async complete(UploadId: string, Parts: CompletedPart[]): Promise<void> {
-    const { uploads, signals } = this.parts
-    const complete = new CompleteMultipartUploadCommand({ ...this.place, UploadId, MultipartUpload: { Parts } })
-    await uploads.send(
-      0,
-      async (client, signal) => {
-        try {
-          await client.send(complete, signal)
-        } catch (error) {
-          // An earlier attempt may have succeeded without a response.
-          if ((error as Error).name !== 'NoSuchUpload') throw error
-          const { ContentLength } = await client.send(new HeadObjectCommand(this.place), signal)
-          if (ContentLength !== this.sentBytes) throw error
-        }
-      },
-      signals,
-    )
+    const object = { ...this.place, ...this.creation(null) }
+    return uploads.send(0, (client, signal) => MultipartUpload.begin(client, object, signal), signals)
   }
 
   private async tag(): Promise<void> {

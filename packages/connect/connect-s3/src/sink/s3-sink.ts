@@ -10,12 +10,12 @@ import {
   type SinkTask,
   type TopicPartition,
 } from '@millrace/connect'
-import { bucketProblems, isRetriable, reasonOf, s3Client } from '../connection.ts'
+import { isRetriable, MIN_PART_BYTES, reasonOf } from '@millrace/s3'
+import { bucketProblems, s3Client } from '../connection.ts'
 import { placeOf } from '../object-names.ts'
 import { findArchive } from './archive.ts'
 import { formatNamed, SINK_CONFIG, type SinkConfig } from './sink-config.ts'
 import { abortIncompleteUploads } from './incomplete-uploads.ts'
-import { MIN_PART_BYTES } from './object-writer.ts'
 import { type FilesParts, PartitionFiles } from './partition-files.ts'
 import { partitionerOf, timestampExtractor } from './partitioner.ts'
 import { storedParts } from './record-parts.ts'

@@ -1,10 +1,10 @@
 import type { ConfigKeys, ConfigOf } from '@millrace/connect'
+import { MIN_PART_BYTES } from '@millrace/s3'
 import { CONNECTION_KEYS } from '../connection.ts'
 import { AVRO_CODECS, avroFormat } from '../formats/avro-file.ts'
 import type { Format } from '../formats/format.ts'
 import { PARQUET_CODECS, parquetFormat } from '../formats/parquet-file.ts'
 import { bytesFormat, jsonFormat } from '../formats/text-files.ts'
-import { MIN_PART_BYTES } from './object-writer.ts'
 import { SettingError } from './partitioner.ts'
 
 const ignored = (doc: string) => ({ type: 'STRING', default: null, ignored: true, importance: 'LOW', doc }) as const

@@ -1,7 +1,7 @@
 import { exponentialBackoff } from '@millrace/base'
 import type { S3Client } from '@aws-sdk/client-s3'
 import { pause } from '@millrace/connect'
-import { isRetriable, reasonOf } from '../connection.ts'
+import { isRetriable, reasonOf } from '@millrace/s3'
 
 const MAX_REQUESTS = 8
 const BACKOFF_MS = { first: 100, max: 10_000 }

@@ -10,7 +10,8 @@ import {
   type SourceRemoval,
   type SourceTask,
 } from '@millrace/connect'
-import { bucketProblems, isRetriable, reasonOf, s3Client } from '../connection.ts'
+import { isMissing, isRetriable, reasonOf } from '@millrace/s3'
+import { bucketProblems, s3Client } from '../connection.ts'
 import { SOURCE_CONFIG, type SourceConfig, sourceProblems } from './source-config.ts'
 import { ObjectFiles } from './object-files.ts'
 import { type FoundObject, inOrder, listObjects, type Share } from './object-list.ts'
@@ -292,7 +293,7 @@ function isOfNetwork(error: unknown): boolean {
 
 function isGone(error: unknown): boolean {
   const status = (error as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode
-  return status === 412 || (status === 404 && (error as Error).name === 'NoSuchKey')
+  return status === 412 || isMissing(error)
 }
 
 function named(error: unknown, object: FoundObject | undefined): Error {

@@ -39,6 +39,9 @@ export interface ByteRange {
 /** Supplies the next bytes of an object, or null at its end. It is called again only after `done`, and the bytes then belong to the store. */
 export type ObjectSource = (done: ObjectDone<readonly Uint8Array[] | null>) => void
 
+/** The pieces of an object, for the implementations of a store. */
+export type ObjectContent = AsyncIterable<readonly Uint8Array[]> | Iterable<readonly Uint8Array[]>
+
 /**
  * A bucket or a directory, below a prefix. Objects appear atomically, and are durable and listed once their write has succeeded. Any call
  * may hang, so callers set deadlines. A write or removal that failed or was cancelled may still take effect, at any later time.

@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto'
-import { createServer, type IncomingMessage, type Server } from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
 // Nothing in these tests may look for credentials or settings outside of them.
@@ -25,6 +25,7 @@ interface Upload {
   /** The checksum of its parts; undefined without one. */
   readonly checksum: string | undefined
   readonly metadata: StoredObject['metadata']
+  readonly began?: Date
   readonly parts: Map<number, Buffer>
 }
 
@@ -36,7 +37,7 @@ interface Answer {
 
 const MIN_PART_BYTES = 5 << 20
 
-/** The part of S3's protocol that the connectors use, in memory, with one bucket named `test`. */
+/** The part of S3's protocol that Millrace uses, in memory, with one bucket named `test`. */
 export class S3Server implements AsyncDisposable {
   readonly objects = new Map<string, StoredObject>()
   readonly uploads = new Map<string, Upload>()
@@ -46,16 +47,23 @@ export class S3Server implements AsyncDisposable {
   intercept: (method: string, url: URL) => number | null = () => null
   /** Called before each answer to a GET. The connection ends after so many bytes of the body. */
   cut: (url: URL) => number | null = () => null
+  /** Called after a request has taken effect. A function that it returns responds instead. */
+  replace: (request: IncomingMessage) => ((response: ServerResponse) => void) | null = () => null
   private readonly server: Server
 
   private constructor() {
     this.server = createServer((request, response) => {
-      void this.answer(request).then(({ status = 200, headers = {}, body = '' }) => {
-        response.writeHead(status, { 'content-length': String(Buffer.byteLength(body)), ...headers })
-        const cut = request.method === 'GET' ? this.cut(new URL(request.url ?? '', 'http://localhost')) : null
-        if (cut === null) response.end(request.method === 'HEAD' ? undefined : body)
-        else response.write(Buffer.from(body).subarray(0, cut), () => response.destroy())
-      })
+      void this.answer(request).then(
+        ({ status = 200, headers = {}, body = '' }) => {
+          const respond = this.replace(request)
+          if (respond !== null) return respond(response)
+          response.writeHead(status, { 'content-length': String(Buffer.byteLength(body)), ...headers })
+          const cut = request.method === 'GET' ? this.cut(new URL(request.url ?? '', 'http://localhost')) : null
+          if (cut === null) response.end(request.method === 'HEAD' ? undefined : body)
+          else response.write(Buffer.from(body).subarray(0, cut), () => response.destroy())
+        },
+        () => response.destroy(),
+      )
     })
   }
 
@@ -114,6 +122,7 @@ export class S3Server implements AsyncDisposable {
     if (upload !== null || url.searchParams.has('uploads')) return this.multipart(request, { key, url, body })
     if (url.searchParams.has('tagging')) return this.tag(key, body.toString())
     if (request.method === 'PUT') this.put(key, body, metadataIn(request))
+    if (request.method === 'PUT') return { headers: { etag: this.objects.get(key)?.etag ?? '' } }
     if (request.method === 'DELETE') this.objects.delete(key)
     if (request.method === 'DELETE') return { status: 204 }
     const object = this.objects.get(key)
@@ -126,7 +135,7 @@ export class S3Server implements AsyncDisposable {
     const id = url.searchParams.get('uploadId') ?? randomUUID()
     const checksum = request.headers['x-amz-checksum-algorithm']?.toString()
     if (url.searchParams.has('uploads'))
-      this.uploads.set(id, { key, parts: new Map(), metadata: metadataIn(request), checksum })
+      this.uploads.set(id, { key, parts: new Map(), metadata: metadataIn(request), checksum, began: new Date() })
     const upload = this.uploads.get(id)
     if (upload === undefined) return failure(404, 'NoSuchUpload')
     if (url.searchParams.has('uploads'))
@@ -143,7 +152,9 @@ export class S3Server implements AsyncDisposable {
       this.put(key, Buffer.concat(parts), upload.metadata)
     }
     this.uploads.delete(id)
-    return method === 'POST' ? { body: '<CompleteMultipartUploadResult/>' } : { status: 204 }
+    return method === 'POST'
+      ? { body: '<CompleteMultipartUploadResult><ETag>"all"</ETag></CompleteMultipartUploadResult>' }
+      : { status: 204 }
   }
 
   private tag(key: string, xml: string): Answer {
@@ -155,7 +166,10 @@ export class S3Server implements AsyncDisposable {
   private listUploads(url: URL): Answer {
     const prefix = url.searchParams.get('prefix') ?? ''
     const found = [...this.uploads].filter(([, { key }]) => key.startsWith(prefix))
-    const entries = found.map(([id, { key }]) => `<Upload><Key>${key}</Key><UploadId>${id}</UploadId></Upload>`)
+    const entries = found.map(
+      ([id, { key, began = new Date() }]) =>
+        `<Upload><Initiated>${began.toISOString()}</Initiated><Key>${key}</Key><UploadId>${id}</UploadId></Upload>`,
+    )
     return { body: `<ListMultipartUploadsResult>${entries.join('')}</ListMultipartUploadsResult>` }
   }
 
@@ -163,8 +177,13 @@ export class S3Server implements AsyncDisposable {
   private list(url: URL): Answer {
     const { searchParams: query } = url
     const after = query.get('continuation-token') ?? query.get('start-after') ?? ''
-    const keys = this.keys.filter((key) => key.startsWith(query.get('prefix') ?? '') && key > after)
+    const prefix = query.get('prefix') ?? ''
+    const folderOf = (key: string): string =>
+      query.has('delimiter') ? key.slice(0, key.indexOf('/', prefix.length) + 1) : ''
+    const names = this.keys.filter((key) => key.startsWith(prefix)).map((key) => folderOf(key) || key)
+    const keys = [...new Set(names)].filter((key) => key > after)
     const entries = keys.slice(0, 2).map((key) => {
+      if (folderOf(key) !== '') return `<CommonPrefixes><Prefix>${key}</Prefix></CommonPrefixes>`
       const { etag, body, modified } = this.objects.get(key) as StoredObject
       return `<Contents><Key>${key}</Key><ETag>${etag}</ETag><Size>${body.length}</Size><LastModified>${modified.toISOString()}</LastModified></Contents>`
     })
@@ -186,6 +205,7 @@ function read({ headers }: IncomingMessage, { body, etag, modified, metadata }: 
   const own = { ...metadata, etag, 'last-modified': modified.toUTCString() }
   const [, from, to = ''] = /^bytes=(\d+)-(\d*)$/.exec(headers.range ?? '') ?? []
   if (from === undefined) return { headers: own, body }
+  if (Number(from) >= body.length) return failure(416, 'InvalidRange')
   const part = body.subarray(Number(from), to === '' ? undefined : Number(to) + 1)
   const range = `bytes ${from}-${Number(from) + part.length - 1}/${body.length}`
   return { status: 206, headers: { ...own, 'content-range': range }, body: part }

@@ -1,0 +1,40 @@
+import { withDeadlines } from '@millrace/base'
+import type { ObjectDone, ObjectSource, Timers } from '@millrace/base'
+import { expect, test, vi } from 'vitest'
+import { MemoryObjectStore } from '../../src/index.ts'
+
+function timedStore() {
+  const [inner, running] = [new MemoryObjectStore(), new Set<() => void>()]
+  const timers: Timers = {
+    after: (_, run) => {
+      running.add(run)
+      return { cancel: () => void running.delete(run) }
+    },
+    endOfTurn: (run) => run(),
+  }
+  return { inner, running, store: withDeadlines(inner, timers, 1000), done: vi.fn<ObjectDone<unknown>>() }
+}
+
+test('the deadline of an upload pauses for its source, and then cancels the call with EAGAIN', () => {
+  const { inner, running, store, done } = timedStore()
+  const [cancel, source] = [vi.fn<() => void>(), vi.fn<ObjectSource>()]
+  const upload = vi.spyOn(inner, 'upload').mockReturnValue({ cancel })
+  store.upload('a', source, done)
+  expect(running.size).toBe(1)
+  upload.mock.lastCall?.[1](() => undefined)
+  expect(running.size).toBe(0)
+  source.mock.lastCall?.[0](null, [])
+  for (const expire of running) expire()
+  upload.mock.lastCall?.[2](null)
+  expect(done.mock.calls.map(([error]) => error?.code)).toEqual(['EAGAIN'])
+  expect(cancel).toHaveBeenCalledOnce()
+})
+
+test('cancelling and closing leave no timer', () => {
+  const { running, store, done } = timedStore()
+  store.get('a', null, done).cancel()
+  store.remove('a', done)
+  expect(running.size).toBe(1)
+  store.close()
+  expect(running.size).toBe(0)
+})

@@ -1,0 +1,101 @@
+import fs from 'node:fs'
+import { join, relative } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { ObjectDone, ObjectStore } from '@millrace/base'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { openObjectStore, untilReal } from '../../src/index.ts'
+import { NameChanges } from '../../src/disk/name-changes.ts'
+import { temporaryDirectory } from '../contracts.ts'
+import { called, outcome, repeated } from './calls.ts'
+
+const BYTES = Buffer.from('a')
+let directory: ReturnType<typeof temporaryDirectory>
+let root: string
+let store: ObjectStore
+
+beforeEach(() => {
+  directory = temporaryDirectory()
+  root = join(directory.path, 'my store')
+  fs.mkdirSync(root)
+  store = openObjectStore(pathToFileURL(root).href)
+})
+afterEach(() => {
+  vi.restoreAllMocks()
+  directory.remove()
+})
+
+const put = (key: string): Promise<string> => outcome((done) => store.put(key, BYTES, done))
+const get = (key: string): Promise<string> => outcome((done) => store.get(key, null, done))
+const remove = (key: string): Promise<string> => outcome((done) => store.remove(key, done))
+
+test('a write syncs its file before it is visible, and then every folder', async () => {
+  const synced: string[] = []
+  const note = (what: string): void => void synced.push(`${what} ${fs.existsSync(join(root, 'a/b/c'))}`)
+  const { open } = fs.promises
+  vi.spyOn(fs.promises, 'open').mockImplementation(async (...args) =>
+    Object.assign(await open(...args), { sync: async () => note('file') }),
+  )
+  vi.spyOn(NameChanges.prototype, 'sync').mockImplementation((path, done) => done(null, note(relative(root, path))))
+  await put('a/b/c')
+  expect(synced).toEqual(['file false', `${join('a', 'b')} true`, 'a true', ' true'])
+})
+
+test.for(['nothing', 'a mount point'])('every call is EOTHER while an unmount leaves %s', async (left) => {
+  await put('a/b')
+  fs.renameSync(root, `${root}.away`)
+  if (left !== 'nothing') fs.mkdirSync(root)
+  const listed = outcome((done) => store.list({ prefix: 'a/' }, done))
+  expect(new Set(await Promise.all([put('a/c'), get('a/b'), remove('a/b'), listed]))).toEqual(new Set(['EOTHER']))
+  if (left !== 'nothing') fs.rmdirSync(root)
+  expect(fs.existsSync(root)).toBe(false)
+  fs.renameSync(`${root}.away`, root)
+  expect(await get('a/b')).toBe('ok')
+})
+
+test('a directory that never existed is not created', async () => {
+  fs.rmdirSync(root)
+  expect([await put('a'), await get('a'), fs.existsSync(root)]).toEqual(['EOTHER', 'EOTHER', false])
+})
+
+test('a write succeeds if a removal takes its empty folder away, and no folder remains', async () => {
+  const { open } = fs.promises
+  vi.spyOn(fs.promises, 'open').mockImplementationOnce((...args) => remove('a/b/other').then(() => open(...args)))
+  expect([await put('a/b/c'), await get('a/b/c'), await remove('a/b/c')]).toEqual(['ok', 'ok', 'ok'])
+  expect(fs.readdirSync(root)).toEqual(['.millrace'])
+})
+
+test('only an old upload is aborted, and it cannot succeed after that', async () => {
+  const waiting: ObjectDone<null>[] = []
+  const uploaded = outcome((done) =>
+    store.upload(
+      'a/b',
+      repeated(BYTES, 1, (end) => waiting.push(end)),
+      done,
+    ),
+  )
+  await untilReal(() => waiting.length > 0, 'the first piece')
+  await called((done) => store.abortUploads('', 3_600_000, done))
+  expect(fs.readdirSync(join(root, 'a'))).toHaveLength(1)
+  await called((done) => store.abortUploads('', 0, done))
+  waiting[0]?.(null, null)
+  expect([await uploaded, fs.readdirSync(root)]).toEqual(['EOTHER', ['.millrace']])
+})
+
+test('a file system that hangs gets two threads, however many calls are cancelled', async () => {
+  const { promise, resolve } = Promise.withResolvers<fs.Stats>()
+  const stat = vi.spyOn(fs.promises, 'stat').mockReturnValue(promise)
+  for (let round = 0; round < 20; round++) {
+    const call = store.get('a', null, () => expect.unreachable())
+    await new Promise(setImmediate)
+    call.cancel()
+  }
+  expect(stat).toHaveBeenCalledTimes(2)
+  stat.mockRestore()
+  fs.mkdirSync(join(root, '.millrace'))
+  resolve(fs.statSync(root))
+  expect(await put('a')).toBe('ok')
+})
+
+test.for(['../a', 'a//b', '/a', 'a\\..\\b', 'C:a', ''])('the key "%s" is refused', async (key) => {
+  await expect(called((done) => store.put(key, BYTES, done))).rejects.toThrow('not a valid object key')
+})

@@ -1,0 +1,134 @@
+import {
+  type CompletedPart,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+  type S3Client,
+} from '@aws-sdk/client-s3'
+import type { ByteRange, ObjectContent, ObjectPage, ObjectQuery } from '@millrace/base'
+import { invalidResponse, isMissing } from './errors.ts'
+import { abortUpload, incompleteUploads, MAX_PARTS, MultipartUpload, type Sending } from './multipart-upload.ts'
+import { joined, partsOf } from './parts.ts'
+
+const PART_BYTES = 8 * 2 ** 20
+const PARTS_IN_FLIGHT = 2
+const CLEANUP_MS = 5_000
+
+/** The objects below a prefix, through a client of `createClient`. Calls reject with the errors of the SDK. */
+export class S3Bucket {
+  private readonly client: S3Client
+  private readonly name: string
+  private readonly prefix: string
+  private readonly closing = new AbortController()
+
+  constructor(client: S3Client, name: string, prefix: string) {
+    this.client = client
+    this.name = name
+    this.prefix = prefix
+  }
+
+  /** Writes an object with one request. */
+  async put(key: string, Body: Uint8Array, sending: Sending = {}): Promise<void> {
+    await this.client.send(new PutObjectCommand({ ...this.place(key), Body }), sending)
+  }
+
+  /** Writes an object of unknown size, and reads one part ahead of those in flight. An object of one part takes one request. */
+  async upload(key: string, content: ObjectContent, sending: Sending = {}): Promise<void> {
+    const sent: Promise<CompletedPart>[] = []
+    let upload: MultipartUpload | undefined
+    try {
+      for await (const { bytes, isLast } of partsOf(content, PART_BYTES)) {
+        if (isLast && upload === undefined) return await this.put(key, bytes, sending)
+        if (sent.length === MAX_PARTS) throw new RangeError(`an object cannot exceed ${MAX_PARTS * PART_BYTES} bytes`)
+        upload ??= await MultipartUpload.begin(this.client, this.place(key), sending)
+        await sent.at(-PARTS_IN_FLIGHT)
+        const part = upload.sendPart(sent.length + 1, bytes, sending)
+        // It may fail before it is awaited.
+        part.catch(() => undefined)
+        sent.push(part)
+      }
+      await upload?.complete(await Promise.all(sent), sending)
+    } catch (error) {
+      if (upload !== undefined) void this.discard(upload, sent)
+      throw error
+    }
+  }
+
+  /** Null if the object does not exist. A range must not be empty, and is cut at the end of the object. */
+  async get(key: string, range: ByteRange | null = null, sending: Sending = {}): Promise<Uint8Array | null> {
+    const Range = range === null ? undefined : `bytes=${range.at}-${range.at + range.bytes - 1}`
+    const object = await this.client
+      .send(new GetObjectCommand({ ...this.place(key), Range }), sending)
+      .catch(nullIfMissing)
+    if (object === null) return null
+    const [, first, last] = /(\d+)-(\d+)/.exec(object.ContentRange ?? '') ?? []
+    const announced = first === undefined ? object.ContentLength : Number(last) - Number(first) + 1
+    const chunks: Uint8Array[] = []
+    let bytes = 0
+    for await (const chunk of object.Body as AsyncIterable<Uint8Array>) {
+      chunks.push(chunk)
+      bytes += chunk.length
+      if (bytes > (announced ?? Infinity)) break
+    }
+    if (bytes !== (announced ?? bytes)) throw invalidResponse('GetObject', `has ${bytes} bytes instead of ${announced}`)
+    return joined(chunks)
+  }
+
+  async list({ prefix, folders, cursor }: ObjectQuery, sending: Sending = {}): Promise<ObjectPage> {
+    const list = new ListObjectsV2Command({
+      Bucket: this.name,
+      Prefix: this.prefix + prefix,
+      Delimiter: folders === true ? '/' : undefined,
+      ContinuationToken: cursor ?? undefined,
+    })
+    const {
+      Contents = [],
+      CommonPrefixes = [],
+      NextContinuationToken,
+      IsTruncated,
+    } = await this.client.send(list, sending)
+    // Consoles and file gateways represent a folder by an empty object with a trailing slash.
+    const objects = Contents.filter(({ Key = '' }) => !Key.endsWith('/'))
+    return {
+      objects: objects.map(({ Key = '', Size = 0 }) => ({ key: Key.slice(this.prefix.length), bytes: Size })),
+      folders: CommonPrefixes.map(({ Prefix = '' }) => Prefix.slice(this.prefix.length)),
+      cursor: IsTruncated === true ? (NextContinuationToken as string) : null,
+    }
+  }
+
+  /** Succeeds if the object does not exist. */
+  async remove(key: string, sending: Sending = {}): Promise<void> {
+    await this.client.send(new DeleteObjectCommand(this.place(key)), sending).catch(nullIfMissing)
+  }
+
+  /** Aborts the uploads below the prefix that began more than `ageMs` ago. */
+  async abortUploads(prefix: string, ageMs: number, sending: Sending = {}): Promise<void> {
+    const { client, name: Bucket } = this
+    const uploads = incompleteUploads(client, { Bucket, Prefix: this.prefix + prefix }, sending)
+    for await (const { Key, UploadId, Initiated } of uploads)
+      if (Initiated !== undefined && Initiated.getTime() <= Date.now() - ageMs)
+        await abortUpload(client, { Bucket, Key, UploadId }, sending)
+  }
+
+  close(): void {
+    this.closing.abort()
+    this.client.destroy()
+  }
+
+  /** Runs in the background, so that an outage is reported at once. If it fails, `abortUploads` frees the parts later. */
+  private async discard(upload: MultipartUpload, sent: readonly Promise<unknown>[]): Promise<void> {
+    await Promise.allSettled(sent)
+    const abortSignal = AbortSignal.any([this.closing.signal, AbortSignal.timeout(CLEANUP_MS)])
+    await upload.abort({ abortSignal }).catch(() => undefined)
+  }
+
+  private place(key: string): { readonly Bucket: string; readonly Key: string } {
+    return { Bucket: this.name, Key: this.prefix + key }
+  }
+}
+
+function nullIfMissing(error: unknown): null {
+  if (isMissing(error)) return null
+  throw error
+}

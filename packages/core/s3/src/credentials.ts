@@ -1,0 +1,51 @@
+import { clearTimeout, setTimeout } from 'node:timers'
+import type { S3Client } from '@aws-sdk/client-s3'
+
+type Provider = S3Client['config']['credentials']
+
+/** All requests of a client wait for the same call of its provider, so one that hangs would block the client forever. */
+export function withDeadline(provider: Provider, timeoutMs: number): Provider {
+  return (options) =>
+    new Promise((resolve, reject) => {
+      const message = `the AWS credential provider did not respond within ${timeoutMs} ms`
+      const timer = setTimeout(() => reject(Object.assign(new Error(message), { name: 'TimeoutError' })), timeoutMs)
+      void Promise.resolve(options)
+        .then(provider)
+        .then(resolve, reject)
+        .finally(() => clearTimeout(timer))
+    })
+}
+
+/** AWS's default credential chain. It caches credentials, files and pending calls, so it is replaced after any failure. */
+export class DefaultChain {
+  /** `memoized` keeps the SDK from adding a cache that cannot be reset. */
+  readonly provider: Provider = Object.assign<Provider, object>((options) => this.load(options), { memoized: true })
+  private readonly config: () => S3Client['config']
+  private readonly timeoutMs: number
+  private chain: Provider | null = null
+
+  constructor(config: () => S3Client['config'], timeoutMs: number) {
+    this.config = config
+    this.timeoutMs = timeoutMs
+  }
+
+  reset(): void {
+    this.chain = null
+  }
+
+  private async load(options: Parameters<Provider>[0]): ReturnType<Provider> {
+    const chain = (this.chain ??= this.create())
+    try {
+      return await chain(options)
+    } catch (error) {
+      if (this.chain === chain) this.reset()
+      throw error
+    }
+  }
+
+  private create(): Provider {
+    const config = this.config()
+    const chain = config.credentialDefaultProvider({ ...config, parentClientConfig: config, ignoreCache: true })
+    return withDeadline(chain, this.timeoutMs)
+  }
+}

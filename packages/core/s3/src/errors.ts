@@ -1,0 +1,63 @@
+import type { IoErrorCode } from '@millrace/base'
+
+/** An error of the SDK. Network errors have no status. */
+export interface S3Error extends Error {
+  readonly $metadata?: { readonly httpStatusCode?: number }
+}
+
+/** Transient errors, even if the response has a status such as 400 or 200: S3 detects some only after it has begun to respond. */
+const TRANSIENT = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|OperationAborted|Throttl.*)$/
+/** Errors without a response that are not retriable: invalid settings, and untrusted certificates. */
+const LASTING =
+  /^(?:CredentialsProviderError|AbortError|TypeError|RangeError|ERR_INVALID_URL|ERR_TLS_CERT.*|CERT_.*|.*SELF_SIGNED.*|UNABLE_TO_.*)$/
+/** Operations that the service does not implement. */
+const UNSUPPORTED = [501, 505]
+const UNAUTHENTICATED =
+  /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|RequestTimeTooSkewed|ExpiredToken|InvalidToken|TokenRefreshRequired)$/
+const NO_REGION = 'Region is missing'
+
+/** Whether the request is retriable. */
+export function isRetriable(error: unknown): boolean {
+  const { name, message, code = '', $metadata } = error as S3Error & { readonly code?: string }
+  if (TRANSIENT.test(name)) return true
+  const status = $metadata?.httpStatusCode
+  if (message === NO_REGION) return false
+  // With a status of success, the response was cut off or is not from S3.
+  if (status === undefined || status < 300) return !LASTING.test(name) && !LASTING.test(code)
+  return (status >= 500 && !UNSUPPORTED.includes(status)) || status === 408 || status === 429
+}
+
+/** Describes a failed request: the SDK's message alone is sometimes only `UnknownError`. */
+export function reasonOf(error: unknown): string {
+  const { name, message, $metadata, code } = error as S3Error & { readonly code?: string }
+  const status = $metadata?.httpStatusCode
+  return [message || code || name, status === undefined ? null : `(${name}, status ${status})`]
+    .filter(Boolean)
+    .join(' ')
+}
+
+/** Whether S3 says that the object does not exist. A status of 404 alone can also come from a missing bucket or a proxy. */
+export function isMissing(error: unknown): boolean {
+  return (error as S3Error).name === 'NoSuchKey'
+}
+
+/** Whether the credentials were rejected. The status does not distinguish this from a missing permission. */
+export function isUnauthenticated(error: unknown): boolean {
+  return UNAUTHENTICATED.test((error as S3Error).name)
+}
+
+/** The code that an `ObjectStore` reports for a failed request. */
+export function ioCodeOf(error: unknown): IoErrorCode {
+  const { name, $metadata } = error as S3Error
+  const status = $metadata?.httpStatusCode
+  if (status === 401 || status === 403 || name === 'CredentialsProviderError' || isUnauthenticated(error))
+    return 'EACCES'
+  if (status === 416) return 'EIO'
+  return isRetriable(error) ? 'EAGAIN' : 'EOTHER'
+}
+
+/** A response that does not prove success. `$retryable` makes the SDK retry the request. */
+export function invalidResponse(operation: string, problem: string): S3Error {
+  const message = `the response to ${operation} ${problem}; check the endpoint and any proxy in front of it`
+  return Object.assign(new Error(message), { name: 'InvalidResponse', $retryable: {}, $metadata: {} })
+}

@@ -1,0 +1,120 @@
+import { randomUUID } from 'node:crypto'
+import {
+  AbortMultipartUploadCommand,
+  type AbortMultipartUploadRequest,
+  CompleteMultipartUploadCommand,
+  type CompletedPart,
+  CreateMultipartUploadCommand,
+  type CreateMultipartUploadRequest,
+  HeadObjectCommand,
+  ListMultipartUploadsCommand,
+  type ListMultipartUploadsRequest,
+  type MultipartUpload as ListedUpload,
+  type S3Client,
+  UploadPartCommand,
+} from '@aws-sdk/client-s3'
+import { sendsChecksums } from './client.ts'
+import { isRetriable } from './errors.ts'
+
+/** The minimum part size of S3, except for the last part of an object. */
+export const MIN_PART_BYTES = 5 << 20
+/** The most parts that an object can have. */
+export const MAX_PARTS = 10_000
+/** The object metadata that identifies the upload of an object. */
+const TOKEN = 'millrace-upload'
+
+/** The options of a request. */
+export interface Sending {
+  readonly abortSignal?: AbortSignal
+}
+
+/** The requests of one multipart upload. Each can be retried. */
+export class MultipartUpload {
+  private readonly client: S3Client
+  private readonly place: AbortMultipartUploadRequest
+  private readonly token: string
+
+  private constructor(client: S3Client, place: AbortMultipartUploadRequest, token: string) {
+    this.client = client
+    this.place = place
+    this.token = token
+  }
+
+  static async begin(
+    client: S3Client,
+    object: CreateMultipartUploadRequest,
+    sending: Sending,
+  ): Promise<MultipartUpload> {
+    const token = randomUUID()
+    const create = new CreateMultipartUploadCommand({
+      ...object,
+      Metadata: { ...object.Metadata, [TOKEN]: token },
+      // The parts then get this checksum. AWS's own uploader specifies it, and some bucket configurations require it.
+      ...((await sendsChecksums(client)) && { ChecksumAlgorithm: 'CRC32' }),
+    })
+    const { UploadId } = await client.send(create, sending)
+    return new MultipartUpload(client, { Bucket: object.Bucket, Key: object.Key, UploadId }, token)
+  }
+
+  /** Parts are numbered from 1. */
+  async sendPart(PartNumber: number, Body: Uint8Array, sending: Sending): Promise<CompletedPart> {
+    const part = new UploadPartCommand({ ...this.place, PartNumber, Body })
+    const { ETag, ChecksumCRC32 } = await this.client.send(part, sending)
+    return { ETag, PartNumber, ...(ChecksumCRC32 !== undefined && { ChecksumCRC32 }) }
+  }
+
+  /** Resolves only if the object of this upload exists. */
+  async complete(Parts: CompletedPart[], sending: Sending): Promise<void> {
+    try {
+      await this.client.send(new CompleteMultipartUploadCommand({ ...this.place, MultipartUpload: { Parts } }), sending)
+    } catch (error) {
+      // Either an earlier attempt has succeeded without a response, or the upload was aborted.
+      if (!isGone(error) || !(await this.isStored(sending))) throw error
+    }
+  }
+
+  abort(sending: Sending): Promise<void> {
+    return abortUpload(this.client, this.place, sending)
+  }
+
+  /** An older object can have the same key and size, but not the token. */
+  private async isStored(sending: Sending): Promise<boolean> {
+    const { Bucket, Key } = this.place
+    try {
+      const { Metadata } = await this.client.send(new HeadObjectCommand({ Bucket, Key }), sending)
+      return Metadata?.[TOKEN] === this.token
+    } catch (error) {
+      if (isRetriable(error)) throw error
+      return false
+    }
+  }
+}
+
+/** Frees the parts of an upload. Succeeds if it has already ended. */
+export async function abortUpload(
+  client: S3Client,
+  upload: AbortMultipartUploadRequest,
+  sending: Sending = {},
+): Promise<void> {
+  await client.send(new AbortMultipartUploadCommand(upload), sending).catch((error: unknown) => {
+    if (!isGone(error)) throw error
+  })
+}
+
+/** The uploads that were neither completed nor aborted. */
+export async function* incompleteUploads(
+  client: S3Client,
+  place: ListMultipartUploadsRequest,
+  sending: Sending = {},
+): AsyncGenerator<ListedUpload> {
+  for (let input = place; ;) {
+    const page = await client.send(new ListMultipartUploadsCommand(input), sending)
+    yield* page.Uploads ?? []
+    if (page.IsTruncated !== true) return
+    input = { ...place, KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker }
+  }
+}
+
+function isGone(error: unknown): boolean {
+  return (error as Error).name === 'NoSuchUpload'
+}

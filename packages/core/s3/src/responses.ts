@@ -1,0 +1,157 @@
+// The SDK takes any status of 2xx for success: it reads a proxy's page as a stored object, and an empty body as an empty bucket.
+// These checks run inside its retry loop, and require the evidence that S3 gives for each operation.
+import type {
+  GetObjectRequest,
+  ListMultipartUploadsOutput,
+  ListMultipartUploadsRequest,
+  ListObjectsV2Output,
+  ListObjectsV2Request,
+  S3Client,
+} from '@aws-sdk/client-s3'
+import { invalidResponse } from './errors.ts'
+
+interface Response {
+  readonly statusCode: number
+  readonly headers: Readonly<Record<string, string>>
+  body: (AsyncIterable<Uint8Array> & { destroy?(): void }) | Uint8Array | null
+}
+
+/** The functions return what is wrong, or null. */
+interface Evidence {
+  /** The root element of the body. Without one the body must be empty, unless it is an object. */
+  readonly root?: string
+  head?(response: Response, input: object): string | null
+  output?(output: object, input: object): string | null
+}
+
+/** Far more than a page of a listing. */
+const MAX_BODY_BYTES = 16 * 2 ** 20
+
+const EVIDENCE: Readonly<Record<string, Evidence>> = {
+  GetObject: {
+    head: (response, input: GetObjectRequest) => objectProblem(response, input) ?? rangeProblem(response, input),
+  },
+  HeadObject: { head: objectProblem },
+  PutObject: { output: needs('ETag') },
+  PutObjectTagging: {},
+  DeleteObject: { head: deletionProblem },
+  ListObjectsV2: { root: 'ListBucket(?:V2)?Result', output: listingProblem },
+  CreateMultipartUpload: { root: '\\w+MultipartUploadRes\\w+', output: needs('UploadId') },
+  UploadPart: { output: needs('ETag') },
+  CompleteMultipartUpload: { root: 'CompleteMultipartUploadRes\\w+', output: needs('ETag') },
+  AbortMultipartUpload: { head: deletionProblem },
+  ListMultipartUploads: { root: 'ListMultipartUploadsResult', output: uploadsProblem },
+}
+
+/** Makes the client check each response before and after the SDK parses it. */
+export function checkResponses({ middlewareStack }: S3Client): void {
+  middlewareStack.add(
+    (next, { commandName }) =>
+      async (args) => {
+        const result = await next(args)
+        await checkRaw(operationOf(commandName), result.response as Response, args.input)
+        return result
+      },
+    { step: 'deserialize', priority: 'low' },
+  )
+  middlewareStack.add(
+    (next, { commandName }) =>
+      async (args) => {
+        const result = await next(args)
+        const operation = operationOf(commandName)
+        const problem = EVIDENCE[operation]?.output?.(result.output ?? {}, args.input)
+        if (problem) throw invalidResponse(operation, problem)
+        return result
+      },
+    { step: 'deserialize', priority: 'high' },
+  )
+}
+
+function operationOf(commandName = ''): string {
+  return commandName.replace(/Command$/, '')
+}
+
+async function checkRaw(operation: string, response: Response, input: object): Promise<void> {
+  const evidence = response.statusCode < 300 ? EVIDENCE[operation] : undefined
+  const problem = evidence?.head?.(response, input)
+  if (problem) {
+    // An unread body would keep its socket.
+    if (!(response.body instanceof Uint8Array)) response.body?.destroy?.()
+    throw invalidResponse(operation, problem)
+  }
+  if (operation === 'GetObject' && evidence !== undefined) return
+  const text = (await collect(operation, response)).toString().trim()
+  response.body = Buffer.from(text)
+  if (evidence === undefined) return
+  // S3 detects some errors only after it has sent the status.
+  if (text.endsWith('</Error>')) Object.assign(response, { statusCode: 503 })
+  else if (evidence.root === undefined ? text !== '' : !new RegExp(`</${evidence.root}>$`).test(text))
+    throw invalidResponse(operation, 'is incomplete or does not come from S3')
+}
+
+async function collect(operation: string, { body }: Response): Promise<Buffer> {
+  const chunks: Uint8Array[] = []
+  let bytes = 0
+  for await (const chunk of body instanceof Uint8Array ? [body] : (body ?? [])) {
+    bytes += chunk.length
+    if (bytes > MAX_BODY_BYTES) throw invalidResponse(operation, `has more than ${MAX_BODY_BYTES} bytes`)
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks)
+}
+
+function needs(field: string): (output: object) => string | null {
+  return (output) => (Reflect.get(output, field) ? null : `has no ${field}`)
+}
+
+function deletionProblem({ statusCode, headers }: Response): string | null {
+  return statusCode === 204 || 'x-amz-request-id' in headers ? null : 'does not come from S3'
+}
+
+function objectProblem({ headers }: Response, { IfMatch }: GetObjectRequest): string | null {
+  const { etag, 'content-type': type = '' } = headers
+  if (!etag) return 'has no ETag'
+  // A web server gives its static pages an ETag, too.
+  return type.startsWith('text/html') && etag !== IfMatch && !('x-amz-request-id' in headers) ? 'is a web page' : null
+}
+
+function rangeProblem({ statusCode, headers }: Response, { Range = 'bytes=0-' }: GetObjectRequest): string | null {
+  const { 'content-length': length, 'content-range': range = '', 'transfer-encoding': encoding } = headers
+  if (length === undefined && encoding === undefined) return 'has no length'
+  const [from, to] = Range.slice('bytes='.length).split('-')
+  const last = to ? Number(to) : Infinity
+  const size = Number(range.split('/')[1]) || Infinity
+  const isExact =
+    statusCode === 206
+      ? range.startsWith(`bytes ${from}-${Math.min(last, size - 1)}/`)
+      : statusCode === 200 && from === '0' && Number(length ?? Infinity) <= last + 1
+  return isExact ? null : `does not have the requested range ${Range}`
+}
+
+function listingProblem(
+  page: ListObjectsV2Output,
+  { Prefix = '', ContinuationToken }: ListObjectsV2Request,
+): string | null {
+  const { IsTruncated, NextContinuationToken: next, Contents = [], CommonPrefixes = [] } = page
+  if (IsTruncated === undefined) return 'does not say whether the listing is complete'
+  if (IsTruncated && (!next || next === ContinuationToken)) return 'is truncated, but has no new continuation token'
+  if (Contents.some(({ Size }) => Size === undefined)) return 'has an object without a size'
+  const keys = [...Contents.map(({ Key }) => Key), ...CommonPrefixes.map((folder) => folder.Prefix)]
+  return prefixProblem(keys, Prefix)
+}
+
+function uploadsProblem(page: ListMultipartUploadsOutput, input: ListMultipartUploadsRequest): string | null {
+  const { IsTruncated, NextKeyMarker: key, NextUploadIdMarker: id, Uploads = [] } = page
+  if (IsTruncated === true && (!key || (key === input.KeyMarker && id === input.UploadIdMarker)))
+    return 'is truncated, but has no new marker'
+  // Without an ID, the request that aborts an upload is the one that deletes its object.
+  if (Uploads.some(({ UploadId }) => !UploadId)) return 'has an upload without an ID'
+  return prefixProblem(
+    Uploads.map(({ Key }) => Key),
+    input.Prefix ?? '',
+  )
+}
+
+function prefixProblem(keys: readonly (string | undefined)[], prefix: string): string | null {
+  return keys.every((key) => key?.startsWith(prefix)) ? null : `has keys outside of the prefix ${prefix}`
+}
