@@ -54,10 +54,19 @@ export async function server(options: ServerOptions): Promise<void> {
   )
 }
 
-function memoryUsers({ broker, controller, logDirs, listeners, registry, console }: NodeConfig): MemoryUsers {
+function memoryUsers({
+  broker,
+  controller,
+  logDirs,
+  listeners,
+  registry,
+  console,
+  properties,
+}: NodeConfig): MemoryUsers {
   const consoles = Number(console !== null)
   return {
     brokers: Number(broker),
+    tieredBrokers: Number(broker && Boolean(properties.get('remote.log.storage.url'))),
     logDirectories: broker ? logDirs.length : 0,
     listeners: listeners.length,
     controllers: Number(controller),

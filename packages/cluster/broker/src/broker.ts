@@ -130,7 +130,7 @@ class BrokerNode implements Broker, BrokerInspection {
       ...disks,
       responses: new AppendResponses(schedule),
       pending: new PendingReplicas(schedule),
-      reads: new ReplicaReads(world, counters, membership.outOfRangeCheck),
+      reads: new ReplicaReads(shared, membership.outOfRangeCheck, tiering?.reads ?? null),
       send: (replica: BrokerReplica, message: PartitionMessage): void => streams.send(replica, message),
       writeRefused: (replica: BrokerReplica, error: IoError): void =>
         disks.fullDirectories.writeRefused(replica, error),

@@ -3,6 +3,7 @@ import type { GroupRequest, GroupView, Reply } from '@millrace/groups'
 import type { ClusterImage, PartitionImage } from '@millrace/metadata'
 import type { MirrorSource } from '@millrace/settings'
 import type { EpochEnd, FlushMode, LogSlice, ReadMemory, TimestampHit } from '@millrace/storage'
+import type { AbortedRange } from '@millrace/tiering'
 import type { ProducerIdentity, ProducerView } from '@millrace/transactions'
 import type { BrokerFailures } from './controller-link/broker-failures.ts'
 import type { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
@@ -74,7 +75,20 @@ export interface ReadLimits {
   readonly selector?: ReplicaSelector | null
   /** The memory into which records are read; new memory by default. */
   readonly memory?: ReadMemory
+  /** The caller of `fetchState` does not want to read: nothing is downloaded, and `availableBytes` is 0. */
+  readonly offsetsOnly?: boolean
 }
+
+/** The result of a consumer's read. */
+export interface ReplicaSlice extends LogSlice {
+  /** For `read_committed`: the aborted transactions that overlap the batches, in the order of their markers. */
+  readonly aborted?: readonly AbortedRange[]
+  /** The slice is empty because the records are not downloaded yet. The replica notifies its watchers when to read again. */
+  readonly isPending?: boolean
+}
+
+/** The offsets that the timestamps -4, -5 and -6 of ListOffsets ask for. */
+export type TierBoundary = 'earliestLocal' | 'latestTiered' | 'earliestPendingUpload'
 
 /** The constraints of an offset lookup. */
 export interface OffsetLimits {
@@ -117,7 +131,7 @@ export interface FetchState {
   readonly highWatermark: number
   readonly lastStableOffset: number
   readonly logStart: number
-  /** An estimate of the bytes that can be read from the offset on. 0 only if there are none. */
+  /** An estimate of the bytes that can be read from the offset on. 0 only if there are none, or while they are being downloaded. */
   readonly availableBytes: number
   /** Where the client's records diverge from this log. Then `availableBytes` is 0. */
   readonly diverging: EpochEnd | null
@@ -152,10 +166,12 @@ export interface Replica {
   readonly revision: number | null
   fetchState(offset: number, limits: ReadLimits): FetchState
   /** Reads complete batches that the client may read, like `PartitionLog.read`. Call `fetchState` first. */
-  read(offset: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null
+  read(offset: number, limits: ReadLimits, done: Done<ReplicaSlice>): ReplicaSlice | null
   /** OFFSET_NOT_AVAILABLE while a new leader doesn't know what is committed. Handlers translate it for old request versions. */
   latestOffset(currentLeaderEpoch: number, isolation: 0 | 1): OffsetResult
   earliestOffset(currentLeaderEpoch: number): OffsetResult
+  /** The offset is -1 if the partition has no such boundary. */
+  tierOffset(boundary: TierBoundary, currentLeaderEpoch: number): OffsetResult
   /** Finds the first record with this timestamp or a later one; null if there is none that the client may read. */
   offsetForTimestamp(
     timestamp: number,
@@ -163,13 +179,13 @@ export interface Replica {
     done: (error: ErrorCode, hit: TimestampHit | null) => void,
   ): void
   maxTimestamp(limits: OffsetLimits, done: (error: ErrorCode, hit: TimestampHit | null) => void): void
-  /** For OffsetForLeaderEpoch. `epoch` and `endOffset` are -1 if the epoch is unknown. */
-  epochEnd(epoch: number, currentLeaderEpoch: number): EpochEndResult
+  /** For OffsetForLeaderEpoch. `epoch` and `endOffset` are -1 if the epoch is unknown. Calls `done` at once, unless the epoch ends in the remote tier. */
+  epochEnd(epoch: number, currentLeaderEpoch: number, done: (result: EpochEndResult) => void): void
   /** For DeleteRecords; an offset of -1 is the high watermark. Calls `done` when every in-sync replica has moved its log start. The caller handles the timeout, and cancels what is returned. */
   deleteRecords(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer
   /** The idempotent producers that the leader knows; an error if this replica doesn't lead. */
   activeProducers(): Iterable<ProducerView> | ErrorCode
-  /** Calls `moved` at the end of each turn in which the high watermark, the log start or the leadership changed. Returns a function that unsubscribes. */
+  /** Calls `moved` at the end of each turn in which the high watermark, the log start or the leadership changed, or a download ended. Returns a function that unsubscribes. */
   watch(moved: () => void): () => void
   readonly sizeBytes: number
   /** Log end minus watermark, for DescribeLogDirs. */

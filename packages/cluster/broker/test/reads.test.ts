@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import type { TimestampHit } from '@millrace/storage'
 import { describe, expect, it } from 'vitest'
 import type { Replica } from '../src/index.ts'
-import type { InSyncFollower } from '../src/types.ts'
+import type { EpochEndResult, InSyncFollower } from '../src/types.ts'
 import { ATTENTIVE, batchOf, bigBatch, Cluster, eventually, sleep } from './cluster.ts'
 
 const { NONE, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER, OFFSET_OUT_OF_RANGE } = ErrorCode
@@ -28,7 +28,7 @@ describe('a consumer that asks the leader', () => {
     expect(replica.earliestOffset(1)).toEqual({ error: NONE, offset: 0, leaderEpoch: 0 })
     expect(replica.earliestOffset(0).error).toBe(FENCED_LEADER_EPOCH)
     expect(replica.fetchState(0, { ...LIMITS, currentLeaderEpoch: 2 }).error).toBe(UNKNOWN_LEADER_EPOCH)
-    expect(replica.epochEnd(0, 0)).toEqual({ error: FENCED_LEADER_EPOCH, epoch: -1, endOffset: -1 })
+    expect(epochEnd(replica, 0, 0)).toEqual({ error: FENCED_LEADER_EPOCH, epoch: -1, endOffset: -1 })
     const follower = cluster.broker(2).replica('t')
     expect(follower.latestOffset(-1, 0).error).toBe(NOT_LEADER_OR_FOLLOWER)
     expect(follower.fetchState(0, LIMITS).error).toBe(NOT_LEADER_OR_FOLLOWER)
@@ -124,13 +124,13 @@ describe('a consumer that asks the leader', () => {
     const { broker } = { broker: cluster.broker(1) }
     await broker.produce('t', ['a', 'b'])
     cluster.controller.force('t', { leader: 1 })
-    await eventually(() => expect(broker.replica('t').epochEnd(1, -1).error).toBe(NONE))
+    await eventually(() => expect(epochEnd(broker.replica('t'), 1, -1)?.error).toBe(NONE))
     await eventually(() => expect(broker.replica('t').latestOffset(1, 0).error).toBe(NONE))
     await broker.produce('t', ['c'])
     const replica = broker.replica('t')
-    expect(replica.epochEnd(0, -1)).toEqual({ error: NONE, epoch: 0, endOffset: 2 })
-    expect(replica.epochEnd(1, -1)).toEqual({ error: NONE, epoch: 1, endOffset: 3 })
-    expect(replica.epochEnd(9, -1)).toEqual({ error: NONE, epoch: -1, endOffset: -1 })
+    expect(epochEnd(replica, 0, -1)).toEqual({ error: NONE, epoch: 0, endOffset: 2 })
+    expect(epochEnd(replica, 1, -1)).toEqual({ error: NONE, epoch: 1, endOffset: 3 })
+    expect(epochEnd(replica, 9, -1)).toEqual({ error: NONE, epoch: -1, endOffset: -1 })
   })
 
   it('finds timestamps below the watermark only', async () => {
@@ -312,9 +312,9 @@ describe('the leader epoch of a consumer’s last record', () => {
     await broker.produce('t', ['c'])
     const replica = broker.replica('t')
     await new Promise<void>((resolve) => replica.deleteRecords(2, () => resolve()))
-    expect(replica.epochEnd(0, -1)).toEqual({ error: NONE, epoch: 0, endOffset: 2 })
-    expect(replica.epochEnd(1, -1)).toEqual({ error: NONE, epoch: 1, endOffset: 3 })
-    expect(replica.epochEnd(-1, -1)).toEqual({ error: NONE, epoch: -1, endOffset: -1 })
+    expect(epochEnd(replica, 0, -1)).toEqual({ error: NONE, epoch: 0, endOffset: 2 })
+    expect(epochEnd(replica, 1, -1)).toEqual({ error: NONE, epoch: 1, endOffset: 3 })
+    expect(epochEnd(replica, -1, -1)).toEqual({ error: NONE, epoch: -1, endOffset: -1 })
   })
 })
 
@@ -332,3 +332,9 @@ describe('retention', () => {
     expect((await cluster.broker(1).append('t', bigBatch(1_000))).error).toBe(NONE)
   })
 })
+
+function epochEnd(replica: Replica, epoch: number, currentLeaderEpoch: number): EpochEndResult | null {
+  let result: EpochEndResult | null = null
+  replica.epochEnd(epoch, currentLeaderEpoch, (found) => (result = found))
+  return result
+}

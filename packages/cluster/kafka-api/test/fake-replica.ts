@@ -189,7 +189,8 @@ export class FakeReplica implements Replica {
     const last = parts.at(-1)
     // Like a log: the memory is taken at once and filled when the disk has responded.
     const into = bytes === 0 ? [] : [memory?.take(bytes) ?? new Uint8Array(bytes)]
-    const slice = { parts: into, bytes, nextOffset: last === undefined ? offset : nextOffset(last, 0) }
+    const next = last === undefined ? offset : nextOffset(last, 0)
+    const slice = { parts: into, bytes, nextOffset: next, aborted: this.transactions.abortedWithin(offset, next) }
     const fill = (): void => {
       if (into[0] !== undefined) into[0].set(Buffer.concat(parts))
     }
@@ -244,10 +245,15 @@ export class FakeReplica implements Replica {
     this.world.timers.after(0, () => done(this.epochError(currentLeaderEpoch), hit))
   }
 
-  epochEnd(epoch: number, currentLeaderEpoch: number): { error: ErrorCode; epoch: number; endOffset: number } {
+  readonly tierOffset: Replica['tierOffset'] = (boundary, currentLeaderEpoch) => {
+    const earliest = this.earliestOffset(currentLeaderEpoch)
+    return boundary === 'earliestLocal' ? earliest : { ...earliest, offset: -1, leaderEpoch: -1 }
+  }
+
+  readonly epochEnd: Replica['epochEnd'] = (epoch, currentLeaderEpoch, done) => {
     const error = this.epochError(currentLeaderEpoch)
-    if (epoch < this.leaderEpoch) return { error, epoch: -1, endOffset: -1 }
-    return { error, epoch: this.leaderEpoch, endOffset: this.endOffset }
+    if (epoch < this.leaderEpoch) done({ error, epoch: -1, endOffset: -1 })
+    else done({ error, epoch: this.leaderEpoch, endOffset: this.endOffset })
   }
 
   activeProducers(): readonly ProducerView[] | ErrorCode {

@@ -1,4 +1,5 @@
 export { DEFAULT_LOG_CONFIG } from './log/config.ts'
+export { REMOTE_CACHE } from './disk/file-names.ts'
 export type { LargeState } from './log/large-state.ts'
 export { openLogDirectory } from './directory/log-directory.ts'
 export { type RepairOutcome, repairLog, type RepairRequest } from './directory/log-repair.ts'

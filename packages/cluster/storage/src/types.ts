@@ -1,8 +1,9 @@
 import type { Disk, Done, IoError, Uuid } from '@millrace/base'
+import type { TimestampHit } from '@millrace/records'
 import type { LargeState } from './log/large-state.ts'
 import type { LocalRetention, RetentionOptions, RetentionQuery } from './log/retention-types.ts'
 
-export type { BatchVerdict } from '@millrace/records'
+export type { BatchVerdict, TimestampHit } from '@millrace/records'
 
 /** Increases with every truncation. Results of operations that began in an older generation are ignored. */
 export type Generation = number
@@ -133,12 +134,6 @@ export interface EpochStart {
 export interface EpochEnd {
   readonly epoch: number
   readonly endOffset: number
-}
-
-export interface TimestampHit {
-  readonly offset: number
-  readonly timestamp: number
-  readonly leaderEpoch: number
 }
 
 /**

@@ -14,3 +14,6 @@ export { deletableEnd, type LedPartition, segmentAfter } from './upload/led-part
 export { createPartitionTier, type PartitionTier } from './upload/partition-tier.ts'
 export type { Duty, OffsetRange, TierRequest } from './upload/task.ts'
 export { purgeDuty, surveyDuty } from './upload/topic-folders.ts'
+export { RemoteReader } from './read/remote-reader.ts'
+export { pendingSlice } from './read/slices.ts'
+export type { ReadStatus, RemoteLog } from './read/types.ts'

@@ -15,6 +15,7 @@ import {
   ZERO_UUID,
 } from '@millrace/base'
 import { DIRECTORY_LOCK, SYSTEM_FILES } from '@millrace/runtime'
+import { REMOTE_CACHE } from '@millrace/storage'
 import { foreign, type KnownDirectory, META, type MetaProperties, readMeta, writeMeta } from './meta-properties.ts'
 import { METADATA_LOG } from './metadata-log.ts'
 import { promised } from './promised.ts'
@@ -37,7 +38,7 @@ export type LockDirectory = (path: string) => Promise<unknown>
 export type LimitWait = <T>(path: string, work: Promise<T>) => Promise<T>
 
 /** Files that a directory may have before it is formatted. `nodes` has the directories of further nodes of `millrace server --nodes`. */
-const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, DIRECTORY_LOCK, ...SYSTEM_FILES]
+const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, DIRECTORY_LOCK, REMOTE_CACHE, ...SYSTEM_FILES]
 /** With these errors the sync of a directory shows that this process cannot have created anything in it. */
 const NOT_WRITABLE: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EACCES', 'EROFS', 'ENOENT'])
 /** Errors that concern the process, which has too many open files or too little memory, and not a directory. */

@@ -3,7 +3,6 @@ import { brokerConfigValue, parseWhole } from '@millrace/settings'
 import type { GroupView, Rebalance } from '@millrace/groups'
 import type { TopicImage } from '@millrace/metadata'
 import type { Hello } from '@millrace/rpc'
-import type { LogSlice } from '@millrace/storage'
 import { SteadyTime } from '../coordinators/runtime/steady-time.ts'
 import type { BrokerConfig } from '../types.ts'
 import { brokerProperties, topicSettings } from '../replicas/topic-settings.ts'
@@ -117,7 +116,7 @@ export class LagService implements GroupLags {
     })
   }
 
-  /** Measures a log now if this broker has it. Returns how to find its records: there, or in the last response of its leader. */
+  /** Measures a log now if this broker has a replica. Returns how to find its records: there, or in the last response of its leader. */
   private lookAt(log: WatchedLog | null): LogFacts['firstRecord'] {
     const replica = log === null ? null : this.survey.lookUpHere(log)
     return (offset) => (replica === null ? (log?.skips.get(offset) ?? offset) : this.firstRecords.from(replica, offset))
@@ -209,12 +208,12 @@ export class LagService implements GroupLags {
   /** Reads the timestamp of a record, if this broker has it. */
   private readTimestamp({ topicId, partition, history }: WatchedLog, offset: number): void {
     const replica = this.parts.replicas.local(topicId, partition)
-    if (replica === null || offset >= replica.machine.highWatermark || offset < replica.log.logStart) return
-    const arrived = (slice: LogSlice): void => {
-      const atMs = timeWithin(slice, offset)
+    if (replica === null || offset >= replica.machine.highWatermark || offset < replica.logStart) return
+    const found = (atMs: number): void => {
       if (atMs >= 0) history.addTimestamp(offset, atMs)
     }
-    this.times.want({ replica, offset, maxBytes: 1, arrived })
+    if (offset < replica.log.logStart) replica.estimateTimestamp(offset, found)
+    else this.times.want({ replica, offset, maxBytes: 1, arrived: (slice) => found(timeWithin(slice, offset)) })
   }
 
   private finish(): void {

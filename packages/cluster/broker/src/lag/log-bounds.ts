@@ -17,6 +17,6 @@ export function boundsOfFollower(replica: BrokerReplica | null, brokerId: number
   return replica.image.leader !== -1 && replica.image.isr.includes(brokerId) ? boundsOf(replica) : null
 }
 
-function boundsOf({ machine }: BrokerReplica): LogBounds {
-  return { logStart: machine.logStart, highWatermark: machine.highWatermark }
+function boundsOf({ machine, logStart }: BrokerReplica): LogBounds {
+  return { logStart, highWatermark: machine.highWatermark }
 }

@@ -1,31 +1,54 @@
-import { type Done, ErrorCode, firstIndex, type IoError, type World } from '@millrace/base'
+import { type Done, ErrorCode, firstIndex, IoError, type World } from '@millrace/base'
+import { NO_TIER_HEAD } from '@millrace/metadata'
 import type { EpochEnd, LogSlice, TimestampHit } from '@millrace/storage'
+import { pendingSlice } from '@millrace/tiering'
 import type { CheckedReplica, OutOfRangeCheck } from '../controller-link/out-of-range-check.ts'
 import type { BrokerCounters } from '../metrics.ts'
-import type { EpochEndResult, FetchState, OffsetResult, OffsetLimits, ReadLimits, ReplicaSelector } from '../types.ts'
+import { isRemote, localStart, type ReadReplica, type RemoteReads } from '../tiering/remote-reads.ts'
+import type {
+  EpochEndResult,
+  FetchState,
+  OffsetResult,
+  OffsetLimits,
+  ReadLimits,
+  ReplicaSelector,
+  ReplicaSlice,
+  TierBoundary,
+} from '../types.ts'
 import type { ReplicaState } from './replica-state.ts'
+
+type Found = (error: ErrorCode, hit: TimestampHit | null) => void
 
 /**
  * Reads of consumers. They get no records at or above the high watermark, and an error if they expect another leader epoch. With isolation `read_committed` they
  * get none at or above the last stable offset, where the oldest transaction begins that is open or whose marker is not committed.
+ * The leader reads the offsets below the local log from the remote tier.
  */
 export class ReplicaReads {
   private readonly world: World
   private readonly counters: BrokerCounters
   private readonly outOfRangeCheck: OutOfRangeCheck
+  private readonly remote: RemoteReads | null
 
-  constructor(world: World, counters: BrokerCounters, outOfRangeCheck: OutOfRangeCheck) {
+  constructor(
+    { world, counters }: { world: World; counters: BrokerCounters },
+    outOfRangeCheck: OutOfRangeCheck,
+    remote: RemoteReads | null,
+  ) {
+    this.remote = remote
     this.world = world
     this.counters = counters
     this.outOfRangeCheck = outOfRangeCheck
   }
 
   /** Checks in Kafka's order: leader epoch and role, preferred replica, divergence, range. */
-  fetchState(replica: ReplicaState & CheckedReplica, offset: number, limits: ReadLimits): FetchState {
+  fetchState(replica: ReadReplica & CheckedReplica, offset: number, limits: ReadLimits): FetchState {
     const { machine, log } = replica
     const error = readError(replica, limits.currentLeaderEpoch, limits.leaderOnly)
     if (error !== ErrorCode.NONE) return unreadable(error)
-    const { highWatermark, logStart } = machine
+    const { highWatermark } = machine
+    const { logStart } = replica
+    const first = machine.role === 'leader' ? logStart : localStart(replica)
     const lastStableOffset = readableEnd(replica, 1)
     const end = limits.isolation === 1 ? lastStableOffset : highWatermark
     const preferredReplica = preferred(replica, offset, limits.selector)
@@ -34,38 +57,53 @@ export class ReplicaReads {
     let diverging: EpochEnd | null = null
     if (!elsewhere && lastFetchedEpoch >= 0) {
       const ending = this.epochEnd(replica, lastFetchedEpoch, -1, limits.leaderOnly)
-      if (offset < logStart) return below(replica)
+      if (offset < first) return below(replica)
       if (ending.endOffset < 0) return this.beyond(replica)
       if (ending.epoch < lastFetchedEpoch || ending.endOffset < offset)
         diverging = { epoch: ending.epoch, endOffset: ending.endOffset }
     }
     const idle = elsewhere || diverging !== null
-    if (!idle && offset < logStart) return below(replica)
+    if (!idle && offset < first) return below(replica)
     if (!idle && offset > log.endOffset) return this.beyond(replica)
     return {
       error,
       highWatermark,
       lastStableOffset,
       logStart,
-      availableBytes: idle || offset >= end ? 0 : estimatedBytes(replica, end - offset),
+      availableBytes:
+        idle || offset >= end || limits.offsetsOnly === true ? 0 : this.availableBytes(replica, offset, end),
       diverging,
       preferredReplica,
     }
+  }
+
+  /** Remote records count once they are downloaded, so that a fetch waits for them as it does for new ones. */
+  private availableBytes(replica: ReadReplica, offset: number, end: number): number {
+    if (!isRemote(replica, offset)) return estimatedBytes(replica, end - offset)
+    const isReady = this.remote?.reader.prepare(this.remote.logOf(replica), offset) ?? true
+    return isReady ? Math.max(1, (replica.tierHead?.bytes ?? 0) + replica.log.sizeBytes) : 0
   }
 
   /** The offset is above the end of the log. Until the controller has confirmed that this broker leads, there is just nothing to read. */
   private beyond(replica: ReplicaState & CheckedReplica): FetchState {
     const error = this.outOfRangeCheck.errorFor(replica)
     if (error !== ErrorCode.NONE) return unreadable(error)
-    const { highWatermark, logStart } = replica.machine
+    const { highWatermark } = replica.machine
+    const { logStart } = replica
     return { error, highWatermark, lastStableOffset: readableEnd(replica, 1), logStart, ...NOTHING_TO_READ }
   }
 
-  read(replica: ReplicaState, offset: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null {
+  read(replica: ReadReplica, offset: number, limits: ReadLimits, done: Done<ReplicaSlice>): ReplicaSlice | null {
+    if (isRemote(replica, offset)) return this.readRemote(replica, offset, limits, done)
     const { maxBytes, memory, isolation } = limits
     const callback: Done<LogSlice> = (error, late) => {
-      if (error === null) this.counters.fetchedBytes += late.bytes
-      else this.readFailed(replica, error)
+      // Local retention has overtaken the read. Even if it got the records, their aborted transactions are forgotten.
+      if (this.remote !== null && offset < replica.machine.logStart && error?.code !== 'EAGAIN') {
+        replica.touch()
+        return done(null, pendingSlice(offset))
+      }
+      if (error === null) return done(null, this.counted(isolation === 1 ? withAborted(replica, offset, late) : late))
+      this.readFailed(replica, error)
       done(error, late)
     }
     const { log, directory } = replica
@@ -76,9 +114,45 @@ export class ReplicaReads {
     }
     let ended = callback
     const slice = log.read(offset, maxBytes, end, (error, late) => ended(error, late), memory)
-    if (slice === null) ended = directory.untilStalled(callback)
-    else this.counters.fetchedBytes += slice.bytes
+    if (slice !== null) return this.counted(isolation === 1 ? withAborted(replica, offset, slice) : slice)
+    ended = directory.untilStalled(callback)
+    return null
+  }
+
+  private readRemote(
+    replica: ReadReplica,
+    offset: number,
+    { maxBytes, memory }: ReadLimits,
+    done: Done<ReplicaSlice>,
+  ): ReplicaSlice | null {
+    const { remote } = this
+    // The head of a follower may be behind its local log, which would look like a hole.
+    if (remote === null || replica.leaderError() !== ErrorCode.NONE) {
+      const reason = remote === null ? 'remote.log.storage.url is not set' : 'this broker does not lead the partition'
+      const error = new IoError(
+        'EIO',
+        `${replica.topic}-${replica.partition}`,
+        `offset ${offset} is in remote storage, but ${reason}`,
+      )
+      this.world.timers.after(0, () => done(error, pendingSlice(offset)))
+      return null
+    }
+    const slice = remote.reader.read(remote.logOf(replica), { offset, maxBytes, memory }, (error, late) =>
+      done(error, this.counted(late)),
+    )
+    return slice === null ? null : this.counted(slice)
+  }
+
+  private counted(slice: ReplicaSlice): ReplicaSlice {
+    this.counters.fetchedBytes += slice.bytes
     return slice
+  }
+
+  /** Estimates the timestamp of a remote record without downloading it. `found` is not called if that fails. */
+  estimateTimestamp(replica: ReadReplica, offset: number, found: (timestamp: number) => void): void {
+    this.remote?.reader.estimateTimestamp(this.remote.logOf(replica), offset, (error, timestamp) => {
+      if (error === null) found(timestamp)
+    })
   }
 
   latestOffset(replica: ReplicaState, currentLeaderEpoch: number, isolation: 0 | 1): OffsetResult {
@@ -92,33 +166,75 @@ export class ReplicaReads {
   earliestOffset(replica: ReplicaState, currentLeaderEpoch: number): OffsetResult {
     const error = readError(replica, currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return { error, offset: -1, leaderEpoch: -1 }
-    const { logStart } = replica.machine
+    const { logStart } = replica
     return { error, offset: logStart, leaderEpoch: epochAt(replica, logStart) }
   }
 
-  /** Searches the log for a record. One that the client may not read yet is treated as not found. */
+  tierOffset(replica: ReplicaState, boundary: TierBoundary, currentLeaderEpoch: number): OffsetResult {
+    const error = readError(replica, currentLeaderEpoch)
+    const none = { error, offset: -1, leaderEpoch: -1 }
+    if (error !== ErrorCode.NONE) return none
+    const at = (offset: number): OffsetResult => ({ error, offset, leaderEpoch: epochAt(replica, offset) })
+    if (boundary === 'earliestLocal') return at(localStart(replica))
+    if (!replica.settings.config.remoteStorageEnable) return none
+    const { endOffset, lastEpoch } = replica.tierHead ?? NO_TIER_HEAD
+    if (boundary === 'earliestPendingUpload') return at(Math.max(endOffset, localStart(replica)))
+    return { error, offset: endOffset - 1, leaderEpoch: lastEpoch }
+  }
+
+  /**
+   * Searches for a record by its timestamp. One that the client may not read yet is treated as not found. The local log comes first, because records
+   * move only from there to the remote tier, so none is missed.
+   */
   find(
-    replica: ReplicaState,
+    replica: ReadReplica,
+    timestamp: number | 'max',
     { currentLeaderEpoch, isolation }: OffsetLimits,
-    search: (callback: Done<TimestampHit | null>) => void,
-    done: (error: ErrorCode, hit: TimestampHit | null) => void,
+    done: Found,
   ): void {
+    const { log, directory } = replica
     const error = readError(replica, currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return void this.world.timers.after(0, () => done(error, null))
-    const found: Done<TimestampHit | null> = (failure, hit) => {
+    const respond: Found = (failure, hit) => {
       // The leadership may have changed during the search.
-      const now = failure === null ? readError(replica, currentLeaderEpoch) : ErrorCode.KAFKA_STORAGE_ERROR
-      if (failure !== null) this.readFailed(replica, failure)
+      const now = failure === ErrorCode.NONE ? readError(replica, currentLeaderEpoch) : failure
       if (now !== ErrorCode.NONE) return done(now, null)
+      if (hit !== null && hit.offset < replica.logStart) return done(ErrorCode.OFFSET_NOT_AVAILABLE, null)
       if (hit !== null && hit.offset < readableEnd(replica, isolation)) return done(now, hit)
       // A new leader doesn't know yet whether the records above its high watermark are committed.
       done(replica.machine.latestKnown ? now : ErrorCode.OFFSET_NOT_AVAILABLE, null)
     }
-    if (replica.directory.stalled) replica.directory.refuse(found)
-    else search(replica.directory.untilStalled(found))
+    const found: Done<TimestampHit | null> = (failure, hit) => {
+      if (failure === null) return this.findRemote(replica, { timestamp, local: hit }, respond)
+      this.readFailed(replica, failure)
+      respond(ErrorCode.KAFKA_STORAGE_ERROR, null)
+    }
+    if (directory.stalled) directory.refuse(found)
+    else if (timestamp === 'max') log.maxTimestamp(directory.untilStalled(found))
+    else log.offsetForTimestamp(timestamp, directory.untilStalled(found))
   }
 
-  epochEnd(replica: ReplicaState, epoch: number, currentLeaderEpoch: number, leaderOnly = true): EpochEndResult {
+  /** A remote record precedes the one that the local log has found. */
+  private findRemote(
+    replica: ReadReplica,
+    { timestamp, local }: { timestamp: number | 'max'; local: TimestampHit | null },
+    done: Found,
+  ): void {
+    const { remote } = this
+    if (!isRemote(replica, replica.logStart)) return done(ErrorCode.NONE, local)
+    if (remote === null) return done(ErrorCode.KAFKA_STORAGE_ERROR, null)
+    const found: Done<TimestampHit | null> = (failure, hit) =>
+      failure === null ? done(ErrorCode.NONE, hit ?? local) : done(ErrorCode.KAFKA_STORAGE_ERROR, null)
+    if (timestamp === 'max') remote.reader.maxTimestamp(remote.logOf(replica), local?.timestamp ?? 0, found)
+    else remote.reader.offsetForTimestamp(remote.logOf(replica), timestamp, found)
+  }
+
+  private epochEnd(
+    replica: ReplicaState,
+    epoch: number,
+    currentLeaderEpoch: number,
+    leaderOnly = true,
+  ): EpochEndResult {
     const error = readError(replica, currentLeaderEpoch, leaderOnly)
     if (error !== ErrorCode.NONE) return { error, epoch: -1, endOffset: -1 }
     const { machine, log } = replica
@@ -126,8 +242,26 @@ export class ReplicaReads {
     const newest = machine.role === 'leader' ? machine.leaderEpoch : log.lastEpoch
     if (epoch < 0 || epoch > newest) return { error, epoch: -1, endOffset: -1 }
     if (epoch === newest) return { error, epoch, endOffset: log.endOffset }
-    // An epoch whose records were all deleted ends at the log start. So a consumer that is there doesn't truncate.
+    // An epoch whose records are all deleted or remote ends at the local log start. So a consumer that is there or below doesn't truncate.
     return { error, ...(log.epochEnd(epoch) ?? { epoch, endOffset: log.logStart }) }
+  }
+
+  /** Only the bucket knows where an epoch ends below the local log. Without its response, the result is that of `epochEnd`. */
+  findEpochEnd(
+    replica: ReadReplica,
+    epoch: number,
+    currentLeaderEpoch: number,
+    done: (result: EpochEndResult) => void,
+  ): void {
+    const { remote } = this
+    const local = this.epochEnd(replica, epoch, currentLeaderEpoch)
+    const endsInBucket = epoch < (replica.tierHead?.lastEpoch ?? -1) && isRemote(replica, local.endOffset - 1)
+    if (remote === null || !endsInBucket) return done(local)
+    remote.reader.epochEnd(remote.logOf(replica), epoch, (failure, endOffset) => {
+      const now = this.epochEnd(replica, epoch, currentLeaderEpoch)
+      if (failure !== null || endOffset === null || now.error !== ErrorCode.NONE) done(now)
+      else done({ ...now, endOffset: Math.min(now.endOffset, Math.max(replica.logStart, endOffset)) })
+    })
   }
 
   private readFailed(replica: ReplicaState, error: IoError): void {
@@ -159,24 +293,31 @@ function followsInSync({ image, machine, unfit }: ReplicaState): boolean {
   return image.leader !== -1 && image.isr.includes(machine.brokerId) && !unfit
 }
 
-/** The offset is below the start of this log. Each replica applies retention by itself, so only the leader knows whether the records are gone. */
+/** The offset is below the start of this log. Each replica applies retention by itself, so only the leader knows whether the records are gone, and only it reads the remote tier. */
 function below({ machine }: ReplicaState): FetchState {
   return unreadable(machine.role === 'leader' ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER)
 }
 
 /**
  * Where the readable part of the log ends: at the high watermark, or with `read_committed` (1) at the last stable offset. That is never below the log start, also
- * when the first records of an open transaction were deleted: a consumer that begins at the end would get OFFSET_OUT_OF_RANGE.
+ * when the first records of an open transaction were deleted: a consumer that begins at the end would get OFFSET_OUT_OF_RANGE. Nor is it in the remote
+ * tier, which has only decided transactions.
  */
-function readableEnd({ machine, producers }: ReplicaState, isolation: 0 | 1): number {
-  const { highWatermark, logStart } = machine
+function readableEnd(replica: ReplicaState, isolation: 0 | 1): number {
+  const { machine, producers } = replica
+  const { highWatermark } = machine
   if (isolation === 0) return highWatermark
-  return Math.min(highWatermark, Math.max(logStart, producers.firstUnstableOffset(highWatermark)))
+  return Math.min(highWatermark, Math.max(localStart(replica), producers.firstUnstableOffset(highWatermark)))
+}
+
+function withAborted({ producers }: ReplicaState, offset: number, slice: LogSlice): ReplicaSlice {
+  return { ...slice, aborted: producers.abortedWithin(offset, slice.nextOffset) }
 }
 
 /** The follower that the selector chooses among those that have the offset; -1 if the consumer is to read from the leader. */
-function preferred({ machine }: ReplicaState, offset: number, selector: ReplicaSelector | null | undefined): number {
-  if (selector === null || selector === undefined || machine.role !== 'leader') return -1
+function preferred(replica: ReplicaState, offset: number, selector: ReplicaSelector | null | undefined): number {
+  const { machine } = replica
+  if (selector === null || selector === undefined || machine.role !== 'leader' || isRemote(replica, offset)) return -1
   return selector.choose(
     machine.followers.filter(
       ({ inSync, durableEnd, logStart }) => inSync && durableEnd >= offset && logStart <= offset,
@@ -197,9 +338,10 @@ function estimatedBytes(replica: ReplicaState, records: number): number {
   return Math.max(1, Math.ceil((sizeBytes * Math.min(records, span)) / span))
 }
 
-/** The epoch of the record at `offset`: the smallest one that ends above it. */
+/** The epoch of the record at `offset`: the smallest one that ends above it. -1 for a remote record, so that the response does not need the bucket. */
 function epochAt(replica: ReplicaState, offset: number): number {
   const { log, machine } = replica
+  if (isRemote(replica, offset)) return -1
   if (offset >= log.endOffset) return machine.leaderEpoch
   const epoch = firstIndex(machine.leaderEpoch, (each) => (log.epochEnd(each)?.endOffset ?? 0) > offset)
   return log.epochEnd(epoch)?.epoch ?? -1

@@ -9,7 +9,7 @@ import type {
   PartitionOutput,
   PartitionState,
 } from '@millrace/replication'
-import type { LogEvents, LogSlice, PartitionLog, TimestampHit } from '@millrace/storage'
+import type { LogEvents, PartitionLog, TimestampHit } from '@millrace/storage'
 import { deletableEnd } from '@millrace/tiering'
 import type { ProducerView } from '@millrace/transactions'
 import type { Membership } from '../controller-link/membership.ts'
@@ -23,6 +23,8 @@ import type {
   OffsetLimits,
   ReadLimits,
   Replica,
+  ReplicaSlice,
+  TierBoundary,
 } from '../types.ts'
 import { CopiedAppends } from './copied-appends.ts'
 import { FollowerAppends, type FollowerReplica, type FollowerServices } from './follower-appends.ts'
@@ -184,7 +186,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.services.reads.fetchState(this, offset, limits)
   }
 
-  read(offset: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null {
+  read(offset: number, limits: ReadLimits, done: Done<ReplicaSlice>): ReplicaSlice | null {
     return this.services.reads.read(this, offset, limits, done)
   }
 
@@ -196,21 +198,28 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.services.reads.earliestOffset(this, currentLeaderEpoch)
   }
 
+  tierOffset(boundary: TierBoundary, currentLeaderEpoch: number): OffsetResult {
+    return this.services.reads.tierOffset(this, boundary, currentLeaderEpoch)
+  }
+
+  estimateTimestamp(remoteOffset: number, found: (timestamp: number) => void): void {
+    this.services.reads.estimateTimestamp(this, remoteOffset, found)
+  }
+
   offsetForTimestamp(
     timestamp: number,
     limits: OffsetLimits,
     done: (error: ErrorCode, hit: TimestampHit | null) => void,
   ): void {
-    const search = (callback: Done<TimestampHit | null>): void => this.log.offsetForTimestamp(timestamp, callback)
-    this.services.reads.find(this, limits, search, done)
+    this.services.reads.find(this, timestamp, limits, done)
   }
 
   maxTimestamp(limits: OffsetLimits, done: (error: ErrorCode, hit: TimestampHit | null) => void): void {
-    this.services.reads.find(this, limits, (callback) => this.log.maxTimestamp(callback), done)
+    this.services.reads.find(this, 'max', limits, done)
   }
 
-  epochEnd(epoch: number, currentLeaderEpoch: number): EpochEndResult {
-    return this.services.reads.epochEnd(this, epoch, currentLeaderEpoch)
+  epochEnd(epoch: number, currentLeaderEpoch: number, done: (result: EpochEndResult) => void): void {
+    this.services.reads.findEpochEnd(this, epoch, currentLeaderEpoch, done)
   }
 
   deleteRecords(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer {

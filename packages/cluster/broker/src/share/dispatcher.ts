@@ -73,6 +73,7 @@ export class Dispatcher implements WriterOwner {
   }
 
   get hasRecords(): boolean {
+    if (this.slices.isPending) return false
     return this.handover === null && !this.writer.isFailing && this.machine.nextOffset < this.readableEnd
   }
 
@@ -93,7 +94,7 @@ export class Dispatcher implements WriterOwner {
     if (error !== ErrorCode.NONE) return error
     this.replicaRevision = replicaRevision
     if (settings !== this.settings) this.configure(settings)
-    const limits = { maxBytes: 0, currentLeaderEpoch: leaderEpoch, isolation: settings.isolation }
+    const limits = { maxBytes: 0, currentLeaderEpoch: leaderEpoch, isolation: settings.isolation, offsetsOnly: true }
     const { highWatermark, lastStableOffset } = replica.fetchState(start, limits)
     this.readableEnd = settings.isolation === 1 ? lastStableOffset : highWatermark
     this.machine.advanceLogStart(start)

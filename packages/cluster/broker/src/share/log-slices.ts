@@ -9,9 +9,8 @@ import {
   recordCount,
 } from '@millrace/records'
 import type { DeliveryMachine, LogBatch } from '@millrace/share'
-import type { LogSlice } from '@millrace/storage'
-import type { AbortedTransaction } from '@millrace/transactions'
-import type { Replica } from '../types.ts'
+import type { AbortedRange } from '@millrace/tiering'
+import type { Replica, ReplicaSlice } from '../types.ts'
 
 /** The memory of a `SliceBatch`. */
 const BATCH_OBJECT_BYTES = 64
@@ -59,10 +58,17 @@ export class LogSlices {
   private readonly slices = new Map<Kind, Slice>()
   /** Rises when the slices become invalid, and with them a read in progress. */
   private generation = 0
+  /** The revision of the replica at which a read found that its records are being downloaded. */
+  private pendingRevision: number | null = null
 
   constructor(replica: Replica, budget: SliceBudget) {
     this.replica = replica
     this.budget = budget
+  }
+
+  /** Whether another read is of no use before the replica notifies its watchers. */
+  get isPending(): boolean {
+    return this.pendingRevision !== null && this.pendingRevision === this.replica.revision
   }
 
   find(offset: number): Slice | undefined {
@@ -73,10 +79,12 @@ export class LogSlices {
   /** Reads at the machine's next offset. Calls `done` once, possibly at once. */
   read(machine: DeliveryMachine, isolation: 0 | 1, done: (error: ErrorCode) => void): void {
     const { generation } = this
+    const { revision } = this.replica
     const from = machine.nextOffset
     const kind = from < machine.endOffset ? 'again' : 'new'
-    const ended: Done<LogSlice> = (error, read) => {
+    const ended: Done<ReplicaSlice> = (error, read) => {
       if (error !== null) return done(ErrorCode.KAFKA_STORAGE_ERROR)
+      this.pendingRevision = read.isPending === true ? revision : null
       if (generation === this.generation && read.bytes > 0) this.keep(kind, this.sliceOf(read, from, isolation))
       done(ErrorCode.NONE)
     }
@@ -104,9 +112,13 @@ export class LogSlices {
     this.slices.set(kind, slice)
   }
 
-  private sliceOf({ parts, nextOffset }: LogSlice, from: number, isolation: 0 | 1): Slice {
+  private sliceOf(
+    { parts, nextOffset, aborted: overlapping = [] }: ReplicaSlice,
+    from: number,
+    isolation: 0 | 1,
+  ): Slice {
     const bytes = gathered(parts)
-    const aborted = isolation === 1 ? this.replica.transactions.abortedWithin(from, nextOffset) : []
+    const aborted = isolation === 1 ? overlapping : []
     const abortedOf = Map.groupBy(aborted, (transaction) => transaction.producerId)
     const batches: SliceBatch[] = []
     for (let position = 0; position < bytes.length;) {
@@ -139,7 +151,7 @@ export function bytesOf({ bytes }: Slice, batches: readonly SliceBatch[]): Uint8
   return gathered(parts)
 }
 
-function covers(transactions: readonly AbortedTransaction[] | undefined, offset: number): boolean {
+function covers(transactions: readonly AbortedRange[] | undefined, offset: number): boolean {
   return transactions?.some((each) => each.firstOffset <= offset && offset <= each.lastOffset) ?? false
 }
 

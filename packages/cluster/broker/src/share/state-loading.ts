@@ -54,12 +54,13 @@ export class StateLoader {
 function fitToLog(leadership: Leadership, stored: { state: ShareState; writerEpoch: number }, done: Loaded): void {
   const { services, replica, leaderEpoch } = leadership
   const { state, writerEpoch } = stored
-  const { error, endOffset } = replica.epochEnd(writerEpoch < 0 ? leaderEpoch : writerEpoch, leaderEpoch)
-  if (error !== ErrorCode.NONE) return done(error, null)
-  const fitted = endOffset < 0 ? state : truncatedSnapshot(state, endOffset)
-  if (fitted !== state)
-    services.log.warn('truncated', { ...fieldsOf(leadership), startOffset: state.startOffset, endOffset }, TRUNCATED)
-  done(ErrorCode.NONE, { ...fitted, stateEpoch: state.stateEpoch, hasPredecessor: leaderEpoch > 0 })
+  replica.epochEnd(writerEpoch < 0 ? leaderEpoch : writerEpoch, leaderEpoch, ({ error, endOffset }) => {
+    if (error !== ErrorCode.NONE) return done(error, null)
+    const fitted = endOffset < 0 ? state : truncatedSnapshot(state, endOffset)
+    if (fitted !== state)
+      services.log.warn('truncated', { ...fieldsOf(leadership), startOffset: state.startOffset, endOffset }, TRUNCATED)
+    done(ErrorCode.NONE, { ...fitted, stateEpoch: state.stateEpoch, hasPredecessor: leaderEpoch > 0 })
+  })
 }
 
 /** Applies `share.auto.offset.reset`. */

@@ -2,10 +2,11 @@ import { MillraceError, type ObjectStore, withDeadlines } from '@millrace/base'
 import { brokerConfigValue, parseWhole } from '@millrace/settings'
 import { ManifestCache } from '@millrace/tiering'
 import { bucketCounts, countedStore } from './counted-store.ts'
+import { RemoteReads, type RemoteReadsParts } from './remote-reads.ts'
 import type { TieringStatus, UploadBacklog } from './status.ts'
 import { Uploads, type UploadsParts } from './uploads.ts'
 
-export type TieringParts = Omit<UploadsParts, 'store' | 'manifests'>
+export type TieringParts = Omit<UploadsParts, 'store' | 'manifests'> & RemoteReadsParts
 
 /** Null without `remote.log.storage.url`. */
 export function createTiering(parts: TieringParts): BrokerTiering | null {
@@ -23,22 +24,26 @@ export class BrokerTiering {
   readonly store: ObjectStore
   readonly manifests: ManifestCache
   readonly uploads: Uploads
+  readonly reads: RemoteReads
   private readonly requests = bucketCounts()
 
   constructor(parts: TieringParts, bucket: ObjectStore) {
     const timeoutUs = parseWhole(brokerConfigValue(parts.config.properties, 'remote.log.request.timeout.ms')) * 1000
     this.store = countedStore(withDeadlines(bucket, parts.world.timers, timeoutUs), this.requests)
     this.manifests = new ManifestCache(this.store)
+    this.reads = new RemoteReads(parts, this.store, this.manifests)
     this.uploads = new Uploads({ ...parts, store: this.store, manifests: this.manifests })
   }
 
   /** To be called once the log directories are open. */
   start(): void {
     this.uploads.start()
+    this.reads.start()
   }
 
   stop(): void {
     this.uploads.stop()
+    this.reads.reader.stop()
     this.store.close()
   }
 
@@ -50,6 +55,7 @@ export class BrokerTiering {
   status(): TieringStatus {
     return {
       ...this.uploads.status(),
+      reads: this.reads.reader.status(),
       url: this.store.url,
       requests: structuredClone(this.requests),
     }

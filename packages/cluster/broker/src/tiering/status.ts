@@ -1,3 +1,5 @@
+import type { ReadStatus } from '@millrace/tiering'
+
 /** The kinds of calls to the bucket. An `upload` of a large segment is several requests to S3. */
 export type BucketCall = 'put' | 'upload' | 'get' | 'list' | 'remove' | 'abortUploads'
 
@@ -56,5 +58,6 @@ export interface UploadStatus extends UploadBacklog, Readonly<UploadCounters> {
 export interface TieringStatus extends UploadStatus {
   /** It has no credentials. */
   readonly url: string
+  readonly reads: ReadStatus
   readonly requests: Readonly<Record<BucketCall, Readonly<BucketCallCounts>>>
 }

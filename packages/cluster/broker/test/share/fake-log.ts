@@ -75,7 +75,6 @@ export class FakeReplica {
   leaderEpoch = 0
   isLeader = false
   readonly watchers = new Set<() => void>()
-  readonly transactions = { abortedWithin: (): readonly AbortedTransaction[] => this.log.aborted }
   private readonly log: FakeLog
   private readonly timers: Timers
 
@@ -105,9 +104,9 @@ export class FakeReplica {
     this.timers.after(0, () => done(ErrorCode.NONE, hit))
   }
 
-  readonly epochEnd: Replica['epochEnd'] = (epoch, current) => {
+  readonly epochEnd: Replica['epochEnd'] = (epoch, current, done) => {
     const endOffset = (epoch < this.leaderEpoch ? this.log.epochStarts[epoch + 1] : undefined) ?? this.log.endOffset
-    return { error: this.offset(current, 0).error, epoch, endOffset }
+    done({ error: this.offset(current, 0).error, epoch, endOffset })
   }
 
   fetchState(): { highWatermark: number; lastStableOffset: number } {
@@ -116,7 +115,7 @@ export class FakeReplica {
 
   read(from: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null {
     const { log } = this
-    const slice = log.slice(from, limits)
+    const slice = { ...log.slice(from, limits), aborted: log.aborted }
     if (log.disk === 'cached') return slice
     this.timers.after(50_000, () => {
       const hasFailed = log.disk === 'failing' || from < log.logStart

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import type { ListOffsetsRequest, ListOffsetsResponse } from '@millrace/protocol'
 import type { TimestampHit } from '@millrace/storage'
-import type { OffsetResult, OffsetLimits, Replica } from '@millrace/broker'
+import type { OffsetResult, OffsetLimits, Replica, TierBoundary } from '@millrace/broker'
 import { Operation } from '@millrace/security'
 import { type Access, split } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
@@ -17,7 +17,12 @@ const MAX_TIMESTAMP = -3
 const EARLIEST_LOCAL = -4
 const LATEST_TIERED = -5
 const EARLIEST_PENDING_UPLOAD = -6
-/** The first version that supports each of them. */
+const TIER_BOUNDARIES: ReadonlyMap<number, TierBoundary> = new Map([
+  [EARLIEST_LOCAL, 'earliestLocal'],
+  [LATEST_TIERED, 'latestTiered'],
+  [EARLIEST_PENDING_UPLOAD, 'earliestPendingUpload'],
+])
+/** The first version that supports each special timestamp. */
 const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [LATEST, 1],
   [EARLIEST, 1],
@@ -34,8 +39,8 @@ const DEBUGGING_REPLICA = -2
 
 /**
  * Finds offsets by timestamp, on the leader. The offset is -1, without an error, when no record is that new. Right
- * after an election the latest offset is not known yet: OFFSET_NOT_AVAILABLE, on which clients retry. There is no
- * tiered storage, so the tiered timestamps find nothing. A partition that is named twice gets INVALID_REQUEST.
+ * after an election the latest offset is not known yet: OFFSET_NOT_AVAILABLE, on which clients retry. The
+ * timestamps -5 and -6 find nothing in a topic that is not tiered. A partition that is named twice gets INVALID_REQUEST.
  * Followers do not use this API, so any replica id but -2 means a consumer. Clients with an older franz-go, such as KMinion, leave it at 0.
  */
 export function listOffsets(
@@ -119,15 +124,15 @@ class PendingListOffsets {
       this.exchange.connection.guard(() =>
         complete(error === ErrorCode.NONE ? fromHit(index, hit) : failed(index, error)),
       )
+    const boundary = TIER_BOUNDARIES.get(timestamp)
     if (timestamp === LATEST && this.request.replicaId === DEBUGGING_REPLICA)
       complete(fromOffset(index, logEnd(replica, currentLeaderEpoch)))
     else if (timestamp === LATEST)
       complete(fromOffset(index, replica.latestOffset(currentLeaderEpoch, limits.isolation)))
-    else if (timestamp === EARLIEST || timestamp === EARLIEST_LOCAL)
-      complete(fromOffset(index, replica.earliestOffset(currentLeaderEpoch)))
+    else if (timestamp === EARLIEST) complete(fromOffset(index, replica.earliestOffset(currentLeaderEpoch)))
     else if (timestamp === MAX_TIMESTAMP) replica.maxTimestamp(limits, found)
-    else if (timestamp >= 0) replica.offsetForTimestamp(timestamp, limits, found)
-    else complete(failed(index, replica.earliestOffset(currentLeaderEpoch).error))
+    else if (boundary === undefined) replica.offsetForTimestamp(timestamp, limits, found)
+    else complete(fromOffset(index, replica.tierOffset(boundary, currentLeaderEpoch)))
   }
 }
 

@@ -1,4 +1,5 @@
 import { ErrorCode } from '@millrace/base'
+import type { Replica } from '@millrace/broker'
 import type { OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { type Access, split } from '../access/access.ts'
@@ -18,20 +19,39 @@ export function offsetForLeaderEpoch(
   request: OffsetForLeaderEpochRequest,
   services: Services,
 ): void {
-  const topics = request.topics.map(({ topic, partitions }) => ({
-    topic,
-    partitions: partitions.map((requested) => findEpochEnd(topic, requested, services)),
-  }))
-  exchange.respond({ throttleTimeMs: 0, topics })
+  const topics: { topic: string; partitions: PartitionResponse[] }[] = []
+  let incomplete = 1
+  const countDown = (): void => {
+    if (--incomplete === 0) exchange.connection.guard(() => exchange.respond({ throttleTimeMs: 0, topics }))
+  }
+  for (const { topic, partitions } of request.topics) {
+    const responses: PartitionResponse[] = []
+    topics.push({ topic, partitions: responses })
+    incomplete += partitions.length
+    partitions.forEach((requested, at) =>
+      findEpochEnd(services.broker.replicas.find(topic, requested.partition), requested, (response) => {
+        responses[at] = response
+        countDown()
+      }),
+    )
+  }
+  countDown()
 }
 
-function findEpochEnd(topic: string, requested: RequestedPartition, { broker }: Services): PartitionResponse {
+function findEpochEnd(
+  replica: Replica | ErrorCode,
+  requested: RequestedPartition,
+  done: (response: PartitionResponse) => void,
+): void {
   const { partition, leaderEpoch, currentLeaderEpoch } = requested
-  const replica = broker.replicas.find(topic, partition)
-  if (typeof replica === 'number') return failed(partition, replica)
-  const { error, epoch, endOffset } = replica.epochEnd(leaderEpoch, currentLeaderEpoch)
-  if (error !== ErrorCode.NONE) return failed(partition, error)
-  return { errorCode: ErrorCode.NONE, partition, leaderEpoch: epoch, endOffset }
+  if (typeof replica === 'number') return done(failed(partition, replica))
+  replica.epochEnd(leaderEpoch, currentLeaderEpoch, ({ error, epoch, endOffset }) =>
+    done(
+      error === ErrorCode.NONE
+        ? { errorCode: error, partition, leaderEpoch: epoch, endOffset }
+        : failed(partition, error),
+    ),
+  )
 }
 
 function failed(partition: number, errorCode: ErrorCode): PartitionResponse {

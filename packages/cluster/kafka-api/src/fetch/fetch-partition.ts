@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import type { FetchRequest } from '@millrace/protocol'
 import { batchBytes, recordCount } from '@millrace/records'
 import type { EpochEnd, LogSlice } from '@millrace/storage'
-import type { AbortedTransaction, FetchState, ReadLimits, Replica, ReplicaSelector } from '@millrace/broker'
+import type { AbortedRange, FetchState, ReadLimits, Replica, ReplicaSelector, ReplicaSlice } from '@millrace/broker'
 import type { TopicError } from '../connections/exchange.ts'
 import type { FetchedPartition } from './fetch-response.ts'
 import { PartitionWaiter } from './partition-watches.ts'
@@ -12,7 +12,7 @@ type RequestedPartition = FetchRequest['topics'][number]['partitions'][number]
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] }
 
 const NO_PARTS: readonly Uint8Array[] = Object.freeze([])
-const NONE_ABORTED: readonly AbortedTransaction[] = Object.freeze([])
+const NONE_ABORTED: readonly AbortedRange[] = Object.freeze([])
 
 /** The fetch that a partition belongs to. */
 export interface PartitionFetch {
@@ -45,7 +45,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   diverging: EpochEnd | null = null
   preferredReplica = -1
   parts: readonly Uint8Array[] = NO_PARTS
-  aborted: readonly AbortedTransaction[] = NONE_ABORTED
+  aborted: readonly AbortedRange[] = NONE_ABORTED
   bytes = 0
   /** Bytes that can be read now, at most the requested limit. */
   availableBytes = 0
@@ -176,12 +176,11 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /** Adds records to the response. */
-  addRecords(slice: LogSlice): void {
+  addRecords(slice: ReplicaSlice): void {
     this.parts = this.bytes === 0 ? slice.parts : [...this.parts, ...slice.parts]
     this.bytes += slice.bytes
     this.moveBehind(slice)
-    if (this.limits.isolation === 1 && this.replica !== null)
-      this.aborted = this.replica.transactions.abortedWithin(this.offset, this.nextOffset)
+    if (this.limits.isolation === 1 && slice.aborted !== undefined) this.aborted = merged(this.aborted, slice.aborted)
   }
 
   /**
@@ -234,6 +233,18 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   partitionChanged(): void {
     this.fetch?.partitionChanged(this)
   }
+}
+
+/**
+ * A transaction that two slices have is listed once, or librdkafka would skip the producer's next one. Its marker identifies it, since a
+ * replica may know only the part in its local log.
+ */
+function merged(earlier: readonly AbortedRange[], later: readonly AbortedRange[]): readonly AbortedRange[] {
+  if (earlier.length === 0) return later
+  const markers = new Set(earlier.map(({ lastOffset }) => lastOffset))
+  return [...earlier, ...later.filter(({ lastOffset }) => !markers.has(lastOffset))].sort(
+    (a, b) => a.lastOffset - b.lastOffset,
+  )
 }
 
 /** A copy of the last batch when no batch of the slice has records; otherwise null. */

@@ -1,5 +1,5 @@
 import type { ErrorCode, Uuid } from '@millrace/base'
-import type { AbortedTransaction } from '@millrace/broker'
+import type { AbortedRange } from '@millrace/broker'
 import { FetchApi, framed } from '@millrace/protocol'
 import { uuid, Writer } from '@millrace/codec'
 import type { EpochEnd } from '@millrace/storage'
@@ -20,7 +20,7 @@ export interface FetchedPartition {
   /** Whole batches as they are stored. */
   readonly parts: readonly Uint8Array[]
   /** Only for `read_committed`. */
-  readonly aborted: readonly AbortedTransaction[]
+  readonly aborted: readonly AbortedRange[]
   readonly bytes: number
 }
 
@@ -107,7 +107,7 @@ function writePartition(writer: Writer, partition: FetchedPartition, result: Fet
   if (flexible) writePartitionTags(writer, partition.diverging, result.leaders.get(partition) ?? null)
 }
 
-function writeAborted(writer: Writer, aborted: readonly AbortedTransaction[], flexible: boolean): void {
+function writeAborted(writer: Writer, aborted: readonly AbortedRange[], flexible: boolean): void {
   writeCount(writer, aborted.length, flexible)
   for (const { producerId, firstOffset } of aborted) {
     writer.int64(producerId)

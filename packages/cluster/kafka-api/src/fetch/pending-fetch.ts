@@ -1,7 +1,6 @@
 import { ErrorCode, LIMITS } from '@millrace/base'
 import type { Done, IoError } from '@millrace/base'
-import type { LogSlice } from '@millrace/storage'
-import type { Replica } from '@millrace/broker'
+import type { Replica, ReplicaSlice } from '@millrace/broker'
 import type { Services } from '../services.ts'
 import { Deadline } from '../timing-wheel.ts'
 import { type FetchMemory, maxResponseBytes } from './fetch-memory.ts'
@@ -55,7 +54,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   /**
    * The first batch of a later partition when it is larger than its limit. It is returned if nothing else was found.
    */
-  private oversized: { partition: FetchPartition; slice: LogSlice } | null = null
+  private oversized: { partition: FetchPartition; slice: ReplicaSlice } | null = null
   /** Whether batches without records were skipped since the last `refresh`. */
   private skippedBatches = false
   /** Whether a read has failed since the shares of the response were given out. */
@@ -193,7 +192,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     for (;;) {
       const maxBytes = Math.min(partition.remainingBytes, LIMITS.fetchPieceBytes)
       memory.readStarted()
-      const later: Done<LogSlice> = (error, slice) => {
+      const later: Done<ReplicaSlice> = (error, slice) => {
         if (error?.code === 'EAGAIN') memory.forfeit()
         memory.readEnded()
         if (this.state === 'ended') return
@@ -211,7 +210,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   }
 
   /** Returns true when it was the last piece of the partition. */
-  private addPiece(partition: FetchPartition, error: IoError | null, slice: LogSlice): boolean {
+  private addPiece(partition: FetchPartition, error: IoError | null, slice: ReplicaSlice): boolean {
     const isFirstPiece = partition.bytes === 0
     // The next fetch starts with this piece and reports its error.
     if (!isFirstPiece && (error !== null || slice.bytes > partition.remainingBytes)) return true
@@ -229,7 +228,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     return slice.bytes === 0 || partition.bytes === 0 || isFull || !partition.hasMore
   }
 
-  private addRecords(partition: FetchPartition, slice: LogSlice): void {
+  private addRecords(partition: FetchPartition, slice: ReplicaSlice): void {
     if (partition.mayExceedLimit || slice.bytes <= partition.remainingBytes) partition.addRecords(slice)
     else this.oversized ??= { partition, slice }
   }

@@ -26,6 +26,8 @@ const JOURNAL_FILE = /^journal-(0|[1-9]\d{0,8})$/
 export const TOPIC_NAME = 'topic-name'
 /** Holds the directories of unknown topics and of quarantined or diverged logs. They are never opened. */
 export const STRAY = 'stray'
+/** The default directory of the cache for reads from tiered storage. No partition can have this name. */
+export const REMOTE_CACHE = 'remote-log-cache'
 export const DELETED_FILE = '.deleted'
 /** Suffix of a segment file that is not part of the log yet. Kafka has no such file. */
 export const PROVISIONAL_FILE = '.new'
@@ -56,6 +58,7 @@ const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
   SETTLED_LOGS,
   JOURNAL_ID,
   STRAY,
+  REMOTE_CACHE,
   'meta.properties',
   '.millrace-lock',
   'reserved-space',

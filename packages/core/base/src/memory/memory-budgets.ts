@@ -16,6 +16,8 @@ export const USUAL_NODE_BYTES: number = 512 * MIB
 /** How many of each part run in a process. */
 export interface MemoryUsers {
   readonly brokers?: number
+  /** The brokers that have `remote.log.storage.url`. */
+  readonly tieredBrokers?: number
   readonly logDirectories?: number
   readonly listeners?: number
   readonly controllers?: number
@@ -36,6 +38,7 @@ const pool = (of: Pool['of'], bytes: number, weight: number): Pool => ({ of, byt
 
 const FETCH_BUFFER_BYTES = LIMIT_TABLE.fetchPieceBytes.value
 const SESSION_PARTITION_BYTES = 400
+const REMOTE_INDEX_KINDS = 3
 /** A parsed schema takes about this much for each character of its text. */
 const PARSED_CHARACTER_BYTES = 16
 const QUERY = { count: 4, bytes: 500e6, minBytes: 250e6 }
@@ -60,6 +63,8 @@ const POOLS = {
   shareCache: pool('brokers', LIMIT_TABLE.shareCacheBytes.value, 1),
   groupMembers: pool('brokers', 256 * MIB, 3),
   lateChanges: pool('brokers', 64 * MIB, 1),
+  remoteChunks: pool('tieredBrokers', LIMIT_TABLE.remoteChunkMemoryBytes.value, 6),
+  remoteIndexes: pool('tieredBrokers', REMOTE_INDEX_KINDS * LIMIT_TABLE.remoteIndexBytes.value, 2),
   raftTail: pool('controllers', LIMIT_TABLE.raftTailBytes.value, 1),
   metadataHistory: pool('controllers', LIMIT_TABLE.metadataHistoryBytes.value, 1),
   schemas: pool('registries', 512 * MIB, 4),
@@ -140,6 +145,8 @@ export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable 
     fetchBuffers: Math.floor(pools.fetchBuffers / FETCH_BUFFER_BYTES),
     fetchSessionPartitions: Math.floor(pools.fetchSessions / SESSION_PARTITION_BYTES),
     shareCacheBytes: pools.shareCache,
+    remoteChunkMemoryBytes: pools.remoteChunks,
+    remoteIndexBytes: Math.floor(pools.remoteIndexes / REMOTE_INDEX_KINDS),
     raftTailBytes: pools.raftTail,
     metadataHistoryBytes: pools.metadataHistory,
   })

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import type { BrokerContext, Replica } from '@millrace/broker'
+import type { BrokerContext, Replica, ReplicaSlice } from '@millrace/broker'
 import type { CopiedPartition } from '@millrace/migration'
 import type { MirrorSource } from '@millrace/settings'
 
@@ -93,12 +93,16 @@ class LedPartition implements CopiedPartition {
 
   async batchAt(offset: number): Promise<Uint8Array | null> {
     const { replica } = this
-    const slice = await new Promise<{ readonly parts: readonly Uint8Array[]; readonly bytes: number }>(
-      (resolve, reject) => {
-        const now = replica.read(offset, ONE_BATCH, (error, late) => (error === null ? resolve(late) : reject(error)))
-        if (now !== null) resolve(now)
-      },
-    )
+    const { revision } = replica
+    const slice = await new Promise<ReplicaSlice>((resolve, reject) => {
+      const now = replica.read(offset, ONE_BATCH, (error, late) => (error === null ? resolve(late) : reject(error)))
+      if (now !== null) resolve(now)
+    })
+    if (slice.isPending === true) {
+      // The records are in the remote tier. Their download ends or fails.
+      if (replica.revision === revision) await nextChange(replica)
+      return offset < this.logStart ? null : this.batchAt(offset)
+    }
     this.reads.bytes += slice.bytes
     return slice.parts.length === 0 ? null : Buffer.concat(slice.parts)
   }
@@ -115,4 +119,9 @@ class LedPartition implements CopiedPartition {
     // After the promotion these offsets may belong to records that clients have written here.
     if (this.replica.copied.source !== null) this.replica.deleteRecords(offset, () => {}).cancel()
   }
+}
+
+function nextChange(replica: Replica): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  return promise.finally(replica.watch(resolve))
 }

@@ -37,7 +37,7 @@ export function readSourceRecords(
   const { error, offset: logStart } = replica.earliestOffset(-1)
   if (error !== ErrorCode.NONE) return done(error)
   if (offset < logStart) return found(logStart, [])
-  // A new leader may not know yet that the offset is committed.
+  // A new leader may not know yet that the offset is committed. A remote record is downloaded until the next attempt, so that other groups do not wait.
   if (replica.fetchState(offset, ONE_BATCH).availableBytes === 0) return done(ErrorCode.OFFSET_NOT_AVAILABLE)
   const read: Done<LogSlice> = (failure, slice) => {
     const batch = failure === null ? slice.parts[0] : undefined

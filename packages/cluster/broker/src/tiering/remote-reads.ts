@@ -1,0 +1,82 @@
+import { ErrorCode, type ObjectStore, type World } from '@millrace/base'
+import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import { REMOTE_CACHE } from '@millrace/storage'
+import { type ManifestCache, type RemoteLog, RemoteReader } from '@millrace/tiering'
+import type { Membership } from '../controller-link/membership.ts'
+import type { LogDirectories } from '../directories/log-directories.ts'
+import type { ReplicaState } from '../replicas/replica-state.ts'
+import { brokerProperties } from '../replicas/topic-settings.ts'
+import type { BrokerConfig } from '../types.ts'
+
+/** A replica as the read path sees it. */
+export interface ReadReplica extends ReplicaState {
+  readonly outOfService: ErrorCode
+  /** Notifies the waiting fetches at the end of the turn. */
+  touch(): void
+}
+
+export interface RemoteReadsParts {
+  readonly world: World
+  readonly config: BrokerConfig
+  readonly membership: Membership
+  readonly directories: LogDirectories
+}
+
+/** Connects the reader of the remote tier to this broker's settings, disks and replicas. */
+export class RemoteReads {
+  readonly reader: RemoteReader
+  private readonly parts: RemoteReadsParts
+  private readonly logs = new WeakMap<ReadReplica, RemoteLog>()
+
+  constructor(parts: RemoteReadsParts, store: ObjectStore, manifests: ManifestCache) {
+    const { world, config, membership } = parts
+    const bytesPerSecond = (): number => {
+      const properties = brokerProperties(membership.image, config.nodeId, config.properties)
+      return parseWhole(brokerConfigValue(properties, 'remote.log.manager.fetch.max.bytes.per.second'))
+    }
+    this.parts = parts
+    this.reader = new RemoteReader({ world, store, manifests, bytesPerSecond })
+  }
+
+  /** To be called once the log directories are open. */
+  start(): void {
+    const { nodeId, properties } = this.parts.config
+    const [first] = this.parts.directories.usable
+    if (first === undefined) return
+    this.reader.useDisk({
+      directory: brokerConfigValue(properties, 'remote.log.cache.dir') || `${first.path}/${REMOTE_CACHE}`,
+      nodeId,
+      maxBytes: parseWhole(brokerConfigValue(properties, 'remote.log.cache.bytes')),
+      // Any directory may be on the file system of the logs.
+      reserveBytes: () => first.logs.neededBytes,
+    })
+  }
+
+  /** The same object throughout a leader epoch. */
+  logOf(replica: ReadReplica): RemoteLog {
+    const known = this.logs.get(replica)
+    if (known?.isOver() === false) return known
+    const { topic, topicId, partition } = replica.image
+    const { leaderEpoch } = replica.machine
+    const log: RemoteLog = {
+      topic,
+      topicId,
+      partition,
+      bounds: () => ({ head: replica.tierHead, logStart: replica.logStart, localStart: localStart(replica) }),
+      isOver: () => replica.outOfService !== ErrorCode.NONE || replica.machine.leaderEpoch !== leaderEpoch,
+      wake: () => replica.touch(),
+    }
+    this.logs.set(replica, log)
+    return log
+  }
+}
+
+/** The first offset that clients read from the local log. */
+export function localStart({ machine, logStart }: ReplicaState): number {
+  return Math.max(machine.logStart, logStart)
+}
+
+/** Whether the offset is only in the bucket. */
+export function isRemote(replica: ReplicaState, offset: number): boolean {
+  return offset < replica.machine.logStart && offset >= replica.logStart
+}

@@ -1,0 +1,213 @@
+import { type Clock, firstIndex, LIMITS } from '@millrace/base'
+import type { SegmentPart } from './catalog.ts'
+import type { ChunkFile, ChunkFiles } from './chunk-files.ts'
+import { type Demand, Worth } from './demand.ts'
+import type { RemoteLog } from './types.ts'
+
+/** The memory of a `Chunk` besides its index. */
+const CHUNK_OBJECT_BYTES = 1024
+
+/** The unit of downloads and of the cache. It has its own part of the index, so reading it needs no other object. */
+export interface Chunk extends SegmentPart {
+  readonly log: RemoteLog
+  readonly demand: Demand
+  /** The lowest offset that leads to this chunk. It is below the first batch if a hole precedes that. */
+  from: number
+  readonly endOffset: number
+  readonly bytes: number
+  content: Uint8Array | null
+  file: ChunkFile | null
+  /** Where the last read ended; -1 before the first one. */
+  readEnd: number
+  /** Whether the current reader has caused read-ahead. */
+  hasReadAhead: boolean
+  /** Whether a reader has found it missing, and not read it since. */
+  isAwaited: boolean
+}
+
+/**
+ * Decides where chunks are. A chunk is queued, then downloaded into memory, and then copied to disk in the background. It can be read from either,
+ * so reads do not depend on the disk. When all room is taken by chunks that readers wait for, further downloads wait.
+ */
+export class ChunkCache {
+  /** In the order of their arrival. */
+  readonly queued = new Set<Chunk>()
+  memoryBytes = 0
+  private readonly clock: Clock
+  private readonly files: ChunkFiles
+  /** In the order of their offsets. */
+  private readonly byLog = new Map<RemoteLog, Chunk[]>()
+  /** These three have the least recently used chunk first. */
+  private readonly all = new Set<Chunk>()
+  private readonly inMemory = new Set<Chunk>()
+  private readonly onDisk = new Set<Chunk>()
+  private readonly unwritten = new Set<Chunk>()
+  private indexBytes = 0
+
+  constructor(clock: Clock, files: ChunkFiles) {
+    this.clock = clock
+    this.files = files
+  }
+
+  get isEmpty(): boolean {
+    return this.all.size === 0
+  }
+
+  find(log: RemoteLog, offset: number): Chunk | null {
+    const chunks = this.byLog.get(log) ?? []
+    const chunk = chunks[placeOf(chunks, offset)]
+    return chunk !== undefined && chunk.from <= offset ? chunk : null
+  }
+
+  /** Queues the chunk that the lookup of `offset` has found, unless it is known. */
+  add(found: SegmentPart & Pick<Chunk, 'log' | 'demand'>, offset: number): void {
+    const { log, index } = found
+    const endOffset = index.offsetOf(index.blocks)
+    const from = Math.min(offset, index.offsetOf(0))
+    const known = this.find(log, endOffset - 1)
+    if (known !== null) return void (known.from = Math.min(known.from, from))
+    const unread = { content: null, file: null, readEnd: -1, hasReadAhead: false, isAwaited: false }
+    const chunk: Chunk = { ...found, from, endOffset, bytes: index.range.bytes, ...unread }
+    this.indexBytes += indexBytesOf(chunk)
+    const nowUs = this.clock.monotonicUs()
+    for (const oldest of this.all) {
+      if (this.indexBytes <= LIMITS.remoteIndexBytes) break
+      if (isReadable(oldest) && oldest.demand.worth(nowUs) !== Worth.PINNED) this.remove(oldest)
+    }
+    const chunks = this.byLog.get(log) ?? []
+    chunks.splice(placeOf(chunks, from), 0, chunk)
+    this.byLog.set(log, chunks)
+    this.all.add(chunk)
+    this.queued.add(chunk)
+  }
+
+  used(chunk: Chunk): void {
+    for (const order of [this.all, this.inMemory, this.onDisk]) if (order.delete(chunk)) order.add(chunk)
+  }
+
+  /** Takes a chunk from the queue if there is memory for it, or can be made by evicting chunks of less worth. `settle` must follow. */
+  admit(chunk: Chunk, worth: number): boolean {
+    const nowUs = this.clock.monotonicUs()
+    const bytes = this.memoryBytes - Math.max(0, LIMITS.remoteChunkMemoryBytes - chunk.bytes)
+    const worthOf = (one: Chunk): number => (one.file === null ? one.demand.worth(nowUs) : Worth.USED)
+    const victims = cheapest(this.inMemory, { bytes, below: worth }, worthOf)
+    if (victims === null) return false
+    for (const victim of victims) this.dropContent(victim)
+    this.queued.delete(chunk)
+    this.memoryBytes += chunk.bytes
+    return true
+  }
+
+  /** A download has ended. Without content the chunk is queued again. */
+  settle(chunk: Chunk, content: Uint8Array | null): void {
+    if (content !== null && this.all.has(chunk)) {
+      chunk.content = content
+      this.inMemory.add(chunk)
+      this.unwritten.add(chunk)
+      return
+    }
+    this.memoryBytes -= chunk.bytes
+    if (this.all.has(chunk)) this.queued.add(chunk)
+  }
+
+  /** Keeps the files within their capacity, and begins to write the next chunk. */
+  updateFiles(): void {
+    const { files } = this
+    for (const oldest of this.onDisk) {
+      if (files.bytes <= files.capacityBytes) break
+      this.dropFile(oldest)
+    }
+    if (!files.isWritable) return
+    const nowUs = this.clock.monotonicUs()
+    const worthOf = (one: Chunk): number => one.demand.worth(nowUs)
+    let next: Chunk | null = null
+    for (const one of this.unwritten)
+      if (one.bytes <= files.capacityBytes && (next === null || worthOf(one) > worthOf(next))) next = one
+    if (next !== null) this.write(next, worthOf)
+    if (files.hasDiscarded) files.maintain()
+  }
+
+  /** Removes the chunks that can no longer be read, and the queued ones that nobody asks for. */
+  sweep(): void {
+    const nowUs = this.clock.monotonicUs()
+    for (const chunk of this.queued) if (chunk.demand.isAbandoned(nowUs)) this.remove(chunk)
+    for (const [log, chunks] of this.byLog) {
+      const count = log.isOver() ? chunks.length : placeOf(chunks, log.bounds().logStart)
+      for (const chunk of chunks.slice(0, count).toReversed()) this.remove(chunk)
+    }
+  }
+
+  dropFile(chunk: Chunk): void {
+    if (chunk.file !== null) this.files.discard(chunk.file)
+    this.onDisk.delete(chunk)
+    chunk.file = null
+    if (chunk.content === null) this.remove(chunk)
+  }
+
+  private dropContent(chunk: Chunk): void {
+    if (this.inMemory.delete(chunk)) this.memoryBytes -= chunk.bytes
+    this.unwritten.delete(chunk)
+    chunk.content = null
+    if (chunk.file === null) this.remove(chunk)
+  }
+
+  private write(chunk: Chunk, worthOf: (chunk: Chunk) => number): void {
+    const { files } = this
+    const needed = {
+      bytes: files.bytes + chunk.bytes - files.capacityBytes,
+      below: Math.max(Worth.EXPECTED, worthOf(chunk)),
+    }
+    const victims = cheapest(this.onDisk, needed, worthOf)
+    if (victims === null) return
+    for (const victim of victims) this.dropFile(victim)
+    this.unwritten.delete(chunk)
+    files.write(chunk.content as Uint8Array, (file) => {
+      if (file === null) return
+      if (!this.all.has(chunk)) return files.discard(file)
+      chunk.file = file
+      this.onDisk.add(chunk)
+    })
+  }
+
+  private remove(chunk: Chunk): void {
+    if (!this.all.delete(chunk)) return
+    this.queued.delete(chunk)
+    this.dropContent(chunk)
+    this.dropFile(chunk)
+    this.indexBytes -= indexBytesOf(chunk)
+    const chunks = this.byLog.get(chunk.log) as Chunk[]
+    chunks.splice(chunks.lastIndexOf(chunk), 1)
+    if (chunks.length === 0) this.byLog.delete(chunk.log)
+  }
+}
+
+export function isReadable({ content, file }: Chunk): boolean {
+  return content !== null || file !== null
+}
+
+function indexBytesOf({ index }: Chunk): number {
+  return CHUNK_OBJECT_BYTES + index.tableBytes
+}
+
+/** The place of the first chunk that ends above the offset. */
+function placeOf(chunks: readonly Chunk[], offset: number): number {
+  return firstIndex(chunks.length, (at) => (chunks[at] as Chunk).endOffset > offset)
+}
+
+/** The chunks of least worth that together have `bytes`; null if those that are worth less than `below` are too few. */
+function cheapest(
+  chunks: ReadonlySet<Chunk>,
+  { bytes, below }: { bytes: number; below: number },
+  worthOf: (chunk: Chunk) => number,
+): Chunk[] | null {
+  const chosen: Chunk[] = []
+  let missing = bytes
+  for (let worth: number = Worth.USED; worth < below; worth++)
+    for (const chunk of chunks) {
+      if (missing <= 0) return chosen
+      if (worthOf(chunk) !== worth) continue
+      chosen.push(chunk)
+      missing -= chunk.bytes
+    }
+  return missing <= 0 ? chosen : null
+}

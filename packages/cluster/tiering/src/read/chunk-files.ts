@@ -1,0 +1,155 @@
+import { type DirEntry, type Done, type File, IoError, type Volume, type World } from '@millrace/base'
+import { call, runTask, type Task } from './tasks.ts'
+
+/** The disk is left alone for this long after a failure. */
+const PAUSE_US = 10_000_000
+const READ_TIMEOUT_US = 5_000_000
+/** Beside the reserve, the cache leaves a tenth of its file system free, or this much. */
+const HEADROOM_BYTES = 2 ** 30
+
+/** Where the cache keeps its files. */
+export interface CachePlace {
+  readonly directory: string
+  /** It is part of the file names, so that nodes can share the directory. */
+  readonly nodeId: number
+  readonly maxBytes: number
+  /** The free space that the logs need. */
+  readonly reserveBytes: () => number
+}
+
+export interface ChunkFile {
+  readonly path: string
+  readonly bytes: number
+}
+
+export interface ChunkFileEvents {
+  /** `isWritable` or `capacityBytes` may have changed. */
+  changed(): void
+  failed(error: IoError): void
+}
+
+/** The files of the chunk cache. It makes one change at a time, none of them on the event loop, so a slow or hanging disk only stops caching. */
+export class ChunkFiles {
+  /** Without the discarded files, which are removed before the next write. */
+  bytes = 0
+  capacityBytes = 0
+  private readonly world: World
+  private readonly events: ChunkFileEvents
+  private readonly discarded = new Set<ChunkFile>()
+  private place: CachePlace | null = null
+  private isEmptied = false
+  private isBusy = false
+  private pausedUntilUs = Number.NEGATIVE_INFINITY
+  private written = 0
+
+  constructor(world: World, events: ChunkFileEvents) {
+    this.world = world
+    this.events = events
+  }
+
+  get isWritable(): boolean {
+    return this.place !== null && !this.isBusy && this.world.clock.monotonicUs() >= this.pausedUntilUs
+  }
+
+  get hasDiscarded(): boolean {
+    return this.discarded.size > 0
+  }
+
+  start(place: CachePlace): void {
+    this.place = place
+    this.maintain()
+  }
+
+  stop(): void {
+    this.place = null
+  }
+
+  /** Removes the discarded files, and adapts the capacity to the free space. */
+  maintain(): void {
+    if (this.isWritable) this.change(this.tidy(this.place as CachePlace), () => {})
+  }
+
+  /** Only while `isWritable`. The result is null if the disk has no room or fails. */
+  write(content: Uint8Array, done: (file: ChunkFile | null) => void): void {
+    this.change(this.create(this.place as CachePlace, content), done)
+  }
+
+  discard(file: ChunkFile): void {
+    this.bytes -= file.bytes
+    this.discarded.add(file)
+  }
+
+  /** After EAGAIN the disk may still write to `into`. */
+  read({ path }: ChunkFile, { at, into }: { at: number; into: Uint8Array }, done: Done<number>): void {
+    let isLate = false
+    const deadline = this.world.timers.after(READ_TIMEOUT_US, () => {
+      isLate = true
+      done(new IoError('EAGAIN', path, 'the disk does not respond'), 0)
+    })
+    const reading = this.withFile<number>(path, 'read', (file, ended) => file.read(at, into, ended))
+    runTask(reading, (error, bytes) => {
+      deadline.cancel()
+      if (!isLate) done(error, bytes)
+    })
+  }
+
+  /** Gives up all files for a while. Otherwise a disk that accepts writes and fails reads would take chunks from their readers. */
+  fail(error: IoError): void {
+    this.capacityBytes = 0
+    // A full disk must get its space back at once.
+    if (error.code !== 'ENOSPC' || this.bytes === 0) this.pausedUntilUs = this.world.clock.monotonicUs() + PAUSE_US
+    this.events.failed(error)
+    this.events.changed()
+  }
+
+  private change<T>(task: Task<T | null>, done: (value: T | null) => void): void {
+    this.isBusy = true
+    runTask(task, (error, value) => {
+      this.isBusy = false
+      if (this.place === null) return
+      if (error !== null) this.fail(error)
+      done(error === null ? value : null)
+      this.events.changed()
+    })
+  }
+
+  private *tidy({ directory, nodeId, maxBytes, reserveBytes }: CachePlace): Task<void> {
+    const { disk } = this.world
+    if (this.capacityBytes === 0) yield* call((done) => disk.mkdir(directory, done))
+    if (!this.isEmptied) {
+      const own = new RegExp(`^millrace-${nodeId}-\\d+\\.chunk$`)
+      for (const { name, kind, size } of yield* call<readonly DirEntry[]>((done) => disk.list(directory, done)))
+        if (kind === 'file' && own.test(name)) this.discarded.add({ path: `${directory}/${name}`, bytes: size })
+      this.isEmptied = true
+    }
+    for (const file of this.discarded) {
+      if (this.place === null) return
+      yield* call((done) => disk.remove(file.path, (error) => done(error?.code === 'ENOENT' ? null : error)))
+      this.discarded.delete(file)
+    }
+    const { freeBytes, totalBytes } = yield* call<Volume>((done) => disk.volume(directory, done))
+    const spareBytes = freeBytes - reserveBytes() - Math.min(Math.floor(totalBytes / 10), HEADROOM_BYTES)
+    if (this.world.clock.monotonicUs() >= this.pausedUntilUs)
+      this.capacityBytes = Math.max(0, Math.min(maxBytes, this.bytes + spareBytes))
+  }
+
+  private *create(place: CachePlace, content: Uint8Array): Task<ChunkFile | null> {
+    yield* this.tidy(place)
+    if (this.place === null || this.bytes + content.length > this.capacityBytes) return null
+    const file = { path: `${place.directory}/millrace-${place.nodeId}-${this.written++}.chunk`, bytes: content.length }
+    this.discarded.add(file)
+    yield* this.withFile<void>(file.path, 'overwrite', (opened, done) => opened.writeAt(0, [content], done))
+    this.discarded.delete(file)
+    this.bytes += file.bytes
+    return file
+  }
+
+  private *withFile<T>(path: string, how: 'read' | 'overwrite', use: (file: File, done: Done<T>) => void): Task<T> {
+    const file = yield* call<File>((done) => this.world.disk.open(path, how, done))
+    try {
+      return yield* call<T>((done) => use(file, done))
+    } finally {
+      yield* call((done) => file.close(() => done(null)))
+    }
+  }
+}

@@ -1,0 +1,58 @@
+import { exponentialBackoff, type IoError, LIMITS } from '@millrace/base'
+
+const BACKOFF_US = { first: 100_000, max: 5_000_000 }
+/** Throttling and timeouts are common, so readers learn of them only from this failure in a row on. */
+const REPORTED_FAILURE = 3
+/** No reader protects a chunk for longer than this many times `LIMITS.remotePinUs`, so that a slow one does not block the others. */
+const PERIODS = 15
+
+/** How much would be lost by evicting a chunk. */
+export const Worth = { USED: 0, EXPECTED: 1, PINNED: 2 } as const
+
+/** The interest of readers in a chunk or a lookup, and the failures to satisfy it. Waiting readers keep asking, so nothing has to be released. */
+export class Demand {
+  /** The next read reports it. Readers wait during the rest of the backoff, so that they do not spin. */
+  error: IoError | null = null
+  failures = 0
+  retryUs = Number.NEGATIVE_INFINITY
+  private askedUs = Number.NEGATIVE_INFINITY
+  /** Since when a read is expected; null after one has reached the end. */
+  private sinceUs: number | null
+
+  constructor(nowUs: number) {
+    this.sinceUs = nowUs
+  }
+
+  ask(nowUs: number): void {
+    if (this.sinceUs === null || this.isAbandoned(nowUs)) this.sinceUs = nowUs
+    this.askedUs = nowUs
+  }
+
+  isAsked(nowUs: number): boolean {
+    return nowUs - this.askedUs < LIMITS.remotePinUs
+  }
+
+  isAbandoned(nowUs: number): boolean {
+    return nowUs - Math.max(this.askedUs, this.sinceUs ?? this.askedUs) >= PERIODS * LIMITS.remotePinUs
+  }
+
+  worth(nowUs: number): number {
+    if (this.sinceUs === null || nowUs - this.sinceUs >= PERIODS * LIMITS.remotePinUs) return Worth.USED
+    return this.isAsked(nowUs) ? Worth.PINNED : Worth.EXPECTED
+  }
+
+  arrived(nowUs: number): void {
+    if (this.isAsked(nowUs)) this.askedUs = nowUs
+    this.sinceUs = nowUs
+    this.error = null
+  }
+
+  satisfied(): void {
+    this.sinceUs = null
+  }
+
+  failed(error: IoError, nowUs: number): void {
+    this.retryUs = nowUs + exponentialBackoff(BACKOFF_US, this.failures++)
+    if (error.code !== 'EAGAIN' || this.failures >= REPORTED_FAILURE) this.error = error
+  }
+}

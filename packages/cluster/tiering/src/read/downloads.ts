@@ -1,0 +1,192 @@
+import { type IoError, LIMITS, type Timer, type World } from '@millrace/base'
+import type { Catalog } from './catalog.ts'
+import { type Chunk, type ChunkCache, isReadable } from './chunk-cache.ts'
+import type { ChunkFiles } from './chunk-files.ts'
+import { Demand, Worth } from './demand.ts'
+import { runTask, TaskQueue } from './tasks.ts'
+import type { ReadCounters, RemoteLog } from './types.ts'
+
+/** Each call of a lookup has the store's deadline, too. */
+const LOOKUP_TIMEOUT_US = 120_000_000
+/** The other downloads are kept for readers that wait. */
+const READ_AHEAD_SHARE = 0.75
+
+export interface DownloadParts {
+  readonly world: World
+  readonly url: string
+  readonly catalog: Catalog
+  readonly cache: ChunkCache
+  readonly files: ChunkFiles
+  readonly counters: ReadCounters
+  readonly bytesPerSecond: () => number
+  readonly failed: (log: RemoteLog, error: IoError) => void
+}
+
+/** The search for the chunk of an offset. */
+interface Lookup {
+  readonly log: RemoteLog
+  readonly demand: Demand
+  isRunning: boolean
+}
+
+/** Brings the chunks that readers ask for into the cache: it looks them up, and downloads them in order, within the limits of rate and memory. */
+export class Downloads {
+  active = 0
+  private readonly parts: DownloadParts
+  private readonly tasks: TaskQueue
+  /** By partition and offset. A failed one stays, for its backoff. */
+  private readonly lookups = new Map<string, Lookup>()
+  /** The logs whose readers are woken at the next sweep. Those that still wait then ask again, which keeps their chunks pinned. */
+  private readonly asking = new Set<RemoteLog>()
+  private last = { startUs: Number.NEGATIVE_INFINITY, bytes: 0 }
+  private sweepTimer: Timer | null = null
+  private alarm: { readonly timer: Timer; readonly atUs: number } | null = null
+  private isStopped = false
+
+  constructor(parts: DownloadParts) {
+    this.parts = parts
+    this.tasks = new TaskQueue(parts.world.timers, LIMITS.remoteDownloads, parts.url)
+  }
+
+  /** Returns the chunk of the offset if it can be read. Otherwise it has it downloaded, and returns the state of that; null if the queue is full. */
+  ask(log: RemoteLog, offset: number): Chunk | Demand | null {
+    const { nowUs } = this
+    this.asking.add(log)
+    this.sweepLater()
+    const chunk = this.parts.cache.find(log, offset)
+    const demand = chunk?.demand ?? this.lookUp(log, offset, 0)
+    const isNew = demand?.isAsked(nowUs) === false
+    demand?.ask(nowUs)
+    if (chunk === null) return demand
+    if (isReadable(chunk)) return chunk
+    chunk.isAwaited = true
+    if (isNew) this.update()
+    return demand
+  }
+
+  /** Queues `count` chunks from the offset on, also across segments. */
+  readAhead(log: RemoteLog, from: number, count: number): void {
+    const { head, localStart } = log.bounds()
+    for (let offset = from, left = count; left > 0 && offset < Math.min(localStart, head?.endOffset ?? 0); left--) {
+      const chunk = this.parts.cache.find(log, offset)
+      if (chunk === null) return void this.lookUp(log, offset, left)
+      offset = chunk.endOffset
+    }
+  }
+
+  /** Begins what has become possible, in a turn of its own. */
+  update(atUs: number = this.nowUs): void {
+    if (this.isStopped || (this.alarm !== null && this.alarm.atUs <= atUs)) return
+    this.alarm?.timer.cancel()
+    const timer = this.parts.world.timers.after(Math.max(0, Math.ceil(atUs - this.nowUs)), () => {
+      this.alarm = null
+      this.parts.cache.updateFiles()
+      while (this.active < LIMITS.remoteDownloads) if (!this.startNext()) break
+    })
+    this.alarm = { timer, atUs }
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.tasks.stop()
+    this.alarm?.timer.cancel()
+    this.sweepTimer?.cancel()
+  }
+
+  private get nowUs(): number {
+    return this.parts.world.clock.monotonicUs()
+  }
+
+  /** `ahead` is the number of chunks to read ahead from there on; 0 for a reader that waits. */
+  private lookUp(log: RemoteLog, offset: number, ahead: number): Demand | null {
+    const { cache, catalog } = this.parts
+    const key = `${log.topicId}/${log.partition}/${offset}`
+    const known = this.lookups.get(key)
+    const lookup = known?.log === log ? known : { log, demand: new Demand(this.nowUs), isRunning: false }
+    const room = LIMITS.remoteQueueEntries / (ahead > 0 ? 2 : 1)
+    if (known === undefined && this.lookups.size + cache.queued.size >= room) return null
+    const { demand } = lookup
+    if (lookup.isRunning || this.nowUs < demand.retryUs) return demand
+    lookup.isRunning = true
+    this.lookups.set(key, lookup)
+    this.tasks.run(catalog.chunkAt(log, offset), LOOKUP_TIMEOUT_US, (error, part) => {
+      lookup.isRunning = false
+      log.wake()
+      if (error !== null) return this.failed(lookup, offset + 1, error)
+      if (this.lookups.get(key) === lookup) this.lookups.delete(key)
+      demand.arrived(this.nowUs)
+      cache.add({ ...part, log, demand }, offset)
+      this.readAhead(log, offset, ahead)
+      this.sweepLater()
+      this.update()
+    })
+    return demand
+  }
+
+  /** Returns false if nothing can begin now. */
+  private startNext(): boolean {
+    const { nowUs, last } = this
+    const chunk = this.nextInQueue(nowUs)
+    if (chunk === null) return false
+    const dueUs = last.startUs + Math.floor((last.bytes * 1e6) / this.parts.bytesPerSecond())
+    if (nowUs < dueUs) {
+      this.update(Math.min(dueUs, nowUs + LIMITS.remotePinUs))
+      return false
+    }
+    if (!this.parts.cache.admit(chunk, chunk.demand.isAsked(nowUs) ? Worth.PINNED : Worth.EXPECTED)) return false
+    this.last = { startUs: nowUs, bytes: chunk.bytes }
+    this.download(chunk)
+    return true
+  }
+
+  /** Waiting readers come first. A failed download is retried only for them. */
+  private nextInQueue(nowUs: number): Chunk | null {
+    let ahead: Chunk | null = null
+    for (const chunk of this.parts.cache.queued) {
+      const { demand } = chunk
+      if (nowUs < demand.retryUs) this.update(demand.retryUs)
+      else if (demand.isAsked(nowUs)) return chunk
+      else if (demand.failures === 0) ahead ??= chunk
+    }
+    return this.active < LIMITS.remoteDownloads * READ_AHEAD_SHARE ? ahead : null
+  }
+
+  private download(chunk: Chunk): void {
+    const { catalog, cache, counters } = this.parts
+    this.active++
+    runTask(catalog.download(chunk.log, chunk), (error, content) => {
+      this.active--
+      cache.settle(chunk, error === null ? content : null)
+      chunk.log.wake()
+      this.update()
+      if (error !== null) return this.failed(chunk, chunk.endOffset, error)
+      chunk.demand.arrived(this.nowUs)
+      counters.downloadedChunks++
+      counters.downloadedBytes += chunk.bytes
+    })
+  }
+
+  /** It is no failure if the offsets below `endOffset` were deleted meanwhile. */
+  private failed({ log, demand }: Pick<Chunk, 'log' | 'demand'>, endOffset: number, error: IoError): void {
+    demand.failed(error, this.nowUs)
+    if (!log.isOver() && endOffset > log.bounds().logStart) this.parts.failed(log, error)
+  }
+
+  private sweepLater(): void {
+    if (!this.isStopped)
+      this.sweepTimer ??= this.parts.world.timers.after(Math.floor(LIMITS.remotePinUs / 3), () => this.sweep())
+  }
+
+  private sweep(): void {
+    const { cache, files } = this.parts
+    this.sweepTimer = null
+    for (const log of this.asking) log.wake()
+    this.asking.clear()
+    for (const [key, { demand, isRunning }] of this.lookups)
+      if (!isRunning && demand.isAbandoned(this.nowUs)) this.lookups.delete(key)
+    cache.sweep()
+    files.maintain()
+    this.update()
+    if (!cache.isEmpty || files.hasDiscarded || this.lookups.size > 0) this.sweepLater()
+  }
+}

@@ -1,0 +1,206 @@
+import { type Done, IoError, LIMITS, type ObjectStore, RateLimitedLog, type World } from '@millrace/base'
+import type { TimestampHit } from '@millrace/records'
+import { Catalog } from './catalog.ts'
+import { type Chunk, ChunkCache } from './chunk-cache.ts'
+import { type CachePlace, type ChunkFile, ChunkFiles } from './chunk-files.ts'
+import { Demand } from './demand.ts'
+import { Downloads } from './downloads.ts'
+import type { ManifestCache } from './manifest-cache.ts'
+import { RemoteSearch } from './search.ts'
+import { blocksFor, holeSlice, pendingSlice, sliceOf } from './slices.ts'
+import { type Task, TaskQueue } from './tasks.ts'
+import type { ReadCounters, ReadStatus, RemoteLog, RemoteRead, RemoteSlice } from './types.ts'
+
+/** Below the request timeout of clients, whose connection waits for the search. */
+const SEARCH_TIMEOUT_US = 10_000_000
+/** For searches whose callers can do without the result. */
+const OPTIONAL_TIMEOUT_US = 2_000_000
+const UNAVAILABLE =
+  'cannot read from remote storage: consumers of these records wait; check the bucket and its credentials'
+const DAMAGED =
+  'an object in remote storage is missing or corrupt: its records cannot be read; restore the object, or delete the records up to its end'
+const CACHE_FAILED =
+  'cannot use the disk cache for remote reads: reading through memory meanwhile; check remote.log.cache.dir'
+
+/** What a `RemoteReader` needs. */
+export interface RemoteReaderParts {
+  readonly world: World
+  /** Its calls must have deadlines. */
+  readonly store: ObjectStore
+  readonly manifests: ManifestCache
+  /** The current limit for downloads of chunks. */
+  readonly bytesPerSecond: () => number
+}
+
+/**
+ * Reads the offsets that are only in the bucket, for all partitions of a broker. A read never waits for the bucket: a reader calls `prepare`,
+ * and again whenever its log is woken, until that returns true.
+ */
+export class RemoteReader {
+  private readonly world: World
+  private readonly logger: RateLimitedLog
+  private readonly catalog: Catalog
+  private readonly files: ChunkFiles
+  private readonly cache: ChunkCache
+  private readonly downloads: Downloads
+  private readonly searches: TaskQueue
+  private readonly estimates: TaskQueue
+  private readonly counters: ReadCounters = {
+    servedBytes: 0,
+    downloadedBytes: 0,
+    downloadedChunks: 0,
+    cacheHits: 0,
+    cacheMisses: 0,
+    failures: 0,
+    cacheFailures: 0,
+    lastError: null,
+  }
+
+  constructor({ world, store, manifests, bytesPerSecond }: RemoteReaderParts) {
+    const { counters } = this
+    this.world = world
+    this.logger = new RateLimitedLog(world.log, world.clock)
+    const catalog = (this.catalog = new Catalog(store, manifests))
+    const files = (this.files = new ChunkFiles(world, {
+      changed: () => this.downloads.update(),
+      failed: (error) => {
+        counters.cacheFailures++
+        this.logger.warn('cache', { error }, CACHE_FAILED)
+      },
+    }))
+    const cache = (this.cache = new ChunkCache(world.clock, files))
+    const failed = (log: RemoteLog, error: IoError): void => this.failed(log, error)
+    this.downloads = new Downloads({ world, url: store.url, catalog, cache, files, counters, bytesPerSecond, failed })
+    this.searches = new TaskQueue(world.timers, LIMITS.remoteDownloads, store.url)
+    this.estimates = new TaskQueue(world.timers, 1, store.url)
+  }
+
+  /** Removes the files that an earlier process has left there, and begins to cache on disk. */
+  useDisk(place: CachePlace): void {
+    this.files.start(place)
+  }
+
+  stop(): void {
+    for (const part of [this.files, this.downloads, this.searches, this.estimates]) part.stop()
+  }
+
+  status(): ReadStatus {
+    const { counters, files, cache, downloads } = this
+    const sizes = { cacheBytes: files.bytes, cacheCapacityBytes: files.capacityBytes, memoryBytes: cache.memoryBytes }
+    return { ...counters, ...sizes, activeDownloads: downloads.active, queuedDownloads: cache.queued.size }
+  }
+
+  /** Has the records at the offset downloaded, and pins them for a while. Returns whether `read` has a result now: records or an error. */
+  prepare(log: RemoteLog, offset: number): boolean {
+    if (offset >= (log.bounds().head?.endOffset ?? 0)) return true
+    const found = this.downloads.ask(log, offset)
+    return found instanceof Demand ? found.error !== null : found !== null
+  }
+
+  /**
+   * Returns the result if it is in memory; otherwise returns null and calls `done` later. The offset must be from the log start up to the local
+   * start. After EAGAIN a disk may still write to the memory of the read.
+   */
+  read(log: RemoteLog, read: RemoteRead, done: Done<RemoteSlice>): RemoteSlice | null {
+    const { offset } = read
+    const { head, localStart } = log.bounds()
+    if (offset >= (head?.endOffset ?? 0)) return holeSlice(offset, localStart)
+    const found = this.downloads.ask(log, offset)
+    if (found === null) return pendingSlice(offset)
+    if (!(found instanceof Demand)) {
+      const first = Math.min(localStart, found.index.offsetOf(0))
+      return offset < first ? holeSlice(offset, first) : this.readChunk(found, { ...read, below: localStart }, done)
+    }
+    if (found.error === null) return pendingSlice(offset)
+    const error = new IoError('EIO', found.error.path, found.error.message, found.error)
+    found.error = null
+    this.world.timers.after(0, () => done(error, pendingSlice(offset)))
+    return null
+  }
+
+  /** Finds the first record with this timestamp or a later one. Null if there is none below the local start. */
+  offsetForTimestamp(log: RemoteLog, timestamp: number, done: Done<TimestampHit | null>): void {
+    this.search(log, (search) => search.firstAt(timestamp), done)
+  }
+
+  /** Finds the first record with the max timestamp. Null if no record below the local start reaches `atLeast`. */
+  maxTimestamp(log: RemoteLog, atLeast: number, done: Done<TimestampHit | null>): void {
+    this.search(log, (search) => search.newest(atLeast), done)
+  }
+
+  /** Finds the first offset that a later leader epoch has written. Null if it is not in the bucket. */
+  epochEnd(log: RemoteLog, epoch: number, done: Done<number | null>): void {
+    this.searches.run(this.searchOf(log).epochEnd(epoch), OPTIONAL_TIMEOUT_US, done)
+  }
+
+  /** Estimates the timestamp of a record from the index, in the background; -1 if it has none. */
+  estimateTimestamp(log: RemoteLog, offset: number, done: Done<number>): void {
+    this.estimates.run(this.searchOf(log).timeAt(offset), OPTIONAL_TIMEOUT_US, done)
+  }
+
+  private searchOf(log: RemoteLog): RemoteSearch {
+    return new RemoteSearch(this.catalog, this.world.compute, log)
+  }
+
+  private search<T>(log: RemoteLog, task: (search: RemoteSearch) => Task<T>, done: Done<T>): void {
+    this.searches.run(task(this.searchOf(log)), SEARCH_TIMEOUT_US, (error, value) => {
+      if (error !== null && !log.isOver()) this.failed(log, error)
+      done(error, value)
+    })
+  }
+
+  private readChunk(
+    chunk: Chunk,
+    read: RemoteRead & { readonly below: number },
+    done: Done<RemoteSlice>,
+  ): RemoteSlice | null {
+    const blocks = blocksFor(chunk.index, read)
+    const { bytes } = blocks.range
+    const at = blocks.range.at - chunk.index.range.at
+    const into = read.memory?.take(bytes) ?? new Uint8Array(bytes)
+    const finish = (): RemoteSlice => this.served(chunk, read, sliceOf(blocks, into, read))
+    this.cache.used(chunk)
+    if (chunk.content !== null) {
+      // A copy, so that a slow client does not keep the whole chunk in memory.
+      into.set(chunk.content.subarray(at, at + bytes))
+      return finish()
+    }
+    const file = chunk.file as ChunkFile
+    this.files.read(file, { at, into }, (unread, count) => {
+      const error = unread ?? blocks.damageIn(into.subarray(0, count), file.path)
+      if (error === null) return done(null, finish())
+      if (chunk.file === file) this.files.fail(error)
+      this.cache.dropFile(chunk)
+      chunk.log.wake()
+      done(error.code === 'EAGAIN' ? error : null, pendingSlice(read.offset))
+    })
+    return null
+  }
+
+  /** A reader is sequential if it continues an earlier read, or reaches the end of the chunk. */
+  private served(chunk: Chunk, { offset, below }: { offset: number; below: number }, slice: RemoteSlice): RemoteSlice {
+    this.counters.servedBytes += slice.bytes
+    this.counters[chunk.isAwaited ? 'cacheMisses' : 'cacheHits']++
+    const isAtEnd = slice.nextOffset >= Math.min(below, chunk.endOffset)
+    if (!chunk.hasReadAhead && (isAtEnd || offset === chunk.readEnd)) {
+      chunk.hasReadAhead = true
+      this.downloads.readAhead(chunk.log, chunk.endOffset, LIMITS.remoteReadAheadChunks)
+    }
+    chunk.isAwaited = false
+    chunk.readEnd = slice.nextOffset
+    if (isAtEnd) {
+      chunk.hasReadAhead = false
+      chunk.demand.satisfied()
+      this.downloads.update()
+    }
+    return slice
+  }
+
+  private failed({ topic, partition }: RemoteLog, error: IoError): void {
+    this.counters.failures++
+    this.counters.lastError = { message: error.message, atMs: this.world.clock.wallMs() }
+    if (error.code === 'ENOENT' || error.code === 'EIO')
+      this.logger.error('damaged', { topic, partition, error }, DAMAGED)
+    else this.logger.warn('unavailable', { topic, partition, error }, UNAVAILABLE)
+  }
+}

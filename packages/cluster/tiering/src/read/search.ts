@@ -1,0 +1,162 @@
+import { type Compute, firstIndex } from '@millrace/base'
+import {
+  baseOffset,
+  findRecord,
+  hasUnknownMaximum,
+  newestOf,
+  nextOffset,
+  recordCount,
+  type TimestampHit,
+  type Wanted,
+} from '@millrace/records'
+import { indexedTime } from '../format/segment-object.ts'
+import type { ManifestPage, RemoteSegment, RemoteSpan } from '../format/types.ts'
+import type { Catalog, Spans } from './catalog.ts'
+import { call, type Task } from './tasks.ts'
+import type { RemoteLog } from './types.ts'
+
+type Span = ManifestPage | RemoteSegment
+type Hit = TimestampHit | null
+
+/** One search of the offsets that are only in the bucket. It downloads single blocks, and leaves the chunk cache alone. */
+export class RemoteSearch {
+  private readonly catalog: Catalog
+  private readonly compute: Compute
+  private readonly log: RemoteLog
+  private from = 0
+  private below = 0
+
+  constructor(catalog: Catalog, compute: Compute, log: RemoteLog) {
+    this.catalog = catalog
+    this.compute = compute
+    this.log = log
+  }
+
+  /** The first record with this timestamp or a later one. */
+  firstAt(timestamp: number): Task<Hit> {
+    return this.find((spans) => this.firstIn(spans, timestamp))
+  }
+
+  /** The first record with the max timestamp, unless that is below `atLeast`. */
+  newest(atLeast: number): Task<Hit> {
+    return this.find((spans) => this.newestIn(spans, atLeast))
+  }
+
+  /** The first offset that a later epoch has written; null if it is not in the bucket. */
+  epochEnd(epoch: number): Task<number | null> {
+    return this.catalog.withSpans(this.log, (spans) => this.epochEndIn(spans, epoch))
+  }
+
+  /** The max timestamp of the block with the offset; -1 if it has none. */
+  *timeAt(offset: number): Task<number> {
+    const { index } = yield* this.catalog.chunkAt(this.log, offset)
+    return index.maxTimestampOf(index.blockAt(offset))
+  }
+
+  /** Repeats a search whose result was deleted meanwhile. */
+  private *find(search: (spans: readonly Span[]) => Task<Hit>): Task<Hit> {
+    const { log } = this
+    this.below = log.bounds().localStart
+    for (;;) {
+      const hit = yield* this.catalog.withSpans(log, ({ pages, segments }) => {
+        this.from = log.bounds().logStart
+        return search([...pages, ...segments])
+      })
+      if (hit === null || hit.offset >= log.bounds().logStart) return hit
+    }
+  }
+
+  private mayHave(span: RemoteSpan, timestamp: number): boolean {
+    return span.endOffset > this.from && span.baseOffset < this.below && span.maxTimestamp >= indexedTime(timestamp)
+  }
+
+  private *firstIn(spans: readonly Span[], timestamp: number): Task<Hit> {
+    for (const span of spans) {
+      if (!this.mayHave(span, timestamp)) continue
+      const hit = yield* 'segments' in span
+        ? this.firstIn(yield* this.catalog.page(this.log, span), timestamp)
+        : this.firstInSegment(span, timestamp)
+      if (hit !== null) return hit
+    }
+    return null
+  }
+
+  private *firstInSegment(segment: RemoteSegment, timestamp: number): Task<Hit> {
+    const { catalog, log, from } = this
+    const index = yield* catalog.index(log, segment)
+    const wanted: Wanted = (time, offset) => time >= timestamp && offset >= from
+    for (let block = index.blockAt(from); block < index.blocks; block++) {
+      if (index.maxTimestampOf(block) < indexedTime(timestamp)) continue
+      for (const batch of yield* catalog.batches(log, { segment, index }, block)) {
+        const isLate = newestOf(batch, 0) >= timestamp
+        if (!this.hasRecords(batch) || !(isLate || hasUnknownMaximum(batch, 0))) continue
+        const hit = yield* this.recordIn(batch, wanted, { isSure: isLate && baseOffset(batch, 0) >= from })
+        if (hit !== null && (isLate || hit.timestamp >= timestamp)) return hit
+      }
+    }
+    return null
+  }
+
+  private *newestIn(spans: readonly Span[], atLeast: number): Task<Hit> {
+    const max = yield* this.maxOf(spans, atLeast)
+    return max < 0 ? null : yield* this.firstIn(spans, Math.max(max, atLeast))
+  }
+
+  /** Only a span in which the log starts must be opened, because its newest record may be deleted. */
+  private *maxOf(spans: readonly Span[], atLeast: number): Task<number> {
+    let max = -1
+    for (const span of spans.toReversed()) {
+      if (!this.mayHave(span, Math.max(atLeast, max + 1))) continue
+      if ('segments' in span) {
+        const isWhole = span.baseOffset > this.from && span.endOffset <= this.below
+        max = Math.max(
+          max,
+          isWhole ? span.maxTimestamp : yield* this.maxOf(yield* this.catalog.page(this.log, span), atLeast),
+        )
+      } else max = Math.max(max, span.baseOffset > this.from ? span.maxTimestamp : yield* this.maxOfSegment(span))
+    }
+    return max
+  }
+
+  private *maxOfSegment(segment: RemoteSegment): Task<number> {
+    const { catalog, log, from } = this
+    const index = yield* catalog.index(log, segment)
+    const first = index.blockAt(from)
+    let max = -1
+    for (let block = first + 1; block < index.blocks; block++) max = Math.max(max, index.maxTimestampOf(block))
+    if (max >= index.maxTimestampOf(first)) return max
+    const visit: Wanted = (time, offset) => {
+      if (offset >= from) max = Math.max(max, time)
+      return false
+    }
+    for (const batch of yield* catalog.batches(log, { segment, index }, first)) {
+      if (!this.hasRecords(batch)) continue
+      const isWhole = baseOffset(batch, 0) >= from || (yield* this.recordIn(batch, visit, { isSure: false })) !== null
+      if (isWhole) max = Math.max(max, newestOf(batch, 0))
+    }
+    return max
+  }
+
+  private hasRecords(batch: Uint8Array): boolean {
+    return recordCount(batch, 0) > 0 && nextOffset(batch, 0) > this.from
+  }
+
+  private recordIn(batch: Uint8Array, wanted: Wanted, { isSure }: { isSure: boolean }): Task<Hit> {
+    return call<Hit>((done) => findRecord(this.compute, { batch, wanted, isSure, logStart: this.from }, done))
+  }
+
+  private *epochEndIn({ pages, segments }: Spans, epoch: number): Task<number | null> {
+    const { logStart } = this.log.bounds()
+    const isLater = ({ lastEpoch, endOffset }: RemoteSegment): boolean => lastEpoch > epoch && endOffset > logStart
+    let segment = segments.find(isLater)
+    for (let low = 0, high = pages.length; low < high;) {
+      const middle = (low + high) >>> 1
+      const found = (yield* this.catalog.page(this.log, pages[middle] as ManifestPage)).find(isLater)
+      if (found === undefined) low = middle + 1
+      else [segment, high] = [found, middle]
+    }
+    if (segment === undefined) return null
+    const index = yield* this.catalog.index(this.log, segment)
+    return index.offsetOf(firstIndex(index.blocks, (block) => index.leaderEpochOf(block) > epoch))
+  }
+}

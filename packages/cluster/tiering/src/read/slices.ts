@@ -1,0 +1,51 @@
+import { baseOffset, batchBytes, encodeGap, isGap, nextOffset, NONE, restOfGap } from '@millrace/records'
+import type { SegmentIndex } from '../format/segment-index.ts'
+import type { RemoteRead, RemoteSlice } from './types.ts'
+
+/** A batch has a 32-bit offset delta. */
+const MAX_GAP_OFFSETS = 2 ** 31 - 1
+
+/** The result of a read whose records are not downloaded yet. */
+export function pendingSlice(offset: number): RemoteSlice {
+  return { parts: [], bytes: 0, nextOffset: offset, aborted: [], isPending: true }
+}
+
+/** Offsets that neither tier has are a batch without records, as after compaction. */
+export function holeSlice(from: number, below: number): RemoteSlice {
+  const end = Math.min(below, from + MAX_GAP_OFFSETS)
+  const gap = encodeGap({ baseOffset: from, lastOffset: end - 1, leaderEpoch: NONE })
+  return { parts: [gap], bytes: gap.length, nextOffset: end, aborted: [] }
+}
+
+/** The block with the offset, and as many of the next ones as the read allows. */
+export function blocksFor(index: SegmentIndex, { offset, maxBytes }: RemoteRead): SegmentIndex {
+  const first = index.blockAt(offset)
+  const limit = index.positionOf(first) + maxBytes
+  let below = first + 1
+  while (below < index.blocks && index.positionOf(below + 1) <= limit) below++
+  return index.part(first, below)
+}
+
+/** Selects the batches of a read from verified blocks: none that begins at or above `below`. */
+export function sliceOf(
+  blocks: SegmentIndex,
+  bytes: Uint8Array,
+  read: RemoteRead & { readonly below: number },
+): RemoteSlice {
+  const { offset, maxBytes, below } = read
+  let from = 0
+  while (nextOffset(bytes, from) <= offset) from += batchBytes(bytes, from)
+  if (baseOffset(bytes, from) < offset && isGap(bytes, from)) bytes.set(restOfGap(bytes, from, offset), from)
+  let to = from
+  let next: number
+  do {
+    next = nextOffset(bytes, to)
+    to += batchBytes(bytes, to)
+  } while (to < bytes.length && next < below && to + batchBytes(bytes, to) - from <= maxBytes)
+  return {
+    parts: [bytes.subarray(from, to)],
+    bytes: to - from,
+    nextOffset: next,
+    aborted: blocks.abortedWithin(offset, next),
+  }
+}

@@ -1,0 +1,101 @@
+import { type Done, IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
+
+/** A sequence of asynchronous calls, written without promises so that the simulator can schedule it. A failed call throws its `IoError`. */
+export type Task<T> = Generator<(done: Done<unknown>) => void, T, unknown>
+
+/** Waits for a call, which may also complete at once. */
+export function* call<T = void>(start: (done: Done<T>) => void): Task<T> {
+  return (yield start) as T
+}
+
+/** Runs a task until it returns or throws an `IoError`. Once `stopped` returns an error, calls fail with it. */
+export function runTask<T>(task: Task<T>, done: Done<T>, stopped?: () => IoError | null): void {
+  let outcome: { error: IoError | null; value: unknown } | null = null
+  let isRunning = false
+  const resume: Done<unknown> = (error, value) => {
+    outcome = { error, value }
+    if (isRunning) return
+    isRunning = true
+    while (outcome !== null) {
+      const step = advance(task, stopped?.() ?? outcome.error, outcome.value)
+      outcome = null
+      if (step instanceof IoError) return done(step, undefined as T)
+      if (step.done === true) return done(null, step.value)
+      step.value(resume)
+    }
+    isRunning = false
+  }
+  resume(null, undefined)
+}
+
+function advance<T>(task: Task<T>, error: IoError | null, value: unknown): ReturnType<Task<T>['next']> | IoError {
+  try {
+    return error === null ? task.next(value) : task.throw(error)
+  } catch (thrown) {
+    if (thrown instanceof IoError) return thrown
+    throw thrown
+  }
+}
+
+/** Runs tasks in their order, a limited number at a time. None begins or ends within `run`. */
+export class TaskQueue {
+  private readonly timers: Timers
+  private readonly parallel: number
+  private readonly url: string
+  private readonly queued = new Set<() => void>()
+  private readonly deadlines = new Set<Timer>()
+  private running = 0
+  private isStopped = false
+
+  /** `url` is for errors. */
+  constructor(timers: Timers, parallel: number, url: string) {
+    this.timers = timers
+    this.parallel = parallel
+    this.url = url
+  }
+
+  /** Fails with EAGAIN if the queue is full, or after `timeoutUs`. A task that has timed out keeps its place until its current call ends. */
+  run<T>(task: Task<T>, timeoutUs: number, done: Done<T>): void {
+    if (this.isStopped) return
+    const isFull = this.queued.size >= LIMITS.remoteQueueEntries
+    let expired: IoError | null = null
+    const deadline = this.timers.after(isFull ? 0 : timeoutUs, () => {
+      this.deadlines.delete(deadline)
+      this.queued.delete(start)
+      expired = new IoError(
+        'EAGAIN',
+        this.url,
+        isFull ? 'too many lookups wait' : `no result within ${timeoutUs / 1000} ms`,
+      )
+      done(expired, undefined as T)
+    })
+    const ended: Done<T> = (error, value) => {
+      deadline.cancel()
+      this.running--
+      this.startNext()
+      if (this.deadlines.delete(deadline)) done(error, value)
+    }
+    const start = (): void => {
+      if (!this.isStopped) runTask(task, ended, () => expired)
+    }
+    this.deadlines.add(deadline)
+    if (!isFull) this.queued.add(start)
+    this.startNext()
+  }
+
+  /** No callback runs afterwards. */
+  stop(): void {
+    this.isStopped = true
+    for (const deadline of this.deadlines) deadline.cancel()
+    this.deadlines.clear()
+    this.queued.clear()
+  }
+
+  private startNext(): void {
+    const [start] = this.queued
+    if (start === undefined || this.running >= this.parallel) return
+    this.queued.delete(start)
+    this.running++
+    this.timers.after(0, start)
+  }
+}

@@ -1,0 +1,60 @@
+import type { TierHead } from '@millrace/metadata'
+import type { AbortedRange } from '../format/segment-index.ts'
+import type { TieredPartition } from '../format/types.ts'
+
+/** A partition during one leader epoch, in which a committed offset always names the same record. Chunks are cached for each such object. */
+export interface RemoteLog extends TieredPartition {
+  /** The current values. The offsets from `logStart` up to `localStart` are only in the bucket. */
+  bounds(): { readonly head: TierHead | null; readonly logStart: number; readonly localStart: number }
+  /** Whether the epoch is over, or the replica is gone. */
+  isOver(): boolean
+  /** Makes the waiting readers call `prepare` again, but not within this call. */
+  wake(): void
+}
+
+/** A read of whole batches, from the one that contains `offset`. The first batch may exceed `maxBytes`. */
+export interface RemoteRead {
+  readonly offset: number
+  readonly maxBytes: number
+  readonly memory?: { take(bytes: number): Uint8Array } | undefined
+}
+
+/** The result of a read. */
+export interface RemoteSlice {
+  readonly parts: readonly Uint8Array[]
+  readonly bytes: number
+  readonly nextOffset: number
+  /** The aborted transactions that overlap the batches, in the order of their markers. */
+  readonly aborted: readonly AbortedRange[]
+  /** The slice is empty because the records are not downloaded yet. */
+  readonly isPending?: boolean
+}
+
+/** Counts since the start of the broker. */
+export interface ReadCounters {
+  /** The record batches that readers got from the remote tier. */
+  servedBytes: number
+  downloadedBytes: number
+  downloadedChunks: number
+  /** Reads of a chunk that was cached or read ahead. */
+  cacheHits: number
+  /** Reads that had waited for the download of their chunk. */
+  cacheMisses: number
+  /** Failed downloads, lookups and searches. */
+  failures: number
+  /** Failed calls to the disk of the cache. */
+  cacheFailures: number
+  lastError: { readonly message: string; readonly atMs: number } | null
+}
+
+/** The reads from the remote tier on one broker. */
+export interface ReadStatus extends Readonly<ReadCounters> {
+  /** The chunks on disk. */
+  readonly cacheBytes: number
+  /** `remote.log.cache.bytes`, or less while the disk is short of space or fails. */
+  readonly cacheCapacityBytes: number
+  /** The chunks in memory, including those that are being downloaded. */
+  readonly memoryBytes: number
+  readonly activeDownloads: number
+  readonly queuedDownloads: number
+}
