@@ -33,6 +33,17 @@ const COUNTERS = [
   ['sweptObjects', counter('swept_objects', 'Objects that sweeps have removed')],
 ] as const
 
+const READS = [
+  ['servedBytes', counter('fetched_bytes', 'Bytes of remote records that clients have read')],
+  ['failures', counter('read_failures', 'Failed downloads and searches')],
+  ['cacheHits', counter('cache_hits', 'Reads of a chunk that was cached or read ahead')],
+  ['cacheMisses', counter('cache_misses', 'Reads that waited for a download')],
+  ['cacheFailures', counter('cache_failures', 'Failed calls to the disk of the cache')],
+  ['cacheBytes', gauge(`${PREFIX}cache_bytes`, [], 'Size of the read cache on disk.')],
+  ['cacheCapacityBytes', gauge(`${PREFIX}cache_capacity_bytes`, [], 'The current size limit of the read cache.')],
+  ['queuedDownloads', gauge(`${PREFIX}queued_downloads`, [], 'Number of downloads that wait for their turn.')],
+] as const
+
 /** Adds the metrics of a broker that has tiered storage. */
 export function addTieringMetrics(into: Exposition, status: TieringStatus, { image, config }: BrokerContext): void {
   for (const { topic, oldestPendingMs, pendingBytes, pendingSegments } of status.topics) {
@@ -48,6 +59,7 @@ export function addTieringMetrics(into: Exposition, status: TieringStatus, { ima
     into.add(METRICS.remoteSegments, [topic], total('segments'))
   }
   for (const [of, family] of COUNTERS) into.add(family, [], status[of])
+  for (const [of, family] of READS) into.add(family, [], status.reads[of])
   for (const [operation, { requests, failures, bytes }] of Object.entries(status.requests)) {
     into.add(METRICS.requests, [operation], requests)
     into.add(METRICS.requestFailures, [operation], failures)

@@ -104,7 +104,8 @@ function stateOf(partitions: readonly PartitionState[]): string {
     return `${countOf(leaderless, 'partition')} ${leaderless === 1 ? 'has' : 'have'} no leader and cannot be used`
   const behind = partitions.reduce((sum, { replicas, isr }) => sum + replicas.length - isr.length, 0)
   const least = Math.min(...partitions.map(({ isr }) => isr.length))
-  const copies = `all records are on at least ${countOf(least, 'broker')}`
+  const records = partitions.some(({ remote }) => remote !== undefined) ? 'local records' : 'records'
+  const copies = `all ${records} are on at least ${countOf(least, 'broker')}`
   return behind === 0 ? `all replicas are in sync; ${copies}` : `${countOf(behind, 'replica')} out of sync; ${copies}`
 }
 
