@@ -45,6 +45,8 @@ export const AcceptedMessage = proto('AcceptedMessage', {
   logStart: field(4, uint64),
   /** How far the leader's log is purged, if the follower's log ends below that. */
   purgedEnd: optional(5, uint64),
+  /** For an empty follower of a tiered partition: a snapshot of the producers below its log start. */
+  producers: optional(6, bytes),
 })
 export const DivergingMessage = proto('DivergingMessage', {
   session: field(1, uint64),

@@ -104,6 +104,8 @@ export interface BatchObserver {
   /** The log was truncated to `endOffset`. Returns false if the state cannot be reverted; then `load` and `replay` are called. */
   truncated(endOffset: number): boolean
   snapshot(): Uint8Array
+  /** The part of the state that comes from batches below `offset`, for `load`. A tiered log keeps it when it deletes them. */
+  snapshotBelow?(offset: number): Uint8Array
   /** If it is there, the log uses it for the snapshot files instead of `load` and `snapshot`. */
   readonly large?: LargeState
   /** The first offset of the oldest open transaction; Infinity when there is none. Compaction stops there. */
@@ -167,6 +169,8 @@ export interface PartitionLog {
   readonly repaired: boolean
   /** The observer that `LogDirectoryOptions.observe` created for this log; null if there is none. */
   readonly observer: BatchObserver | null
+  /** `inherit` gives an empty log the `snapshotBelow` of its leader. Append nothing until `done` is called, which may be within the call. */
+  readonly snapshots?: { inherit(state: Uint8Array, done: () => void): void } | null
   /**
    * The last truncation is not on disk yet. Until it is, a crash of the process loses all records that were appended since, also those that
    * were appended with `atOnce`. `LogDirectoryOptions.caughtUp` is called afterwards.

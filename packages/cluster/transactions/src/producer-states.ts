@@ -8,6 +8,7 @@ import type {
   ProducerVerdict,
   ProducerView,
 } from './batch.ts'
+import { producersBelow } from './earlier-producers.ts'
 import { EndedTransactions } from './ended-transactions.ts'
 import type { FirstBatches } from './first-batches.ts'
 import { OpenTransactions } from './open-transactions.ts'
@@ -307,6 +308,12 @@ export class ProducerStates {
    */
   snapshot(checksum: Checksum): Uint8Array {
     return joinSnapshot(allSteps(new SnapshotEncoder(this.tables, null).encode(() => 0)), checksum)
+  }
+
+  /** A snapshot for a log that starts at `offset`: see {@link producersBelow}. */
+  snapshotBelow(offset: number, checksum: Checksum): Uint8Array {
+    const tables = { table: producersBelow(this.table, offset), aborted: new EndedTransactions() }
+    return joinSnapshot(allSteps(new SnapshotEncoder(tables, null).encode(() => 0)), checksum)
   }
 
   /** A snapshot has at least this size, and at most six times as much. */

@@ -6,6 +6,7 @@ import type { PartitionLogger } from '../partition-logger.ts'
 import { checkReplicatedBatches } from './batch-check.ts'
 import type { GuardedLog } from './guarded-log.ts'
 import type { PendingReplicas } from './pending-replicas.ts'
+import { producersOf } from './replica-producers.ts'
 import type { ReplicaState } from './replica-state.ts'
 
 type Append = TypeOf<typeof AppendMessage>
@@ -127,6 +128,13 @@ export class FollowerAppends {
     const fields = { topic, partition, epoch: machine.leaderEpoch, ...truncation }
     if (event !== null) services.partitionLogger.info(fields, event, 'log truncated')
     return true
+  }
+
+  /** Adopts the leader's state of the producers below an empty log, unless the log has had their batches itself. */
+  inheritProducers(state: Uint8Array): void {
+    const { log, outOfService } = this.replica
+    const isBlank = log.logStart === log.endOffset && producersOf(log).size === 0
+    if (isBlank && outOfService === ErrorCode.NONE) this.log.inheritProducers(state)
   }
 
   drop(): void {

@@ -109,6 +109,14 @@ export class GuardedLog {
     this.log.adoptPurge({ epoch, endOffset }, (error) => this.release(error))
   }
 
+  /** The leader sends this state only to an empty log, so it must be on disk before the first append. */
+  inheritProducers(state: Uint8Array): void {
+    const { snapshots = null } = this.log
+    if (snapshots === null) return
+    this.holds++
+    snapshots.inherit(state, () => this.release(null))
+  }
+
   private release(error: IoError | null): void {
     this.holds--
     if (error !== null) this.owner.failed(error)

@@ -217,6 +217,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return this.states.snapshot(crc32c)
   }
 
+  snapshotBelow(offset: number): Uint8Array {
+    return this.states.snapshotBelow(offset, crc32c)
+  }
+
   get minSnapshotBytes(): number {
     return this.states.minSnapshotBytes
   }

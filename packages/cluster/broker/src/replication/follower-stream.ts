@@ -174,9 +174,10 @@ export class FollowerStream {
     }
     for (const refused of frame.refused) this.deliver({ kind: 'refused', ...refused })
     for (const diverging of frame.diverging) this.deliver({ kind: 'diverging', ...diverging })
-    for (const accepted of frame.accepted) {
+    for (const { producers, ...accepted } of frame.accepted) {
       this.backoff.reset()
       this.deliver({ kind: 'accepted', ...accepted })
+      if (producers !== null) this.sessions.get(accepted.session)?.replica.replicated.inheritProducers(producers)
     }
     for (const append of frame.append) {
       const session = this.sessions.get(append.session)

@@ -14,6 +14,8 @@ export class OutgoingFrame {
   private refused: LeaderFrame['refused'][number][] = []
   private diverging: LeaderFrame['diverging'][number][] = []
   private accepted: LeaderFrame['accepted'][number][] = []
+  /** Accepted sessions with a producer state. It can have megabytes, so each gets a frame of its own. */
+  private readonly inheriting: LeaderFrame['accepted'][number][] = []
   private append: Append[] = []
   private readonly progress = new Map<number, MessageOf<'progress'>>()
   private bytes = 0
@@ -23,6 +25,7 @@ export class OutgoingFrame {
       this.append.length === 0 &&
       this.progress.size === 0 &&
       this.accepted.length === 0 &&
+      this.inheriting.length === 0 &&
       this.refused.length === 0 &&
       this.diverging.length === 0
     )
@@ -37,10 +40,12 @@ export class OutgoingFrame {
     return this.bytes > 0
   }
 
-  addMessage(message: ToFollower): void {
+  addMessage(message: ToFollower, producers: Uint8Array | null = null): void {
     if (message.kind === 'progress') this.progress.set(message.session, message)
-    else if (message.kind === 'accepted') this.accepted.push({ purgedEnd: null, ...message })
-    else if (message.kind === 'diverging') this.diverging.push({ nextEpoch: null, ...message })
+    else if (message.kind === 'accepted') {
+      const list = producers === null ? this.accepted : this.inheriting
+      list.push({ purgedEnd: null, producers, ...message })
+    } else if (message.kind === 'diverging') this.diverging.push({ nextEpoch: null, ...message })
     else this.refused.push({ restartAt: null, ...message })
   }
 
@@ -64,7 +69,8 @@ export class OutgoingFrame {
     this.append = []
     if (progress.length > 0) this.progress.clear()
     this.bytes = 0
-    return frames
+    if (this.inheriting.length === 0) return frames
+    return [...this.inheriting.splice(0).map((one) => encodeLeaderFrame({ ...NOTHING, accepted: [one] })), ...frames]
   }
 }
 

@@ -110,7 +110,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
 
   message(replica: BrokerReplica, message: ToFollower): void {
     if (this.over || this.replicas.get(message.session) !== replica) return
-    this.outgoing.addMessage(message)
+    this.outgoing.addMessage(message, message.kind === 'accepted' ? earlierProducers(replica, message.session) : null)
     this.wake()
     if (message.kind === 'refused' && message.restartAt !== undefined) this.logMissedPurge(replica)
     if (message.kind === 'accepted') this.accepted(replica, message.session)
@@ -249,4 +249,15 @@ export class LeaderStream implements PeerHandler, SessionStream {
     for (const replica of replicas)
       if (replica.machine.role === 'leader') replica.step({ kind: 'peerClosed', peer: this.brokerId })
   }
+}
+
+/**
+ * The state of the producers below the log of a follower that starts empty, if records there are still readable from remote storage. As a
+ * leader it would otherwise write a retried batch a second time.
+ */
+function earlierProducers(replica: BrokerReplica, session: number): Uint8Array | null {
+  const follower = replica.machine.followers.find((each) => each.session === session)
+  if (replica.tierHead === null || follower === undefined || replica.producers.size === 0) return null
+  const { acceptedEnd, logStart } = follower
+  return acceptedEnd === logStart && replica.logStart < logStart ? replica.producers.snapshotBelow(logStart) : null
 }

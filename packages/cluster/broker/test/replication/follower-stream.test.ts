@@ -74,7 +74,7 @@ class FakeLeader {
   }
 
   accept({ session, leaderEpoch }: Follow): void {
-    this.say({ accepted: [{ session, leaderEpoch, highWatermark: 0, logStart: 0, purgedEnd: null }] })
+    this.say({ accepted: [{ session, leaderEpoch, highWatermark: 0, logStart: 0, purgedEnd: null, producers: null }] })
   }
 
   append(session: number, baseOffset: number, batches: readonly Uint8Array[]): void {

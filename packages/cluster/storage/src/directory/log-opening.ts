@@ -60,7 +60,7 @@ export type OpenedPartitionDir =
       readonly expected: ExpectedLog
       /** The log is unchanged since it had this state; else null. */
       readonly settled: SettledLog | null
-      readonly snapshots: DirListing['snapshots']
+      readonly listing: DirListing
     }
   /** The creation of the log was not finished, and nothing was appended. */
   | { readonly kind: 'unfinished' }
@@ -385,7 +385,7 @@ class Opening {
     }
     const settled = recovered === null ? this.settled : null
     reportForeign(world.log, dir, listing.foreign)
-    const opened = { kind: 'log', state, recovered, changes, expected, settled, snapshots: listing.snapshots } as const
+    const opened = { kind: 'log', state, recovered, changes, expected, settled, listing } as const
     if (!listing.hasPurgeMark) return this.done(null, opened)
     const committed = { epoch: Math.max(epochs.lastEpoch, 0), endOffset: expected.highWatermark }
     readPurgeMark(world, dir, (error, mark) =>

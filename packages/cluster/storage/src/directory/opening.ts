@@ -292,10 +292,11 @@ export class DirectoryOpening {
   }
 
   /** Restores the observer's state. The log must be recovered and replayed before. */
-  private observe(log: SegmentedLog, { changes, expected, settled, snapshots }: OpenedLog, done: Done<void>): void {
+  private observe(log: SegmentedLog, { changes, expected, settled, listing }: OpenedLog, done: Done<void>): void {
     const { observe } = this.options
     if (observe === undefined) return done(null)
-    log.snapshots = new ProducerSnapshots(log, observe())
+    const { snapshots } = listing
+    log.snapshots = new ProducerSnapshots(log, observe(), listing)
     if (log.quarantined !== null) return done(null)
     const state = settled?.state ?? null
     if (state !== null && log.snapshots.restore(snapshots, Buffer.from(state, 'base64'))) return done(null)

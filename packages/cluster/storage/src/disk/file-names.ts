@@ -8,6 +8,8 @@ export const PARTITION_METADATA = 'partition.metadata'
 export const LEADER_EPOCHS = 'leader-epoch-checkpoint'
 /** In a partition directory: how far tombstones and transaction markers were removed. Kafka has no such file. */
 export const PURGE_MARK = 'purge-checkpoint'
+/** In the directory of a tiered partition: the state of producers below the local log start. Kafka has no such file. */
+export const EARLIER_PRODUCERS = 'earlier-producers'
 export const RECOVERY_POINTS = 'recovery-point-offset-checkpoint'
 export const HIGH_WATERMARKS = 'replication-offset-checkpoint'
 export const LOG_STARTS = 'log-start-offset-checkpoint'
@@ -46,7 +48,7 @@ const MARKED_DIR = /^(.+)\+[0-9a-f]{16}$/
 const MARK_DIGITS = 16
 const MARKED_TOPIC_LENGTH = 200
 const LOG_FILE =
-  /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping|journal)|partition\.metadata|leader-epoch-checkpoint|purge-checkpoint|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
+  /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping|journal)|partition\.metadata|leader-epoch-checkpoint|purge-checkpoint|earlier-producers|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
 /** Used only to decide what to log. Nothing is deleted because it is missing here. */
 const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
   RECOVERY_POINTS,

@@ -3,6 +3,7 @@ import type { BatchObserver } from '../types.ts'
 import { snapshotFileName, type SnapshotName } from '../disk/file-names.ts'
 import { attempted, type Step } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
+import { EarlierProducers } from './earlier-producers.ts'
 import type { SegmentedLog } from './partition-log.ts'
 import { segmentAt } from './reads.ts'
 import { type SnapshotFile, SnapshotFiles } from './snapshot-files.ts'
@@ -32,10 +33,13 @@ export class ProducerSnapshots {
   /** The last recovery point that was seen, and the one before. A checkpoint may still be writing the last one. */
   private recoveryPoints = { last: 0, written: 0 }
   private isPruning = false
+  /** Null unless the log is or was tiered. */
+  private earlier: EarlierProducers | null
 
-  constructor(log: SegmentedLog, observer: BatchObserver) {
+  constructor(log: SegmentedLog, observer: BatchObserver, { hasEarlierProducers } = { hasEarlierProducers: false }) {
     this.log = log
     this.observer = observer
+    this.earlier = hasEarlierProducers ? new EarlierProducers(log, observer) : null
     observer.load(null, log.segments[0]?.baseOffset ?? log.endOffset)
   }
 
@@ -54,6 +58,27 @@ export class ProducerSnapshots {
     const ended = (error: IoError | null): void => this.written(file, error)
     this.write = new SnapshotWrite(log, { file, content, named: () => files.add(file), ended })
     this.write.start()
+  }
+
+  /** Call this when a new segment begins at `offset`. */
+  rolled(offset: number): void {
+    this.take(offset)
+    if (this.log.config.local !== undefined && !this.outdated) this.saveEarlier(offset, () => undefined)
+  }
+
+  /** Gives an empty log the state of the records before it. */
+  inherit(state: Uint8Array, done: () => void): void {
+    const { log, observer } = this
+    if (!observer.load(state, log.endOffset)) {
+      log.services.world.log.warn({ path: log.dir }, 'the producer state from the leader is damaged and ignored')
+      observer.load(null, log.endOffset)
+    }
+    this.saveEarlier(log.endOffset, done)
+  }
+
+  private saveEarlier(offset: number, done: () => void): void {
+    this.earlier ??= new EarlierProducers(this.log, this.observer)
+    this.earlier.save(offset, done)
   }
 
   /** Takes the snapshot of a log that gets no more appends. `done` is called in a later turn, when it is written or has failed. */
@@ -100,8 +125,8 @@ export class ProducerSnapshots {
   /** Replays the log if the observer is stale after a truncation. Call this before an append. Throws `IoError`. */
   update(): void {
     if (!this.outdated) return
-    const { log, observer, files } = this
-    const restore = new StateRestore({ log, observer, files, remove: (gone) => this.removeAll(gone) })
+    const { log, observer, files, earlier } = this
+    const restore = new StateRestore({ log, observer, files, earlier, remove: (gone) => this.removeAll(gone) })
     log.guardDamage(() => restore.runNow())
     this.restored(restore)
     this.outdated = false
@@ -121,9 +146,9 @@ export class ProducerSnapshots {
 
   /** Restores the state when a log is opened. The snapshots above `trusted` are removed. */
   open(found: readonly SnapshotName[], trusted: number, done: Done<void>): void {
-    const { log, observer, files } = this
+    const { log, observer, files, earlier } = this
     files.reset(found)
-    const restore = new StateRestore({ log, observer, files, remove: (gone) => this.remove(gone) })
+    const restore = new StateRestore({ log, observer, files, earlier, remove: (gone) => this.remove(gone) })
     const load = (): void =>
       restore.run((error) => {
         if (error !== null) return done(error)

@@ -8,6 +8,7 @@ import { withFile } from '../segment/index-file.ts'
 import type { IndexedPosition } from '../segment/segment-index.ts'
 import type { Segment } from '../segment/segment.ts'
 import { LogDamage } from '../segment/segment-file.ts'
+import type { EarlierProducers } from './earlier-producers.ts'
 import type { SegmentedLog } from './partition-log.ts'
 import type { SnapshotFile, SnapshotFiles } from './snapshot-files.ts'
 
@@ -15,6 +16,7 @@ export interface RestoreParts {
   readonly log: SegmentedLog
   readonly observer: BatchObserver
   readonly files: SnapshotFiles
+  readonly earlier: EarlierProducers | null
   /** Removes snapshots from the list and from the disk. Throws `IoError`. */
   remove(gone: readonly SnapshotFile[]): void
 }
@@ -42,7 +44,7 @@ export class StateRestore {
     }
     eachLimited(chain, 1, load, (error) => {
       if (error !== null) return done(error)
-      if (damaged === undefined) return this.replay(this.replayFrom(chain), done)
+      if (damaged === undefined) return this.replay(chain, done)
       const rejected = attempted(() => this.discard(damaged as SnapshotFile))
       if (rejected !== null) return done(rejected)
       this.parts.log.services.world.timers.after(0, () => this.run(done))
@@ -53,7 +55,7 @@ export class StateRestore {
   runNow(): void {
     for (;;) {
       const chain = this.chainUpTo(Infinity)
-      const damaged = chain.find((file) => !allSteps(this.decode(file, this.readNow(file))))
+      const damaged = chain.find((file) => !allSteps(this.decode(file, this.readNow(this.pathOf(file)))))
       if (damaged === undefined) return this.replayNow(this.replayFrom(chain))
       this.discard(damaged)
     }
@@ -81,10 +83,16 @@ export class StateRestore {
     return last === undefined || last.endOffset < this.first ? [] : files.chainOf(last)
   }
 
-  /** Where the loaded snapshots end. Without any it resets the observer for a replay of the whole log. */
+  /** Where the loaded snapshots end. Without any it resets the observer for a replay of the whole log. Throws `IoError`. */
   private replayFrom(chain: readonly SnapshotFile[]): number {
-    if (chain.length === 0) this.parts.observer.load(null, this.first)
+    if (chain.length === 0 && !this.loadEarlier()) this.parts.observer.load(null, this.first)
     return chain.at(-1)?.endOffset ?? this.first
+  }
+
+  private loadEarlier(): boolean {
+    const { earlier } = this.parts
+    const bytes = earlier === null || this.first === 0 ? null : this.readNow(earlier.path)
+    return bytes !== null && earlier?.load(bytes, this.first) === true
   }
 
   private load(file: SnapshotFile, done: Done<boolean>): void {
@@ -111,9 +119,9 @@ export class StateRestore {
     return yield* observer.large.loadInSteps({ bytes, endOffset, isIncrement: since !== null })
   }
 
-  private readNow(snapshot: SnapshotFile): Uint8Array | null {
+  private readNow(path: string): Uint8Array | null {
     try {
-      return withFile(this.parts.log.services.world.disk, this.pathOf(snapshot), 'read', (file) => {
+      return withFile(this.parts.log.services.world.disk, path, 'read', (file) => {
         const bytes = new Uint8Array(file.size)
         return bytes.subarray(0, file.readNow(0, bytes))
       })
@@ -131,8 +139,11 @@ export class StateRestore {
   }
 
   /** The log was intact when it was recovered, so damage quarantines it. */
-  private replay(from: number, done: Done<void>): void {
+  private replay(chain: readonly SnapshotFile[], done: Done<void>): void {
     const { log } = this.parts
+    let from = 0
+    const rejected = attempted(() => (from = this.replayFrom(chain)))
+    if (rejected !== null) return done(rejected)
     const one = (segment: Segment, ended: Done<void>): void => {
       const walk = { path: segment.logPath, from: this.beginIn(segment, from), to: segment.size, checkCrc: false }
       walkBatches(log.services.world.disk, { ...walk, visit: this.visitFrom(from) }, (error, { why, detail }) => {

@@ -287,7 +287,7 @@ export class LogWriter implements DelayedLog {
     this.log.sync.dirChanged()
     this.log.segments.push(fresh)
     this.log.sync.rolled()
-    this.log.snapshots?.take(fresh.baseOffset)
+    this.log.snapshots?.rolled(fresh.baseOffset)
   }
 
   /** Begins an empty segment, so that retention can delete all others. Throws `IoError`. */

@@ -4,6 +4,7 @@ import {
   baseOffsetOfName,
   CLEANED_FILE,
   DELETED_FILE,
+  EARLIER_PRODUCERS,
   isLogFile,
   PARTITION_METADATA,
   PROVISIONAL_FILE,
@@ -39,6 +40,7 @@ export interface DirListing {
   /** The file with the topic id exists. */
   readonly hasMetadata: boolean
   readonly hasPurgeMark: boolean
+  readonly hasEarlierProducers: boolean
   /** Names of files and directories that no log writes. */
   readonly foreign: readonly string[]
 }
@@ -80,7 +82,8 @@ export function* listingOf(dir: string, entries: readonly DirEntry[]): Steps<Dir
   // Only a repair restores rescued records, so the log must not be used without one.
   const quarantined = files.has(QUARANTINED) || rescued !== null
   const marks = { quarantined, hasMetadata: files.has(PARTITION_METADATA), hasPurgeMark: files.has(PURGE_MARK) }
-  return { segments, snapshots, leftovers, provisional, swaps, rescued, foreign, ...marks }
+  const hasEarlierProducers = files.has(EARLIER_PRODUCERS)
+  return { segments, snapshots, hasEarlierProducers, leftovers, provisional, swaps, rescued, foreign, ...marks }
 }
 
 export function* segmentsOf(listing: DirListing): Steps<Segment[]> {

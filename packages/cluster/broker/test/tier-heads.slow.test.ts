@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import { describe, expect, it } from 'vitest'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
-import { Cluster, eventually, type TestBroker } from './cluster.ts'
+import { batchOf, Cluster, eventually, type TestBroker } from './cluster.ts'
 import { contents, logOf } from './contents.ts'
 
 /** The tests write the heads themselves, and nothing reaches a bucket. */
@@ -138,6 +138,57 @@ describe('DeleteRecords on a tiered partition', () => {
     expect(await deleteRecords(cluster.broker(1), 2)).toEqual([ErrorCode.NONE, 2])
     cluster.controller.force('t', { leader: 2, isr: [2] })
     await allHave(cluster, ['2:c'])
+  })
+})
+
+describe('a batch that is only in remote storage', () => {
+  const batch = (producerEpoch = 1): Uint8Array =>
+    batchOf(['a'], Date.now(), { producerId: 7, producerEpoch, baseSequence: 0 })
+  const files = ({ disk }: TestBroker): Promise<string[]> =>
+    new Promise((resolve) => disk.list('/data/t-0', (_, all) => resolve(all.map(({ name }) => name))))
+
+  /** Broker 1 has deleted the batch locally, and broker 2 has copied only the records after it. */
+  async function deletedLocally(): Promise<Cluster> {
+    const cluster = await tiered('producers', [1, 2])
+    const leader = cluster.broker(1)
+    cluster.network.cut('b1', 'b2', 'broken')
+    cluster.controller.force('t', { isr: [1] })
+    logOf(leader, 't').configure({ ...replicaOf(leader).settings.log, segmentBytes: 100 })
+    await leader.append('t', batch())
+    await write(leader, 'b')
+    cluster.controller.commit([headRecord(cluster, { endOffset: 1 })])
+    await eventually(() => expect(replicaOf(leader).tierHead).not.toBeNull())
+    logOf(leader, 't').advanceLogStart(1)
+    replicaOf(leader).step({ kind: 'logStart', offset: 1 })
+    await eventually(async () => expect(await files(leader)).not.toContain('00000000000000000000.log'))
+    cluster.network.heal('b1', 'b2')
+    await allHave(cluster, ['1:b'])
+    await cluster.isr('t', [1, 2])
+    return cluster
+  }
+
+  async function expectDuplicate(cluster: Cluster, id: number): Promise<void> {
+    const leader = cluster.broker(id)
+    cluster.controller.force('t', { leader: id, isr: [id] })
+    await write(leader, 'c')
+    expect((await leader.append('t', batch(0))).error).toBe(ErrorCode.INVALID_PRODUCER_EPOCH)
+    expect(await leader.append('t', batch())).toMatchObject({ error: ErrorCode.NONE, baseOffset: 0 })
+  }
+
+  it('is not written again by a replica that never had it', async () => {
+    await using cluster = await deletedLocally()
+    await expectDuplicate(cluster, 2)
+  })
+
+  it.each([1, 2])('is not written again after broker %i has crashed and lost its snapshots', async (id) => {
+    await using cluster = await deletedLocally()
+    const broker = cluster.broker(id)
+    broker.kill()
+    const snapshots = (await files(broker)).filter((name) => name.endsWith('.snapshot')).map((name) => `t-0/${name}`)
+    for (const name of [...snapshots, 'settled-logs'])
+      await new Promise((resolve) => broker.disk.remove(`/data/${name}`, resolve))
+    await broker.start()
+    await expectDuplicate(cluster, id)
   })
 })
 

@@ -1,0 +1,66 @@
+import { type Done, isShortage, replaceSmallFile } from '@millrace/base'
+import { EARLIER_PRODUCERS } from '../disk/file-names.ts'
+import { shared } from '../disk/flow.ts'
+import type { BatchObserver } from '../types.ts'
+import type { SegmentedLog } from './partition-log.ts'
+
+const NEWLINE = 10
+
+/**
+ * Keeps the observer's state below the first segment of a tiered log, whose earlier records are still readable. Snapshots are only a cache,
+ * and without them the state of those records could not be rebuilt.
+ *
+ * The file has a line with the topic id and an offset, and then the state below that offset. It serves any log start up to there, so it is
+ * written at each roll, before the segment is uploaded and deleted.
+ */
+export class EarlierProducers {
+  private readonly log: SegmentedLog
+  private readonly observer: BatchObserver
+  private content: readonly Uint8Array[] = []
+  private readonly write = shared((done) => this.writeNow(done))
+
+  constructor(log: SegmentedLog, observer: BatchObserver) {
+    this.log = log
+    this.observer = observer
+  }
+
+  get path(): string {
+    return `${this.log.dir}/${EARLIER_PRODUCERS}`
+  }
+
+  /** Stores the observer's state below the offset. `done` is called when it is on disk, or the log or its directory is out of service. */
+  save(offset: number, done: () => void): void {
+    const { log } = this
+    const state = this.observer.snapshotBelow?.(offset)
+    if (state === undefined) return done()
+    const content = [new TextEncoder().encode(`${log.topicId} ${offset}\n`), state]
+    this.content = content
+    log.services.untilRoom(this.write)((error) => {
+      if (error !== null && !isShortage(error) && error.code !== 'ECLOSED' && log.isUsable) log.services.fail(error)
+      if (this.content === content) this.content = []
+      done()
+    })
+  }
+
+  /** Gives the observer the state below `first` from the bytes of the file. Returns false if they do not have it. */
+  load(bytes: Uint8Array, first: number): boolean {
+    const { log, observer } = this
+    const stateAt = bytes.indexOf(NEWLINE) + 1
+    const [topicId, offset] = new TextDecoder().decode(bytes.subarray(0, stateAt)).split(' ')
+    // An older state lacks the last batches of its producers, whose next ones would then be rejected.
+    if (Number(offset) < first) return false
+    if (topicId === log.topicId && observer.load(bytes.subarray(stateAt), first))
+      return observer.load(observer.snapshotBelow?.(first) ?? null, first)
+    const event =
+      'the state of earlier producers is damaged; a retry of a batch below the local log start is not detected'
+    log.services.world.log.warn({ path: this.path }, event)
+    return false
+  }
+
+  private writeNow(done: Done<void>): void {
+    const { log, content } = this
+    // The directory of a closed log may belong to another log.
+    if (!log.isUsable || content.length === 0) return done(null)
+    replaceSmallFile(log.services.world.disk, log.dir, EARLIER_PRODUCERS, content)(done)
+  }
+}
