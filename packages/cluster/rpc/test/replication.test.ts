@@ -28,6 +28,7 @@ const follower: FollowerFrame = {
     { session: 2, durableEnd: 0, logStart: 9 },
   ],
 }
+const accepted = { session: 6, leaderEpoch: 4, highWatermark: big, logStart: 1, purgedEnd: big }
 const leader: LeaderFrame = {
   refused: (['retry', 'fenced', 'notLeader', 'outOfRange'] as const).map((code, at) => ({
     session: at + 1,
@@ -35,7 +36,7 @@ const leader: LeaderFrame = {
     restartAt: code === 'outOfRange' ? 0 : null,
   })),
   diverging: [{ session: 5, epoch: -1, endOffset: -1, nextEpoch: 0 }],
-  accepted: [{ session: 6, leaderEpoch: 4, highWatermark: big, logStart: 1, purgedEnd: big }],
+  accepted: [{ ...accepted, producers: null }],
   append: [
     {
       session: 7,
@@ -64,7 +65,7 @@ describe('the frames for replication', () => {
     expect(FollowerType.toObject(FollowerType.decode(FollowerFrame.encode(follower)), plain)).toEqual(follower)
     const LeaderType = root.lookupType('millrace.LeaderFrame')
     const seen = LeaderType.toObject(LeaderType.decode(LeaderFrame.encode(leader)), plain)
-    expect(seen).toMatchObject({ accepted: leader.accepted, diverging: leader.diverging, progress: leader.progress })
+    expect(seen).toMatchObject({ accepted: [accepted], diverging: leader.diverging, progress: leader.progress })
     expect(seen['refused'].map(({ code }: { code: number }) => code)).toEqual([0, 1, 2, 3])
     expect(seen['append'][0].batches.map((part: Uint8Array) => [...part])).toEqual([[1, 2, 3], [4]])
   })
@@ -89,7 +90,7 @@ describe('the frames for replication', () => {
     expect(seen['append'].map((each: { batches: Uint8Array[] }) => each.batches[0]?.length)).toEqual(
       sizes.map((size) => size + 1),
     )
-    expect(seen).toMatchObject({ accepted: leader.accepted, diverging: leader.diverging, progress: leader.progress })
+    expect(seen).toMatchObject({ accepted: [accepted], diverging: leader.diverging, progress: leader.progress })
     const empty = { refused: [], diverging: [], accepted: [], append: [], progress: [] }
     expect(Buffer.concat(encodeLeaderFrame(empty)).length).toBe(0)
   })
