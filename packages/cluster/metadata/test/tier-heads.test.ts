@@ -170,15 +170,14 @@ describe('a commit', () => {
           if (isOn) changes++
           isOn = !isOn
           model.manifest = null
-        } else {
-          const some = made.slice(-5).filter(() => below(2) === 0)
-          const errors = send(
-            cluster,
-            some.map(({ commit }) => commit),
-            leader,
-          )
-          expect(errors.map((error) => error === ErrorCode.NONE)).toEqual(some.map(decide))
         }
+        const some = made.slice(-5).filter(() => below(3) === 0)
+        const errors = send(
+          cluster,
+          some.map(({ commit }) => commit),
+          cluster.partition('t').leader,
+        )
+        expect(errors.map((error) => error === ErrorCode.NONE)).toEqual(some.map(decide))
         cluster.committed.load(cluster.index, cluster.committed.snapshot())
         expect(headOf(cluster) ?? NO_TIER_HEAD).toMatchObject({ ...model, version: changes })
       }

@@ -1,5 +1,5 @@
 import { ErrorCode, type LogFields, type World } from '@millrace/base'
-import { NO_TIER_HEAD } from '@millrace/metadata'
+import { mayUpload, NO_TIER_HEAD } from '@millrace/metadata'
 import {
   bytesOf,
   createPartitionTier,
@@ -135,7 +135,7 @@ function ledPartition(replica: BrokerReplica, mode: LedPartition['mode'], servic
     mode,
     random: world.random,
     head: () => replica.tierHead ?? NO_TIER_HEAD,
-    isInDoubt: () => replica.image.doubtEpoch > 0,
+    isInDoubt: () => !mayUpload(replica.image),
     localStart: () => log.logStart,
     segments: () => log.inspection.segments,
     stableEnd: () => Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark)),
