@@ -4,6 +4,7 @@ import { ErrorCode, type Reply, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import type { InitProducerIdResult, ProducerIdentity, TransactionRequest } from '@millrace/transactions'
 import { describe, expect, it } from 'vitest'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
+import type { BrokerReplica } from '../src/replicas/replica.ts'
 import { batchOf, Cluster, eventually, type TestBroker } from './cluster.ts'
 
 const { NONE, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE } = ErrorCode
@@ -100,8 +101,8 @@ describe('the leader of a partition', () => {
     expect(stable(cluster.broker(1))).toBe(0)
     expect(await end(cluster, producer, true)).toMatchObject({ error: NONE, producerEpoch: 1 })
     await eventually(() => expect(stable(cluster.broker(1))).toBe(4))
-    const { transactions } = cluster.broker(1).replica('t')
-    expect(transactions.abortedWithin(0, 4)).toEqual([])
+    const { producers } = cluster.broker(1).replica('t') as BrokerReplica
+    expect(producers.abortedWithin(0, 4)).toEqual([])
   })
 
   it('lets readers of committed records wait until the marker is committed', async () => {
@@ -155,7 +156,9 @@ describe('the leader of a partition', () => {
     for (const broker of cluster.brokers)
       await eventually(() => {
         expect(openFrom(broker)).toBe(2)
-        expect(broker.replica('t').transactions.abortedWithin(0, 3)).toMatchObject([{ firstOffset: 0, lastOffset: 1 }])
+        expect((broker.replica('t') as BrokerReplica).producers.abortedWithin(0, 3)).toMatchObject([
+          { firstOffset: 0, lastOffset: 1 },
+        ])
       })
   })
 })

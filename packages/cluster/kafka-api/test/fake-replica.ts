@@ -102,8 +102,6 @@ export class FakeReplica implements Replica {
       const batch = encodeMarker({ ...marker, type, offset: 0, leaderEpoch: 0, timestamp: 0 })
       this.append(batch, -1, (error) => done(error))
     },
-    abortedWithin: (from, below) =>
-      this.aborted.filter(({ firstOffset, lastOffset }) => lastOffset >= from && firstOffset < below),
   }
 
   /** Tests change the fields directly, so it compares them. */
@@ -190,7 +188,8 @@ export class FakeReplica implements Replica {
     // Like a log: the memory is taken at once and filled when the disk has responded.
     const into = bytes === 0 ? [] : [memory?.take(bytes) ?? new Uint8Array(bytes)]
     const next = last === undefined ? offset : nextOffset(last, 0)
-    const slice = { parts: into, bytes, nextOffset: next, aborted: this.transactions.abortedWithin(offset, next) }
+    const aborted = this.aborted.filter(({ firstOffset, lastOffset }) => lastOffset >= offset && firstOffset < next)
+    const slice = { parts: into, bytes, nextOffset: next, aborted }
     const fill = (): void => {
       if (into[0] !== undefined) into[0].set(Buffer.concat(parts))
     }

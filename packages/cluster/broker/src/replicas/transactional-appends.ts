@@ -1,6 +1,6 @@
 import { ErrorCode, type World } from '@millrace/base'
 import { encodeMarker, producerEpoch, producerId } from '@millrace/records'
-import type { AbortedTransaction, ProducerIdentity } from '@millrace/transactions'
+import type { ProducerIdentity } from '@millrace/transactions'
 import type { Verification } from '../transactions/transaction-verifier.ts'
 import type {
   CoordinatedTransactions,
@@ -95,10 +95,6 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
     const type = marker.commit ? 'commit' : 'abort'
     const batch = encodeMarker({ ...marker, type, timestamp, offset: 0, leaderEpoch: 0 })
     this.appends.append(batch, -1, (code) => done(code), 'coordinator')
-  }
-
-  abortedWithin(from: number, below: number): readonly AbortedTransaction[] {
-    return this.replica.producers.abortedWithin(from, below)
   }
 
   private ask(confirmation: Confirmation): void {

@@ -2,13 +2,7 @@ import type { ErrorCode, Reply } from '@millrace/base'
 import type { AppendCallback } from '../replicas/append-responses.ts'
 import type { PartitionImage } from '@millrace/metadata'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@millrace/protocol'
-import type {
-  AbortedTransaction,
-  MarkerBatch,
-  ProducerIdentity,
-  TransactionRequest,
-  TransactionView,
-} from '@millrace/transactions'
+import type { MarkerBatch, ProducerIdentity, TransactionRequest, TransactionView } from '@millrace/transactions'
 
 /** A request to the coordinator of a transactional id. Either `completed` or `failed` is called once, possibly at once; neither after it was cancelled. */
 export interface TransactionCall<R> {
@@ -73,9 +67,4 @@ export interface ReplicaTransactions {
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void
-  /**
-   * The aborted transactions that a read_committed consumer must know for the records in `[from, below)`: it skips those of the producer from
-   * `firstOffset` to its next marker.
-   */
-  abortedWithin(from: number, below: number): readonly AbortedTransaction[]
 }

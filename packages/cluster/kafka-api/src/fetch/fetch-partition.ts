@@ -175,6 +175,19 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     this.nextOffset = this.offset
   }
 
+  /**
+   * Whether the slice may follow the records so far. It must know their unfinished aborted transactions: a restore or an unclean election may have
+   * lost the marker, without which a client would skip the producer's records for the rest of the response.
+   */
+  isContinuedBy({ bytes, aborted = NONE_ABORTED }: ReplicaSlice): boolean {
+    if (bytes > this.remainingBytes) return false
+    if (this.aborted.length === 0) return true
+    const producers = new Map(aborted.map(({ lastOffset, producerId }) => [lastOffset, producerId]))
+    return this.aborted.every(
+      ({ lastOffset, producerId }) => lastOffset < this.nextOffset || producers.get(lastOffset) === producerId,
+    )
+  }
+
   /** Adds records to the response. */
   addRecords(slice: ReplicaSlice): void {
     this.parts = this.bytes === 0 ? slice.parts : [...this.parts, ...slice.parts]

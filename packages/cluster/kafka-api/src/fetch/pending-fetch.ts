@@ -213,7 +213,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   private addPiece(partition: FetchPartition, error: IoError | null, slice: ReplicaSlice): boolean {
     const isFirstPiece = partition.bytes === 0
     // The next fetch starts with this piece and reports its error.
-    if (!isFirstPiece && (error !== null || slice.bytes > partition.remainingBytes)) return true
+    if (!isFirstPiece && (error !== null || !partition.isContinuedBy(slice))) return true
     if (error !== null) {
       partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
       this.hasFailedRead = true
