@@ -226,7 +226,9 @@ export class SendQueue {
       this.reads.set(directory, this.readsOf(session) - 1)
       this.wakeIfWaiting()
       if (session.ended) return
-      if (error !== null || late.bytes === 0) this.pause(session, error)
+      // In a tiered log this is routine. During a pause the log start would move further away.
+      if (session.next < log.logStart) this.parts.belowLog(session)
+      else if (error !== null || late.bytes === 0) this.pause(session, error)
       else this.wasRead(session, late)
     })
     if (slice === null) {

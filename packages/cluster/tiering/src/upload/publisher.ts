@@ -62,12 +62,15 @@ export class Publisher implements Duty {
 
   *run(): Task {
     const draft = this.draft ?? (yield* this.upload())
-    const isOpen = (): boolean => this.led.head().version === draft.base.version
-    if (isOpen()) {
+    if (this.isOpen(draft)) {
       draft.proposal ??= yield* this.propose(draft)
       yield* ask({ kind: 'commit', commit: draft.proposal.commit })
     }
-    if (!isOpen()) this.resolve(draft)
+    if (!this.isOpen(draft)) this.resolve(draft)
+  }
+
+  private isOpen({ base }: Draft): boolean {
+    return this.led.head().version === base.version
   }
 
   /** The rest of the first sealed segment that is not uploaded, if all of it is stable. */
@@ -89,7 +92,7 @@ export class Publisher implements Duty {
       const write = ask({ kind: 'writeSegment', partition: led.id, name, ...range })
       draft.segments.push(yield* this.sweeper.writing([name], write))
       this.draft = draft
-      if (draft.segments.length >= GATHERED_SEGMENTS || led.nowUs() >= untilUs) break
+      if (!this.isOpen(draft) || draft.segments.length >= GATHERED_SEGMENTS || led.nowUs() >= untilUs) break
     }
     return (this.draft = draft)
   }

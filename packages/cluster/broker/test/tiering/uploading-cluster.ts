@@ -1,0 +1,100 @@
+import { ErrorCode } from '@millrace/base'
+import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
+import { decodeManifest, decodeSegmentObject, type Manifest, objectKey } from '@millrace/tiering'
+import { expect } from 'vitest'
+import type { BrokerConfig, TieringStatus } from '../../src/index.ts'
+import type { BrokerReplica } from '../../src/replicas/replica.ts'
+import { batchOf, SETTINGS } from '../cluster.ts'
+import { VirtualCluster } from '../virtual-cluster.ts'
+
+type Settings = Readonly<Record<string, string>>
+
+export const TIERED = { 'remote.storage.enable': 'true', 'local.retention.bytes': '1' }
+
+const BROKER = {
+  'remote.log.storage.url': 's3://bucket',
+  'remote.log.manager.task.interval.ms': '500',
+  'remote.log.request.timeout.ms': '1000',
+}
+
+/** Brokers with a bucket and the topic `t`. Each of its segments has two batches of two records. */
+export class UploadingCluster extends VirtualCluster {
+  static async with(
+    topic: Settings,
+    options: { replicas?: number[]; broker?: Settings; config?: Partial<BrokerConfig>; seed?: string } = {},
+  ): Promise<UploadingCluster> {
+    const { replicas = [1], seed = 'uploads' } = options
+    const properties = new Map(Object.entries({ ...BROKER, ...options.broker }))
+    const cluster = new UploadingCluster(seed, replicas.length, properties, { ...SETTINGS, ...options.config })
+    await cluster.topic('t', [replicas])
+    await cluster.configure(topic)
+    return cluster
+  }
+
+  get leader(): BrokerReplica {
+    return this.named(this.controller.partition('t').leader, 't')
+  }
+
+  get head(): TierHead {
+    return this.controller.image.tierHead(this.leader.topicId, 0) ?? NO_TIER_HEAD
+  }
+
+  get status(): TieringStatus {
+    return this.broker(this.leader.image.leader).status().tiering as TieringStatus
+  }
+
+  get manifest(): Manifest {
+    return decodeManifest(this.object(this.head.manifest ?? ''))
+  }
+
+  get uploaded(): ReturnType<typeof decodeSegmentObject>[] {
+    return this.manifest.segments.map(({ name }) => decodeSegmentObject(this.object(name), name))
+  }
+
+  get wallMs(): number {
+    return this.broker(this.leader.image.leader).context.world.clock.wallMs()
+  }
+
+  get keys(): string[] {
+    return [...this.bucket.objects.keys()].filter((key) => key.startsWith('topics/'))
+  }
+
+  /** Replaces the topic's settings. */
+  async configure(settings: Settings): Promise<void> {
+    const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
+    const resources = [{ kind: 2, name: 't', configs }]
+    expect(this.controller.decide({ kind: 'alterConfigs', validateOnly: false, resources })).toMatchObject([
+      { error: 0 },
+    ])
+    await this.pass(50)
+  }
+
+  set(resource: { resourceKind: number; resourceName: string }, name: string, value: string): void {
+    this.controller.commit([{ name: 'config', value: { ...resource, name, value } }])
+  }
+
+  batch(): Uint8Array {
+    return batchOf(['a'.repeat(500), 'b'.repeat(500)], this.wallMs)
+  }
+
+  async write(batches: number): Promise<void> {
+    // This size is below the minimum of `segment.bytes`.
+    for (const id of this.running)
+      for (const { log, settings } of this.broker(id).inspection.replicas() as Iterable<BrokerReplica>)
+        log.configure({ ...settings.log, segmentBytes: 2500 })
+    for (let count = 0; count < batches; count++)
+      expect(await this.answer((done) => this.leader.append(this.batch(), -1, done))).toBe(ErrorCode.NONE)
+  }
+
+  async reaches(condition: () => boolean): Promise<void> {
+    expect(await this.until(condition), condition.toString()).toBe(true)
+  }
+
+  logged(text: string): number {
+    return this.log.lines.filter(({ event }) => event.includes(text)).length
+  }
+
+  private object(name: string): Uint8Array {
+    return this.bucket.objects.get(objectKey(this.leader, name)) as Uint8Array
+  }
+}

@@ -1,0 +1,183 @@
+import { overrideLimits } from '@millrace/base'
+import { objectKey } from '@millrace/tiering'
+import { describe, expect, it } from 'vitest'
+import { batchOf } from '../cluster.ts'
+import { TIERED, UploadingCluster } from './uploading-cluster.ts'
+
+const HOUR_US = 3_600_000_000
+const ALL_BROKERS = { resourceKind: 4, resourceName: '' }
+
+describe('uploads', () => {
+  it('follow a roll, and local deletion follows them on all replicas, without a periodic check', async () => {
+    using _ = overrideLimits({ uploadPieceBytes: 1 })
+    const broker = { 'remote.log.manager.task.interval.ms': '3600000' }
+    const cluster = await UploadingCluster.with(TIERED, { replicas: [1, 2], broker })
+    await cluster.write(7)
+    await cluster.reaches(() => cluster.named(2, 't').log.logStart === 12 && cluster.keys.length === 4)
+    expect(cluster.uploaded.map(({ baseOffset, endOffset }) => `${baseOffset}-${endOffset}`)).toEqual([
+      '0-4',
+      '4-8',
+      '8-12',
+    ])
+    expect(cluster.leader.logStart).toBe(0)
+    expect(cluster.status).toMatchObject({ uploadedSegments: 3, uploadedBytes: cluster.head.bytes, pendingBytes: 0 })
+  })
+
+  it('keep all local segments while the bucket hangs, and report the backlog', async () => {
+    const cluster = await UploadingCluster.with(TIERED, { replicas: [1, 2] })
+    cluster.bucket.outage('hangs', HOUR_US)
+    await cluster.write(7)
+    await cluster.pass(11_000)
+    expect([1, 2].map((id) => cluster.named(id, 't').log.logStart)).toEqual([0, 0])
+    expect(cluster.status.topics).toMatchObject([
+      { pendingSegments: 3, blocked: expect.stringContaining('cannot upload') },
+    ])
+    expect(cluster.logged('segments remain to be uploaded')).toBe(1)
+    cluster.bucket.heal()
+    await cluster.reaches(() => cluster.leader.log.logStart === 12 && cluster.keys.length === 4)
+    await cluster.pass(2000)
+    expect(cluster.status.topics).toMatchObject([{ pendingSegments: 0, oldestPendingMs: 0, blocked: null }])
+  })
+
+  it('begin at a log start in the middle of a batch', async () => {
+    const cluster = await UploadingCluster.with({})
+    await cluster.write(7)
+    await cluster.answer((done) => cluster.leader.deleteRecords(7, done))
+    await cluster.configure(TIERED)
+    await cluster.reaches(() => cluster.leader.log.logStart === 12)
+    expect([cluster.leader.logStart, cluster.uploaded[0]?.baseOffset]).toEqual([7, 6])
+  })
+
+  it('include an idle active segment after remote.log.roll.ms, and then make no requests', async () => {
+    const cluster = await UploadingCluster.with(TIERED, { broker: { 'remote.log.roll.ms': '3000' } })
+    await cluster.write(1)
+    await cluster.reaches(() => cluster.head.endOffset === 2)
+    const { get, upload } = cluster.status.requests
+    await cluster.pass(7000)
+    expect(cluster.status.requests).toMatchObject({ get, upload })
+    expect(cluster.head.version).toBe(1)
+  })
+
+  it.each(['fsync', 'pagecache'] as const)(
+    'empty the disks of all replicas of an idle topic, with %s',
+    async (flushMode) => {
+      const topic = { ...TIERED, 'local.retention.ms': '1000' }
+      const cluster = await UploadingCluster.with(topic, { replicas: [1, 2], config: { flushMode } })
+      await cluster.write(3)
+      await cluster.reaches(() => [1, 2].every((id) => cluster.named(id, 't').log.sizeBytes === 0))
+      expect(cluster.head).toMatchObject({ startOffset: 0, endOffset: 6 })
+    },
+  )
+
+  it('wait for an open transaction, and record that a later segment aborts it', async () => {
+    const cluster = await UploadingCluster.with(TIERED)
+    const producer = { producerId: 7, producerEpoch: 0 }
+    const batch = batchOf(['a'], cluster.wallMs, { ...producer, baseSequence: 0, transactional: true })
+    await cluster.answer((done) => cluster.leader.append(batch, -1, done))
+    await cluster.write(3)
+    await cluster.pass(1000)
+    expect(cluster.keys).toEqual([])
+    expect(cluster.status.topics[0]?.blocked).toContain('open transaction at offset 0')
+    await cluster.answer((done) =>
+      cluster.leader.transactions.end({ ...producer, commit: false, coordinatorEpoch: 0 }, done),
+    )
+    await cluster.reaches(() => cluster.head.endOffset === 5)
+    expect(cluster.uploaded[0]?.aborted).toMatchObject([{ producerId: 7, firstOffset: 0, lastOffset: 7 }])
+  })
+
+  it('leave a hole, and keep the older remote records, if the local log starts above the head', async () => {
+    const cluster = await UploadingCluster.with(TIERED)
+    await cluster.write(3)
+    await cluster.reaches(() => cluster.head.endOffset === 4)
+    cluster.bucket.outage('refused', 1_000_000)
+    await cluster.write(4)
+    cluster.leader.step({ kind: 'logStart', offset: 8 })
+    await cluster.reaches(() => cluster.logged('the remote tier lacks these offsets') === 1)
+    expect(cluster.manifest).toMatchObject({ startOffset: 0, segments: [{ endOffset: 4 }, { baseOffset: 8 }] })
+  })
+
+  it('keep to a rate that can be changed', async () => {
+    const cluster = await UploadingCluster.with(TIERED)
+    cluster.set(ALL_BROKERS, 'remote.log.manager.copy.max.bytes.per.second', '10')
+    await cluster.pass(50)
+    await cluster.write(9)
+    await cluster.pass(5000)
+    expect(cluster.status.requests.upload.bytes).toBeLessThan(2500)
+    cluster.set(ALL_BROKERS, 'remote.log.manager.copy.max.bytes.per.second', '100000')
+    await cluster.reaches(() => cluster.head.endOffset === 16)
+    expect(cluster.status.requests.upload).toMatchObject({ requests: 4, failures: 0 })
+  })
+
+  it('stop at a missing manifest, and remove nothing, until its records are deleted', async () => {
+    const broker = { 'remote.log.sweep.interval.ms': '500' }
+    const cluster = await UploadingCluster.with(TIERED, { replicas: [1, 2], broker })
+    await cluster.write(3)
+    await cluster.reaches(() => cluster.head.endOffset === 4)
+    cluster.bucket.objects.delete(objectKey(cluster.leader, cluster.head.manifest as string))
+    cluster.controller.force('t', { leader: 2 })
+    await cluster.pass(500)
+    await cluster.write(2)
+    await cluster.pass(3000)
+    expect(cluster.status.topics[0]?.blocked).toContain('the manifest is missing or corrupt')
+    expect([cluster.head.endOffset, cluster.keys.length, cluster.status.requests.upload.requests]).toEqual([4, 2, 1])
+    await cluster.answer((done) => cluster.leader.deleteRecords(4, done))
+    await cluster.reaches(() => cluster.head.endOffset === 8 && cluster.keys.length === 2)
+  })
+})
+
+describe('total retention', () => {
+  it('counts a segment that is in both tiers once', async () => {
+    const cluster = await UploadingCluster.with({ 'remote.storage.enable': 'true', 'retention.bytes': '5000' })
+    await cluster.write(11)
+    await cluster.pass(3000)
+    expect(cluster.manifest).toMatchObject({ startOffset: 12, endOffset: 20 })
+    expect(cluster.keys).toHaveLength(3)
+  })
+
+  it.each([
+    [{ 'retention.bytes': '3000' }, 16],
+    [{ 'retention.ms': '5000' }, 22],
+  ])('frees the local disk by %o while the bucket is down', async (limit, start) => {
+    const cluster = await UploadingCluster.with({ ...TIERED, ...limit })
+    await cluster.write(3)
+    await cluster.reaches(() => cluster.leader.log.logStart === 4)
+    cluster.bucket.outage('hangs', HOUR_US)
+    await cluster.write(8)
+    await cluster.reaches(() => cluster.leader.log.logStart === start)
+    expect(cluster.head).toMatchObject({ startOffset: start, endOffset: 4 })
+  })
+
+  it('applies to a topic whose uploads are disabled', async () => {
+    const topic = { 'remote.storage.enable': 'true', 'remote.log.copy.disable': 'true', 'retention.ms': '2000' }
+    const cluster = await UploadingCluster.with(topic)
+    await cluster.write(5)
+    await cluster.reaches(() => cluster.leader.log.sizeBytes === 0)
+    expect(cluster.status.requests.upload.requests).toBe(0)
+  })
+})
+
+describe('the objects of a topic', () => {
+  it('are removed when tiered storage is disabled', async () => {
+    const cluster = await UploadingCluster.with(TIERED)
+    await cluster.write(5)
+    await cluster.reaches(() => cluster.leader.log.logStart === 8)
+    await cluster.configure({ 'remote.log.delete.on.disable': 'true' })
+    await cluster.pass(500)
+    expect([cluster.keys, cluster.leader.logStart]).toEqual([[], 8])
+  })
+
+  it('are removed with it, including a late one, and unknown folders stay', async () => {
+    const cluster = await UploadingCluster.with(TIERED, { broker: { 'remote.log.sweep.interval.ms': '2000' } })
+    await cluster.write(5)
+    await cluster.reaches(() => cluster.head.endOffset === 8)
+    const late = cluster.keys[0] as string
+    const foreign = 'topics/t~AAAAAAAAAAAAAAAAAAAAAQ/0/x'
+    cluster.controller.deleteTopic('t')
+    await cluster.pass(500)
+    expect(cluster.keys).toEqual([])
+    for (const key of [late, foreign]) cluster.bucket.objects.set(key, new Uint8Array(1))
+    await cluster.reaches(() => cluster.controller.image.deletedTieredTopics.size === 0)
+    expect(cluster.keys).toEqual([foreign])
+    expect(cluster.logged('that this cluster does not know')).toBeGreaterThan(0)
+  })
+})
