@@ -99,8 +99,10 @@ export class Uploads {
       const reason = tier.blocked()
       if (tier.led.mode === 'off' && reason === null) continue
       const before = byTopic.get(topic)
+      const backlog = tier.backlog()
+      if (before !== undefined && reason === null && backlog === NO_BACKLOG) continue
       const blocked = before?.blocked ?? (reason === null ? null : `partition ${partition}: ${reason}`)
-      byTopic.set(topic, { topic, blocked, ...together(before ?? NO_BACKLOG, tier.backlog()) })
+      byTopic.set(topic, { topic, blocked, ...together(before ?? NO_BACKLOG, backlog) })
     }
     const topics = [...byTopic.values()]
     return { ...this.services.counters, ...topics.reduce(together, NO_BACKLOG), sweepRounds: this.round.number, topics }

@@ -8,7 +8,7 @@ export interface RetentionLimits {
 export interface LocalRetention extends RetentionLimits {
   /** Only sealed segments are uploaded, so a leader rolls the active one at this age, also if it is idle. */
   readonly rollMs: number
-  /** It rolls earlier if the limits would delete the segment, but not below this age, which prevents a flood of tiny segments. */
+  /** Every replica rolls a segment that has records to delete, but not below this age, which prevents a flood of tiny segments. */
   readonly minRollMs: number
 }
 

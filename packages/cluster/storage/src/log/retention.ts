@@ -88,8 +88,11 @@ export class LogRetention implements RetentionQuery {
       log.truncation.advanceLogStart(first.baseOffset)
       this.logDeletion(reasons)
     }
-    const isExpired = (): boolean => log.segments.length === 1 && this.deletable(committed, nowMs, check).length === 1
-    if (local !== undefined && isLeader) this.rollForUpload(local, isExpired)
+    // Replicas roll at different offsets, so a follower's log start is often inside its active segment.
+    const hasExcess = (): boolean =>
+      log.logStart > log.active.baseOffset ||
+      (log.segments.length === 1 && this.deletable(committed, nowMs, check).length === 1)
+    if (local !== undefined) this.rollTiered(isLeader ? local : { ...local, rollMs: Infinity }, hasExcess)
     return log.logStart
   }
 
@@ -100,14 +103,14 @@ export class LogRetention implements RetentionQuery {
     return Math.max(log.logStart, log.segments[expired.length]?.baseOffset ?? 0)
   }
 
-  private rollForUpload({ rollMs, minRollMs }: LocalRetention, isExpired: () => boolean): void {
+  private rollTiered({ rollMs, minRollMs }: LocalRetention, hasExcess: () => boolean): void {
     const { size, baseOffset, createdMs, firstTimestamp } = this.log.active
     if (size === 0) return
     const wallMs = this.log.services.world.clock.wallMs()
     const isFound = baseOffset === this.foundBase && firstTimestamp >= 0
     // A clock that was set back must not postpone the roll.
     const ageMs = Math.abs(wallMs - (isFound ? Math.min(createdMs, firstTimestamp) : createdMs))
-    if ((ageMs >= rollMs || (ageMs >= minRollMs && isExpired())) && this.log.isUsable) this.rolled(wallMs)
+    if ((ageMs >= rollMs || (ageMs >= minRollMs && hasExcess())) && this.log.isUsable) this.rolled(wallMs)
   }
 
   /** Begins an empty segment after the last one. Returns false if that must wait, as on a full disk; then the last one stays. Throws `IoError`. */

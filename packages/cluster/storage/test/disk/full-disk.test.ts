@@ -44,6 +44,17 @@ const events = ({ lines }: SimWorld, level: string): string[] =>
   lines.filter((line) => line.level === level).map(({ event }) => event)
 
 describe.each([['fsync'], ['pagecache']] as const)('a disk that is full to the last byte (%s)', (flushMode) => {
+  it('keeps the segments of a tiered log that are not uploaded, even if its limits are lowered', () => {
+    const { world, log, directory } = begin({ flushMode })
+    fill(world)
+    world.run(6_000_000)
+    expect(directory.full).toBe(true)
+    log.configure({ ...KEEPS_LITTLE, local: { retentionMs: 0, retentionBytes: 0, rollMs: 0, minRollMs: 0 } })
+    const uploaded = log.inspection.segments[2]?.baseOffset as number
+    expect(log.applyRetention(100, T0 + 1)).toBe(0)
+    expect(log.applyRetention(100, T0 + 1, { deletableEnd: uploaded + 1 })).toBe(uploaded)
+  })
+
   it('deletes old segments by retention at once, and accepts records again', () => {
     const { world, log, directory } = begin({ flushMode })
     const before = files(world, /\.log$/).length

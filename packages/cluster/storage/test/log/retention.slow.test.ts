@@ -26,6 +26,29 @@ const logFiles = (world: SimWorld, suffix = '.log'): string[] =>
     .filter((path) => path.endsWith(suffix))
     .map((path) => path.slice('/data/topic-0/'.length))
 
+describe('a tiered log', () => {
+  const local = { retentionMs: 0, retentionBytes: 0, rollMs: Infinity, minRollMs: 0 }
+
+  it('tells what other limits would delete of its sealed segments, and keeps it', () => {
+    const { log, segment } = tenSegments({ local })
+    expect(log.retention.expiredEnd({ retentionMs: -1, retentionBytes: segment * 4 }, 200, T0)).toBe(120)
+    expect(log.retention.expiredEnd({ retentionMs: -1, retentionBytes: 0 }, 200, T0)).toBe(180)
+    expect(log.logStart).toBe(0)
+  })
+
+  it('of a follower deletes only below the log start, and rolls a segment that contains it', () => {
+    const { world, log } = tenSegments({ local, fileDeleteDelayMs: 60_000 })
+    const follower = { isLeader: false, deletableEnd: 200 }
+    expect(log.applyRetention(200, T0 + 200_000, follower)).toBe(0)
+    log.advanceLogStart(190)
+    expect(log.applyRetention(200, T0 + 200_000, follower)).toBe(190)
+    log.append([batchAt({ at: 200, records: 2, bytes: 10, timestamp: T0 })], T0)
+    log.advanceLogStart(200)
+    world.run(3_000_000)
+    expect([logFiles(world), logFiles(world, '.deleted')]).toEqual([['00000000000000000200.log'], []])
+  })
+})
+
 describe('delete retention', () => {
   it('by size deletes the oldest segments while the rest has at least retention.bytes', () => {
     const { world, log, segment } = tenSegments()

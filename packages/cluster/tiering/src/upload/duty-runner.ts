@@ -1,10 +1,19 @@
-import { IoError, jitteredBackoff, type ObjectCall, type ObjectDone, type Timer, type World } from '@millrace/base'
+import {
+  IoError,
+  jitteredBackoff,
+  LIMITS,
+  type ObjectCall,
+  type ObjectDone,
+  type Timer,
+  type World,
+} from '@millrace/base'
 import type { Duty, Task, TierRequest } from './task.ts'
 
 type PoolName = NonNullable<ReturnType<Duty['due']>>
 
 /** Tasks at a time, by what they need. Retries have pools of half the size, so failing partitions cannot occupy those of the others. */
-const CONCURRENCY: Readonly<Record<PoolName, number>> = { upload: 4, bucket: 8, cleanup: 8, controller: 256 }
+const concurrency = (name: PoolName): number =>
+  ({ upload: LIMITS.uploads, bucket: 8, cleanup: 8, topicCleanup: 4, controller: 256 })[name]
 const FIRST_BACKOFF_US = 100_000
 
 /** Carries out a request within a deadline. `done` may run within the call. */
@@ -44,7 +53,7 @@ export class DutyRunner {
 
   private readonly services: RunServices = {
     pool: (name, failures) => {
-      const [key, size] = failures === 0 ? [name, CONCURRENCY[name]] : [`${name} retries`, CONCURRENCY[name] / 2]
+      const [key, size] = failures === 0 ? [name, concurrency(name)] : [`${name} retries`, concurrency(name) / 2]
       const pool = this.pools.get(key) ?? new Pool(size)
       this.pools.set(key, pool)
       return pool

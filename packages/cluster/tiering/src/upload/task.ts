@@ -47,7 +47,7 @@ export interface Duty {
   /** For messages: "cannot …". */
   readonly action: string
   /** What the next task needs; null if there is nothing to do. */
-  due(): 'controller' | 'bucket' | 'upload' | 'cleanup' | null
+  due(): 'controller' | 'bucket' | 'upload' | 'cleanup' | 'topicCleanup' | null
   run(): Task
 }
 

@@ -43,7 +43,7 @@ function repeated(action: string, { clock, intervalUs }: Repetition, task: () =>
   let atUs = clock.monotonicUs()
   return {
     action,
-    due: () => (clock.monotonicUs() >= atUs ? 'cleanup' : null),
+    due: () => (clock.monotonicUs() >= atUs ? 'topicCleanup' : null),
     *run() {
       yield* task()
       atUs = clock.monotonicUs() + intervalUs

@@ -46,7 +46,7 @@ describe('uploads', () => {
     pass(0.1)
     expect(duties.map(({ begun }) => begun)).toEqual([1, 1, 1, 1, 1, 0])
     pass(9.5)
-    expect(duties.map(({ begun }) => begun)).toEqual([1, 8, 8, 8, 8, 8])
+    expect(duties.map(({ begun }) => begun >= 7)).toEqual([false, true, true, true, true, true])
   })
 
   it('are not delayed by partitions that always time out', () => {

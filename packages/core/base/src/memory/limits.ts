@@ -180,6 +180,8 @@ export const LIMIT_TABLE = {
   // Uploads to tiered storage.
   /** The segments of a page, and the most that a manifest lists itself. */
   manifestSegments: limit(256, 1),
+  /** Parallel uploads of segments. Half as many retries run beside them. */
+  uploads: limit(4, 1),
   /** What an upload reads from the log at a time. */
   uploadPieceBytes: limit(MIB, 1),
 

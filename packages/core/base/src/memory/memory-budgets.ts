@@ -39,6 +39,8 @@ const pool = (of: Pool['of'], bytes: number, weight: number): Pool => ({ of, byt
 const FETCH_BUFFER_BYTES = LIMIT_TABLE.fetchPieceBytes.value
 const SESSION_PARTITION_BYTES = 400
 const REMOTE_INDEX_KINDS = 3
+/** An upload to S3 buffers about 32 MiB, and there is a retry for every two uploads. */
+const UPLOAD_BYTES = 48 * MIB
 /** A parsed schema takes about this much for each character of its text. */
 const PARSED_CHARACTER_BYTES = 16
 const QUERY = { count: 4, bytes: 500e6, minBytes: 250e6 }
@@ -65,6 +67,7 @@ const POOLS = {
   lateChanges: pool('brokers', 64 * MIB, 1),
   remoteChunks: pool('tieredBrokers', LIMIT_TABLE.remoteChunkMemoryBytes.value, 6),
   remoteIndexes: pool('tieredBrokers', REMOTE_INDEX_KINDS * LIMIT_TABLE.remoteIndexBytes.value, 2),
+  uploads: pool('tieredBrokers', LIMIT_TABLE.uploads.value * UPLOAD_BYTES, 8),
   raftTail: pool('controllers', LIMIT_TABLE.raftTailBytes.value, 1),
   metadataHistory: pool('controllers', LIMIT_TABLE.metadataHistoryBytes.value, 1),
   schemas: pool('registries', 512 * MIB, 4),
@@ -147,6 +150,7 @@ export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable 
     shareCacheBytes: pools.shareCache,
     remoteChunkMemoryBytes: pools.remoteChunks,
     remoteIndexBytes: Math.floor(pools.remoteIndexes / REMOTE_INDEX_KINDS),
+    uploads: Math.max(1, Math.floor(pools.uploads / UPLOAD_BYTES)),
     raftTailBytes: pools.raftTail,
     metadataHistoryBytes: pools.metadataHistory,
   })

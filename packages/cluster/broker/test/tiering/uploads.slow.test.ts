@@ -52,9 +52,9 @@ describe('uploads', () => {
     const cluster = await UploadingCluster.with(TIERED, { broker: { 'remote.log.roll.ms': '3000' } })
     await cluster.write(1)
     await cluster.reaches(() => cluster.head.endOffset === 2)
-    const { get, upload } = cluster.status.requests
+    const { requests } = cluster.status
     await cluster.pass(7000)
-    expect(cluster.status.requests).toMatchObject({ get, upload })
+    expect(cluster.status.requests).toEqual(requests)
     expect(cluster.head.version).toBe(1)
   })
 
