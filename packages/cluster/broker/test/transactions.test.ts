@@ -4,7 +4,6 @@ import { ErrorCode, type Reply, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import type { InitProducerIdResult, ProducerIdentity, TransactionRequest } from '@millrace/transactions'
 import { describe, expect, it } from 'vitest'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
-import type { BrokerReplica } from '../src/replicas/replica.ts'
 import { batchOf, Cluster, eventually, type TestBroker } from './cluster.ts'
 
 const { NONE, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE } = ErrorCode

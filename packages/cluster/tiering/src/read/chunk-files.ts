@@ -1,4 +1,4 @@
-import { type DirEntry, type Done, type File, IoError, type Volume, type World } from '@millrace/base'
+import { type DirEntry, type Done, type File, IoError, LIMITS, type Volume, type World } from '@millrace/base'
 import { call, runTask, type Task } from './tasks.ts'
 
 /** The disk is left alone for this long after a failure. */
@@ -138,7 +138,7 @@ export class ChunkFiles {
     if (this.place === null || this.bytes + content.length > this.capacityBytes) return null
     const file = { path: `${place.directory}/millrace-${place.nodeId}-${this.written++}.chunk`, bytes: content.length }
     this.discarded.add(file)
-    yield* this.withFile<void>(file.path, 'overwrite', (opened, done) => opened.writeAt(0, [content], done))
+    yield* this.withFile<void>(file.path, 'overwrite', (opened, done) => runTask(writePieces(opened, content), done))
     this.discarded.delete(file)
     this.bytes += file.bytes
     return file
@@ -152,4 +152,10 @@ export class ChunkFiles {
       yield* call((done) => file.close(() => done(null)))
     }
   }
+}
+
+function* writePieces(file: File, content: Uint8Array): Task<void> {
+  const size = LIMITS.remoteCacheWriteBytes
+  for (let at = 0; at < content.length; at += size)
+    yield* call((done) => file.writeAt(at, [content.subarray(at, at + size)], done))
 }

@@ -55,7 +55,7 @@ it('every changed byte and every truncation is detected', () => {
 })
 
 it('a later format is named in the error', () => {
-  expect(() => decodeSegmentObject(OBJECT.with(-5, 2), 'a.seg')).toThrow(/format version 2.*a\.seg/)
+  expect(() => decodeSegmentObject(OBJECT.with(OBJECT.length - 5, 2), 'a.seg')).toThrow(/format version 2.*a\.seg/)
 })
 
 it.each([{ partition: 8 }, { topicId: 'B'.padEnd(22, 'A') }, { baseOffset: 15 }, { endOffset: 20 }, { bytes: 1 }])(

@@ -17,6 +17,7 @@ it.each(SEEDS)('reads and searches agree with a list of records, and all readers
     remoteBlockBytes: draw.pick([1, 400, 2000]),
     remoteChunkBytes: draw.pick([512, 1500, 8000]),
     remoteChunkMemoryBytes: draw.pick([1, 4000, 20_000]),
+    remoteCacheWriteBytes: 1000,
     remoteIndexBytes: draw.pick([1, 8000, 1e6]),
     remoteDownloads: draw.pick([1, 2, 8]),
     remoteQueueEntries: draw.pick([16, 1000]),

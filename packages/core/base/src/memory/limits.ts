@@ -192,6 +192,8 @@ export const LIMIT_TABLE = {
   remoteChunkBytes: limit(4 * MIB, 512),
   /** The chunks in memory, including those that are being downloaded. One chunk is always allowed. */
   remoteChunkMemoryBytes: limit(64 * MIB, 1),
+  /** One write to the disk cache. A write of the journal may have to wait for it. */
+  remoteCacheWriteBytes: limit(512 * KIB, 512),
   /** The memory for each of three kinds: manifests, indexes of segments, and the descriptions of cached chunks. */
   remoteIndexBytes: limit(16 * MIB, 1),
   /** Parallel downloads of chunks. As many lookups of offsets, and as many searches, run beside them. */
