@@ -1,9 +1,11 @@
-import { type DirEntry, type Done, type File, IoError, LIMITS, type Volume, type World } from '@millrace/base'
-import { call, runTask, type Task } from './tasks.ts'
+import { type DirEntry, type Done, type File, type IoError, LIMITS, type Volume, type World } from '@millrace/base'
+import { call, runTask, type Task, TaskQueue } from './tasks.ts'
 
 /** The disk is left alone for this long after a failure. */
 const PAUSE_US = 10_000_000
 const READ_TIMEOUT_US = 5_000_000
+/** On a disk that hangs each of them blocks a thread, and the logs need threads too. */
+const PARALLEL_READS = 2
 /** Beside the reserve, the cache leaves a tenth of its file system free, or this much. */
 const HEADROOM_BYTES = 2 ** 30
 
@@ -35,6 +37,7 @@ export class ChunkFiles {
   capacityBytes = 0
   private readonly world: World
   private readonly events: ChunkFileEvents
+  private readonly reads: TaskQueue
   private readonly discarded = new Set<ChunkFile>()
   private place: CachePlace | null = null
   private isEmptied = false
@@ -45,6 +48,7 @@ export class ChunkFiles {
   constructor(world: World, events: ChunkFileEvents) {
     this.world = world
     this.events = events
+    this.reads = new TaskQueue(world.timers, PARALLEL_READS, 'disk cache')
   }
 
   get isWritable(): boolean {
@@ -62,6 +66,7 @@ export class ChunkFiles {
 
   stop(): void {
     this.place = null
+    this.reads.stop()
   }
 
   /** Removes the discarded files, and adapts the capacity to the free space. */
@@ -81,16 +86,13 @@ export class ChunkFiles {
 
   /** After EAGAIN the disk may still write to `into`. */
   read({ path }: ChunkFile, { at, into }: { at: number; into: Uint8Array }, done: Done<number>): void {
-    let isLate = false
-    const deadline = this.world.timers.after(READ_TIMEOUT_US, () => {
-      isLate = true
-      done(new IoError('EAGAIN', path, 'the disk does not respond'), 0)
-    })
     const reading = this.withFile<number>(path, 'read', (file, ended) => file.read(at, into, ended))
-    runTask(reading, (error, bytes) => {
-      deadline.cancel()
-      if (!isLate) done(error, bytes)
-    })
+    // As one call, so that the file is closed also after the deadline.
+    this.reads.run(
+      call<number>((ended) => runTask(reading, ended)),
+      READ_TIMEOUT_US,
+      done,
+    )
   }
 
   /** Gives up all files for a while. Otherwise a disk that accepts writes and fails reads would take chunks from their readers. */

@@ -41,17 +41,17 @@ function advance<T>(task: Task<T>, error: IoError | null, value: unknown): Retur
 export class TaskQueue {
   private readonly timers: Timers
   private readonly parallel: number
-  private readonly url: string
+  private readonly source: string
   private readonly queued = new Set<() => void>()
   private readonly deadlines = new Set<Timer>()
   private running = 0
   private isStopped = false
 
-  /** `url` is for errors. */
-  constructor(timers: Timers, parallel: number, url: string) {
+  /** Errors name the `source`. */
+  constructor(timers: Timers, parallel: number, source: string) {
     this.timers = timers
     this.parallel = parallel
-    this.url = url
+    this.source = source
   }
 
   /** Fails with EAGAIN if the queue is full, or after `timeoutUs`. A task that has timed out keeps its place until its current call ends. */
@@ -64,8 +64,8 @@ export class TaskQueue {
       this.queued.delete(start)
       expired = new IoError(
         'EAGAIN',
-        this.url,
-        isFull ? 'too many lookups wait' : `no result within ${timeoutUs / 1000} ms`,
+        this.source,
+        isFull ? 'too many reads wait' : `no result within ${timeoutUs / 1000} ms`,
       )
       done(expired, undefined as T)
     })
