@@ -8,9 +8,6 @@ importers:
 
   .:
     dependencies:
-      '@aws-sdk/client-s3':
-        specifier: ^3.1194.0
-        version: 3.1194.0
       '@fastify/compress':
         specifier: ^9.2.1
         version: 9.2.1
@@ -69,6 +66,9 @@ importers:
         specifier: ^1.261.0
         version: 1.261.0
     devDependencies:
+      '@aws-sdk/client-s3':
+        specifier: ^3.1194.0
+        version: 3.1194.0
       '@types/node':
         specifier: ^24.10.0
         version: 24.19.2

@@ -200,10 +200,12 @@ function checkRoot(): void {
   for (const name of inside)
     for (const [dependency, range] of Object.entries(packages.get(name)?.manifest.dependencies ?? {})) {
       const local = workspaceName(dependency)
+      // The build bundles the dependencies of `s3`.
+      const field = name === 's3' ? 'devDependencies' : 'dependencies'
       if (local !== null) inside.add(local)
-      else needed.add(dependency)
-      if (local === null && dependencies[dependency] !== range)
-        problems.push(`package.json: dependencies must have "${dependency}": "${range}", as ${name} has`)
+      else if (field === 'dependencies') needed.add(dependency)
+      if (local === null && root[field]?.[dependency] !== range)
+        problems.push(`package.json: ${field} must have "${dependency}": "${range}", as ${name} has`)
     }
   for (const name of Object.keys(dependencies))
     if (!needed.has(name)) problems.push(`package.json: no package needs the dependency ${name}`)

@@ -1,6 +1,6 @@
 // Builds the packages that users install: `millrace`, described by the root's package.json, and each package in `packages/` that is not private. The
 // workspace has many packages and users get few: a public package contains the internal ones that it needs. Their code is bundled, because Node spends
-// most of the time of an import on finding and opening files. Packages of the registry are not bundled, but remain dependencies.
+// most of the time of an import on finding and opening files. Packages of the registry are not bundled, but remain dependencies (except in `s3-bundle.ts`).
 // Each library is written twice, as an ES module and as CommonJS.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,6 +10,7 @@ import { type OutputChunk, type OutputOptions, rolldown } from 'rolldown'
 import { BUNDLED_REQUIRE, lazyPackages, lazyPackagesIn, moduleUrl, readableImports } from './bundle-plugins.ts'
 import { Declarations } from './declarations.ts'
 import { launcher, nodeCheck } from './node-check.ts'
+import { bundledS3, S3_BUNDLE, writeS3Bundle } from './s3-bundle.ts'
 import {
   exportedPackages,
   libraryExport,
@@ -135,7 +136,9 @@ export class PackageBuilder {
     if (needsProto && target !== this.root) cpSync(join(this.root, 'proto'), join(target, 'proto'), { recursive: true })
     // The console looks for them in the directory above its code.
     if (chunks.some(({ code }) => code.includes('"console.css"'))) await this.writeAssets(join(dist, 'assets'))
-    const written = new Set(chunks.map(({ fileName }) => fileName))
+    if (chunks.some(({ code }) => code.includes(`"${S3_BUNDLE}"`)))
+      await writeS3Bundle(this.source('s3', 'index.ts'), dist)
+    const written = new Set([S3_BUNDLE, ...chunks.map(({ fileName }) => fileName)])
     // The bundler also names imports that it has removed.
     const left = chunks.flatMap(({ imports, dynamicImports, code }) =>
       [...imports, ...dynamicImports].filter((name) => !written.has(name) && code.includes(`"${name}"`)),
@@ -188,6 +191,7 @@ export class PackageBuilder {
       checks: { bundlerTimings: false, ineffectiveDynamicImport: false },
       plugins: [
         lazyPackages(this.root),
+        bundledS3(),
         ...(isCommonJs ? [] : [moduleUrl(), readableImports()]),
         { name: 'workspace', resolveId },
       ],

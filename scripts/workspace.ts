@@ -9,6 +9,7 @@ export const ROOT = dirname(import.meta.dirname)
 export interface Manifest {
   readonly name: string
   readonly version: string
+  readonly license?: string
   /** Internal packages are private. Users install the others. */
   readonly private?: boolean
   readonly exports?: Readonly<Record<string, string | Conditions>>

@@ -10,6 +10,7 @@ import { promisify } from 'node:util'
 import { freePorts } from '../../packages/node/testing/src/ports.ts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
+import { S3Server } from '../../packages/core/s3/test/s3-server.ts'
 import { FIRST_RELEASE, releasedFile, releases } from '../src/harness/cluster/released-program.ts'
 import { testOwnConnector } from './own-connector.ts'
 import { testProjectKinds, TOOLS } from './project-kinds.ts'
@@ -223,6 +224,17 @@ const [style, script] = await Promise.all(assets.map(load))
 await cluster.close()
 process.stdout.write(String([style.includes('@media'), script.includes('addEventListener')]))`
     expect(await run(project, 'node', ['--input-type=module', '-e', program], node22)).toBe('true,true')
+  })
+
+  it('reads a tiered topic from S3', async () => {
+    await using s3 = await S3Server.start()
+    const program = present('test-e2e/test/programs/tiered-program.ts').replaceAll('@millrace/', `${scope}/`)
+    writeFileSync(join(project, 'tiered.mjs'), program)
+    const env = { ...environment(node22), AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'testtest' }
+    const args = ['tiered.mjs', `s3://test?endpoint=${s3.config['store.url']}`]
+    const { stdout } = await promisify(execFile)('node', args, { cwd: project, env, timeout: 120_000 })
+    expect(stdout).toBe('first')
+    expect(s3.keys.join()).toContain('topics/orders')
   })
 
   it('can be loaded by CommonJS', async () => {

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers'
-import { IoError } from '@millrace/base'
+import { IoError, isShortage } from '@millrace/base'
 import type {
   ByteRange,
   ObjectCall,
@@ -84,7 +84,7 @@ export class BackedStore implements ObjectStore {
       this.closed ? reject(closedError(this.url)) : resolve(work(call.signal)),
     ).then(
       (value) => setImmediate(ended, null, value),
-      (error: unknown) => setImmediate(ended, ioError(`${this.url}/${key}`, error), undefined as T),
+      (error: unknown) => setImmediate(ended, storeError(`${this.url}/${key}`, error), undefined as T),
     )
     return { cancel: () => void this.end(call) }
   }
@@ -113,6 +113,13 @@ export function pageOf(entries: readonly ObjectEntry[], limit: number): ObjectPa
 /** The error for a range that an object does not have. */
 export function beyondEnd(path: string, { at, bytes }: ByteRange): IoError {
   return new IoError('EIO', path, `the object ends before byte ${at + bytes}`)
+}
+
+/** Callers take EIO for a damaged object, but a network file system also reports a timeout with it. */
+function storeError(path: string, cause: unknown): IoError {
+  const error = ioError(path, cause)
+  if (error === cause || error.code === 'ENOENT' || error.code === 'EACCES') return error
+  return new IoError(error.code === 'EIO' || isShortage(error) ? 'EAGAIN' : 'EOTHER', path, error.message, cause)
 }
 
 function validKey(key: string): string {

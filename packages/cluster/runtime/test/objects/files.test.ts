@@ -52,6 +52,11 @@ test.for(['nothing', 'a mount point'])('every call is EOTHER while an unmount le
   expect(await get('a/b')).toBe('ok')
 })
 
+test('an I/O error of the file system is not reported as a damaged object', async () => {
+  vi.spyOn(fs.promises, 'open').mockRejectedValue(Object.assign(new Error('timed out'), { code: 'EIO' }))
+  expect(await get('a')).toBe('EAGAIN')
+})
+
 test('a directory that never existed is not created', async () => {
   fs.rmdirSync(root)
   expect([await put('a'), await get('a'), fs.existsSync(root)]).toEqual(['EOTHER', 'EOTHER', false])
