@@ -13,7 +13,7 @@ for (const key of ['first', 'second', 'third'])
   await producer.send({ topic: 'orders', key, value: 'x'.repeat(900_000) })
 
 const partitions = [{ topic: 'orders', partition: 0 }]
-while ((await client.admin.partitionOffsets(partitions, 'earliest-local'))[0]?.offset === 0) await setTimeout(100)
+while ((await client.admin.partitionOffsets(partitions, 'earliest-local'))[0] === 0) await setTimeout(100)
 for await (const { key } of client.consumer({ group: 'replay', topics: ['orders'], key: text })) {
   process.stdout.write(String(key))
   break
