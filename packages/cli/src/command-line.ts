@@ -13,6 +13,7 @@ import {
   addConfig,
   addSecurity,
   addLog,
+  addRestore,
   addChaos,
 } from './command-line/nodes.ts'
 import { addTopic, addProduce, addConsume } from './command-line/topics.ts'
@@ -66,6 +67,7 @@ export function createProgram(): Command {
   addDoctor(program)
   addChanges(program)
   addLog(program)
+  addRestore(program)
   addMigrate(program)
   addConnect(program)
   addConnector(program)

@@ -183,6 +183,24 @@ export function addLog(program: Command): void {
     .action(async (dir, options) => (await import('../commands/log-repair.ts')).repairLog(dir, options))
 }
 
+export function addRestore(program: Command): void {
+  withCluster(program.command('restore <url>'))
+    .description('restore an empty cluster from the bucket of a lost one, and show what is missing')
+    .option('--dry-run', 'show what would be restored and what is missing, without changing anything')
+    .option('--force', 'take the bucket even from a cluster that is still running')
+    .option('--allow-missing', 'restore the rest if objects in the bucket are missing or corrupt')
+    .option('--max-replication-factor <count>', 'lower higher replication factors, for a smaller cluster', unsigned)
+    .addOption(
+      new Option(
+        '--data <directory>',
+        'start a local cluster in this directory, as millrace dev does, and restore it',
+      ).conflicts('bootstrap'),
+    )
+    .option('-n, --nodes <count>', 'with --data: number of nodes (default: 1)', unsigned)
+    .option('-p, --port <port>', 'with --data: client port of the first node (default: 9092)', unsigned)
+    .action(async (url, options) => (await import('../commands/restore.ts')).restore(url, options))
+}
+
 export function addChaos(program: Command): void {
   alias(program.command('chaos'), '--bootstrap-server <host:port,...>', 'bootstrap')
     .description('run a cluster and clients under fault injection; exit code 1 if acknowledged data is lost')

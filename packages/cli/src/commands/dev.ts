@@ -31,6 +31,14 @@ export async function dev(options: DevOptions): Promise<void> {
     const logs = cluster.dir === null || options.nodes === 1 ? '' : `; their logs are in ${cluster.dir}`
     if (waiting !== null) waiting.state = `${serving} of ${options.nodes} serve clients${logs}`
   })
+  if (options.fill !== undefined) {
+    waiting?.end()
+    await using client = createClient({ bootstrap: place.local, clientId: CLIENT_ID })
+    await options.fill(client).catch(async (error: unknown) => {
+      await cluster.stop()
+      throw error
+    })
+  }
   const topics = await createTopics(place.local, options)
   const worker = (await cluster.startWorker?.()) ?? null
   const registryPort = place.nodes[0]?.registry ?? null
@@ -77,7 +85,7 @@ function checkMissingNodes({ data, nodes }: DevOptions): void {
 
 /** The server code is loaded only here, after the first message, because this can take a second. */
 async function start(options: DevOptions, { nodes, local }: DevNodes, worker: DevWorker | null): Promise<DevCluster> {
-  const ports = await withVariables(nodes)
+  const ports = await withVariables(nodes, options)
   const inside = Number(options.nodes === 1)
   const node = { brokers: inside, controllers: inside, logDirectories: inside, listeners: inside, registries: inside }
   fitInto(devShare(options.nodes), { ...node, consoles: Number(options.console !== false) })
@@ -94,12 +102,12 @@ async function start(options: DevOptions, { nodes, local }: DevNodes, worker: De
 }
 
 /** Adds the settings in environment variables, and reports which were applied or ignored. */
-async function withVariables(nodes: readonly NodePorts[]): Promise<readonly NodePorts[]> {
+async function withVariables(nodes: readonly NodePorts[], { settings }: DevOptions): Promise<readonly NodePorts[]> {
   const { honoured, ignored } = (await import('../dev/variables.ts')).devVariables(process.env, nodes)
   if (honoured.length > 0) note(`Settings from the environment: ${honoured.map(({ origin }) => origin).join(', ')}`)
   if (ignored.length > 0) note(['These environment variables are ignored:', ...ignored].join('\n  '))
   const given = Object.fromEntries(honoured.map(({ key, value }) => [key, value]))
-  return nodes.map((node) => ({ ...node, settings: { ...node.settings, ...given } }))
+  return nodes.map((node) => ({ ...node, settings: { ...node.settings, ...given, ...settings } }))
 }
 
 /** Resolves with the id of the cluster when all nodes serve clients, which can take long if they must recover their logs. If a node exits, so does the command. */

@@ -44,7 +44,7 @@ function forPrograms(ready: Ready, { host }: DevOptions): object {
 function forPeople(ready: Ready, options: DevOptions): readonly string[] {
   const { cluster, nodes, local, advertised, topics, worker, registry, console, seconds } = ready
   const { host = LOOPBACK } = options
-  const [topic = ''] = topics
+  const [topic = 'TOPIC'] = topics
   const at = local[0] === `${LOOPBACK}:9092` ? '' : ` -b ${local[0]}`
   return [
     `Millrace is ready: ${countOf(nodes.length, 'node')} in ${seconds.toFixed(1)} s`,
@@ -52,7 +52,7 @@ function forPeople(ready: Ready, options: DevOptions): readonly string[] {
     ...(console === null ? [] : [`console    ${console} shows all of this in a browser`]),
     ...advertised.map((bootstrap, index) => `${index === 0 ? 'bootstrap' : 'or       '}  ${bootstrap}`),
     ...(isLoopback(host) ? [] : [`open       on ${host} without authentication: every client has full access`]),
-    ...(topics.length === 1 ? [] : [`topics     ${topics.join(', ')}`]),
+    ...(topics.length <= 1 ? [] : [`topics     ${topics.join(', ')}`]),
     `data       ${dataText(cluster)}`,
     `produce    ${withOwnName(`millrace produce ${commandText(topic)}${at}`)} --value "hello"`,
     `consume    ${withOwnName(`millrace consume ${commandText(topic)}${at}`)}`,

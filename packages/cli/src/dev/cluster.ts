@@ -1,4 +1,5 @@
 import { addressText, plainAddress, propertyText } from '@millrace/base'
+import type { Client } from '@millrace/client'
 
 export interface DevOptions {
   readonly nodes: number
@@ -31,6 +32,10 @@ export interface DevOptions {
   readonly connect?: true | number
   /** A file with connectors for this worker. */
   readonly connectors?: string
+  /** Settings of all nodes, which override those of the environment. */
+  readonly settings?: Readonly<Record<string, string>>
+  /** Runs before anything else uses the cluster. If it rejects, the cluster is stopped. */
+  readonly fill?: (client: Client) => Promise<void>
 }
 
 /** The ports of one node. */

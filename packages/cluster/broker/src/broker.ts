@@ -68,6 +68,8 @@ export interface Broker {
   readonly nodeStreams: NodeStreams
   /** How far the groups that this broker coordinates are behind. */
   readonly lags: GroupLags
+  /** Null without `remote.log.storage.url`. */
+  readonly tiering: BrokerTiering | null
   /** For health checks and metrics. */
   status(): BrokerStatus
   readonly inspection: BrokerInspection
@@ -98,7 +100,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly sharePartitions: LedSharePartitions
   private readonly replicaSet: ReplicaSet
   private readonly pending: PendingReplicas
-  private readonly tiering: BrokerTiering | null
+  readonly tiering: BrokerTiering | null
   private readonly lifecycle: Lifecycle
 
   constructor(host: World, config: BrokerConfig) {

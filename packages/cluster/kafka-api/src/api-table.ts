@@ -53,6 +53,7 @@ import {
   OffsetForLeaderEpochApi,
   ProduceApi,
   RemoveRaftVoterApi,
+  RestoreClusterApi,
   SaslAuthenticateApi,
   SaslHandshakeApi,
   ShareAcknowledgeApi,
@@ -121,6 +122,7 @@ import { shareAcknowledge } from './apis/79-share-acknowledge.ts'
 import { describeShareGroupOffsets, describeShareGroupOffsetsAccess } from './apis/90-describe-share-group-offsets.ts'
 import { alterShareGroupOffsets, alterShareGroupOffsetsAccess } from './apis/91-alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets, deleteShareGroupOffsetsAccess } from './apis/92-delete-share-group-offsets.ts'
+import { restoreCluster, restoreClusterAccess } from './apis/restore-cluster.ts'
 import { saslAuthenticate, saslHandshake } from './authentication/sasl-requests.ts'
 import { createAcls, createAclsAccess, deleteAcls, deleteAclsAccess } from './controller/acl-changes.ts'
 import {
@@ -244,6 +246,12 @@ export const API_TABLE: readonly ServedApi[] = [
   served(DescribeShareGroupOffsetsApi, [0, 1], describeShareGroupOffsetsAccess, describeShareGroupOffsets),
   served(AlterShareGroupOffsetsApi, [0, 0], alterShareGroupOffsetsAccess, alterShareGroupOffsets),
   served(DeleteShareGroupOffsetsApi, [0, 0], deleteShareGroupOffsetsAccess, deleteShareGroupOffsets),
+]
+
+/** The APIs of a broker with remote storage. */
+export const TIERED_API_TABLE: readonly ServedApi[] = [
+  ...API_TABLE,
+  served(RestoreClusterApi, [0, 0], restoreClusterAccess, restoreCluster),
 ]
 
 function served<Request, Response>(

@@ -1,7 +1,8 @@
 import { decodeRequest, encodeUnsupportedApiVersions, ProduceApi } from '@millrace/protocol'
 import { DecodeError } from '@millrace/codec'
 import { serve } from './access/serve.ts'
-import { API_TABLE, type ServedApi } from './api-table.ts'
+import { type ServedApi, TIERED_API_TABLE } from './api-table.ts'
+import { waitsForRestore } from './apis/restore-cluster.ts'
 import type { Connection } from './connections/connection.ts'
 import { Exchange } from './connections/exchange.ts'
 import { errorResponse, hasError } from './error-response.ts'
@@ -10,7 +11,7 @@ import type { Services } from './services.ts'
 /** Only produce requests contain records. No client needs larger lists than this in any other request. */
 const MAX_LIST_BYTES = 8 * 1024 * 1024
 
-const APIS: ReadonlyMap<number, ServedApi> = new Map(API_TABLE.map((served) => [served.api.key, served]))
+const APIS: ReadonlyMap<number, ServedApi> = new Map(TIERED_API_TABLE.map((served) => [served.api.key, served]))
 
 /**
  * Decodes a request and calls its handler. Throws `DecodeError` when the request is malformed, or its API or version is
@@ -29,7 +30,7 @@ export function dispatch(connection: Connection, frame: Uint8Array, services: Se
     throw new DecodeError(`${api.name} version ${apiVersion} is not supported; use ${min} to ${max}`)
   if (decoded.refusal !== null && !hasError(api, apiVersion)) throw decoded.refusal
   const exchange = new Exchange(connection, decoded, frame)
-  if (!services.referrals.admits(exchange)) return connection.close()
+  if (!services.referrals.admits(exchange) || waitsForRestore(exchange, services)) return connection.close()
   services.clientQuotas?.received(exchange, frame.length)
   connection.add(exchange)
   const isCounted = exchange.usage?.begin() === true

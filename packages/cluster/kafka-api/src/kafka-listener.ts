@@ -3,7 +3,7 @@ import type { Address, ByteStream, Done, Listener, Timer, World } from '@millrac
 import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
 import { createAuthorizer } from '@millrace/security'
 import { AuditLog } from './access/audit-log.ts'
-import { API_TABLE } from './api-table.ts'
+import { API_TABLE, TIERED_API_TABLE } from './api-table.ts'
 import type { ListenerSecurity } from './authentication/listener-security.ts'
 import { LeaderResponses } from './cluster/leader-responses.ts'
 import { PausablePort } from './cluster/pausable-port.ts'
@@ -86,11 +86,13 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       listener: config,
       ...accessControl(broker),
       ...(isForNodes && { authorizer: null }),
-      apiVersions: API_TABLE.map(({ api, versions: [minVersion, maxVersion] }) => ({
-        apiKey: api.key,
-        minVersion,
-        maxVersion,
-      })),
+      apiVersions: (shared.restores() === null ? API_TABLE : TIERED_API_TABLE).map(
+        ({ api, versions: [minVersion, maxVersion] }) => ({
+          apiKey: api.key,
+          minVersion,
+          maxVersion,
+        }),
+      ),
       settings,
       wheel: this.wheel,
       watches: new PartitionWatches(),

@@ -11,7 +11,7 @@ import { ClientQuotas } from './quotas/client-quotas.ts'
 import { ConnectionQuotas } from './quotas/connection-quotas.ts'
 import { ShareSessions } from './share/share-sessions.ts'
 import { Traffic } from './traffic/traffic.ts'
-import type { FetchResources, SharedServices } from './services.ts'
+import type { FetchResources, Restores, SharedServices } from './services.ts'
 
 /**
  * Serves Kafka's protocol for one node. It knows the broker only by `BrokerContext`, and the network by its `World`.
@@ -23,6 +23,8 @@ export class KafkaServer {
   readonly traffic: Traffic
   /** Returns the id of the source cluster of mirror topics, if the node knows it. */
   sourceClusterId: () => string | null = () => null
+  /** To be set before the listeners are created, if the broker has remote storage. */
+  restores: Restores | null = null
   private readonly broker: BrokerContext
   private readonly shared: SharedServices
 
@@ -49,6 +51,7 @@ export class KafkaServer {
       traffic,
       changes,
       sourceClusterId,
+      restores: () => this.restores,
     }
   }
 

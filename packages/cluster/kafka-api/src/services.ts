@@ -1,5 +1,5 @@
 import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
-import type { ApiVersionsResponse } from '@millrace/protocol'
+import type { ApiVersionsResponse, RestoreClusterRequest, RestoreClusterResponse } from '@millrace/protocol'
 import type { Authorizer } from '@millrace/security'
 import type { AuditLog } from './access/audit-log.ts'
 import type { ChangeObserver } from './changes/change-observer.ts'
@@ -40,6 +40,13 @@ export interface AccessControl {
   readonly audit: AuditLog
 }
 
+/** The restores that this broker runs. */
+export interface Restores {
+  knows(restoreId: string): boolean
+  /** Starts the restore unless its ID is known, and returns its state. */
+  follow(request: RestoreClusterRequest): RestoreClusterResponse
+}
+
 /** What all listeners of a node share. Quotas are null for internal clients. */
 export interface SharedServices extends FetchResources {
   readonly clientQuotas: ClientQuotas | null
@@ -50,6 +57,8 @@ export interface SharedServices extends FetchResources {
   readonly changes: ChangeObserver | null
   /** The id of the source cluster of mirror topics; null if it is not known. */
   readonly sourceClusterId: () => string | null
+  /** Null without remote storage. */
+  readonly restores: () => Restores | null
 }
 
 /** What the handlers of one listener use. */

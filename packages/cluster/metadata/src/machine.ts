@@ -26,6 +26,7 @@ import { loginSecret, newLoginSecret } from './login-secret.ts'
 import { configRecord } from './snapshot.ts'
 import { createAcls, deleteAcls } from './acls.ts'
 import { alterQuotas } from './quotas.ts'
+import { restoreMetadata } from './restore.ts'
 import { alterScramCredentials } from './scram-credentials.ts'
 import { atOnce, Divider, type Parts } from './parts.ts'
 import { DIVIDE_DECISIONS, hasDividedDecisions, METADATA_FEATURE } from './metadata-level.ts'
@@ -121,6 +122,7 @@ const HANDLERS: Handlers = {
   alterQuotas,
   updateFeatures,
   allocateProducerIds,
+  restoreMetadata,
   locateTier,
   commitTiers,
 }

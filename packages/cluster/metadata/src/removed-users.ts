@@ -4,7 +4,7 @@ import type { MetadataRecord } from './records.ts'
 import { configRecord } from './snapshot.ts'
 
 /** Like that of the SCRAM salt secret, no client can read or change the settings of this resource. Nodes of all releases keep them in their snapshots. */
-const RESOURCE = { kind: 'broker', name: 'removed users' } as const
+export const REMOVED_USERS = { kind: 'broker', name: 'removed users' } as const
 /** Applications may create and remove users all day, so only the most recent ones are tracked, besides the super users. */
 const MAX_OTHERS = 1000
 
@@ -13,7 +13,7 @@ const MAX_OTHERS = 1000
  * again.
  */
 export function wasRemoved(image: Pick<ClusterImage, 'configs'>, user: string): boolean {
-  return image.configs(RESOURCE).has(user)
+  return image.configs(REMOVED_USERS).has(user)
 }
 
 /** The records that track users who are being removed. Users who are already tracked become the most recent ones again. */
@@ -24,7 +24,7 @@ export function removalRecords(
 ): readonly MetadataRecord[] {
   if (users.length === 0) return []
   const removed = new Set(users)
-  const known = [...image.configs(RESOURCE).keys()]
+  const known = [...image.configs(REMOVED_USERS).keys()]
   const superUsers = new Set((properties.get('super.users') ?? '').split(';').map((one) => one.trim()))
   const others = [...known.filter((user) => !removed.has(user)), ...users].filter(
     (user) => !superUsers.has(`User:${user}`),
@@ -33,7 +33,7 @@ export function removalRecords(
   return [
     ...known
       .filter((user) => removed.has(user) || forgotten.has(user))
-      .map((user) => configRecord(RESOURCE, user, null)),
-    ...users.filter((user) => !forgotten.has(user)).map((user) => configRecord(RESOURCE, user, '')),
+      .map((user) => configRecord(REMOVED_USERS, user, null)),
+    ...users.filter((user) => !forgotten.has(user)).map((user) => configRecord(REMOVED_USERS, user, '')),
   ]
 }

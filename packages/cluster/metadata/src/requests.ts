@@ -3,6 +3,7 @@ import type { Acl, AclFilter, ScramCredential, ScramMechanism } from '@millrace/
 import type { BalancerStep } from './balancer/progress.ts'
 import type { DirectoryStamp, EndpointImage, PartitionImage } from './image.ts'
 import type { MetadataRecord } from './records.ts'
+import type { RestoreStep } from './restore-state.ts'
 import type { TierCommit } from './tier-head.ts'
 
 /** The outcome of one part of a request. `message` is human-readable; null if the error code is sufficient. */
@@ -328,6 +329,7 @@ export interface Requests {
     }
     response: readonly ErrorCode[]
   }
+  restoreMetadata: { request: RestoreStep; response: Outcome }
   allocateProducerIds: {
     request: { readonly brokerId: number; readonly brokerEpoch: number }
     response: Outcome & { readonly first: number; readonly count: number }

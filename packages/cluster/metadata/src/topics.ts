@@ -1,4 +1,4 @@
-import { ErrorCode, randomUuid, topicCollisionKey, topicNameProblem, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, isInternalTopic, randomUuid, topicCollisionKey, topicNameProblem, ZERO_UUID } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import { topicSettings } from './configs.ts'
 import { type BrokerImage, type TopicImage, UNASSIGNED } from './image.ts'
@@ -11,6 +11,7 @@ import type { MetadataRecord } from './records.ts'
 import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { ResponseOf, RequestOf, NewTopic, NewTopicResult, Outcome, TopicToDelete } from './requests.ts'
 import { directoryFor, isActive, takesReplicas } from './partition-decider.ts'
+import { restoreAttempt } from './restore-state.ts'
 import { configRecord, partitionRecord } from './snapshot.ts'
 import { checkTiering, deletedTier } from './tiered-topics.ts'
 
@@ -68,6 +69,8 @@ function checkName({ state }: MachineContext, name: string, created: ReadonlyMap
   if (problem !== null) throw new Rejected(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
   if (state.topicByName(name) !== null)
     throw new Rejected(ErrorCode.TOPIC_ALREADY_EXISTS, `topic "${name}" already exists`)
+  if (restoreAttempt(state) !== null && !isInternalTopic(name))
+    throw new Rejected(ErrorCode.LEADER_NOT_AVAILABLE, 'the cluster is being restored')
   const similar = state.collision(name) ?? created.get(topicCollisionKey(name))
   if (similar !== undefined)
     throw new Rejected(

@@ -27,6 +27,9 @@ export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([OFFSETS_TOPIC, TRAN
 /** The audit log topic, in which the nodes record who changed what. */
 export const CHANGES_TOPIC = '__changes'
 
+/** The topic of the nodes' schema registry. */
+export const SCHEMAS_TOPIC = '_schemas'
+
 /** Whether only nodes write to the topic. Clients see it as internal. */
 export function isInternalTopic(name: string): boolean {
   return INTERNAL_TOPICS.has(name) || name === CHANGES_TOPIC

@@ -185,5 +185,13 @@ export {
   DeleteShareGroupOffsetsRequest,
   DeleteShareGroupOffsetsResponse,
 } from './messages/92-delete-share-group-offsets.ts'
+export {
+  RestoreClusterApi,
+  RestoreClusterRequest,
+  RestoreClusterResponse,
+  RestoreMetadataApi,
+  RestoreMetadataRequest,
+  RestoreMetadataResponse,
+} from './messages/restore.ts'
 export { NO_LEADER, OPERATIONS_NOT_ASKED } from './messages/shared.ts'
 export { apiByKey, APIS } from './registry.ts'

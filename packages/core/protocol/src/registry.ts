@@ -63,6 +63,7 @@ import { RemoveRaftVoterApi } from './messages/81-remove-raft-voter.ts'
 import { DescribeShareGroupOffsetsApi } from './messages/90-describe-share-group-offsets.ts'
 import { AlterShareGroupOffsetsApi } from './messages/91-alter-share-group-offsets.ts'
 import { DeleteShareGroupOffsetsApi } from './messages/92-delete-share-group-offsets.ts'
+import { RestoreClusterApi, RestoreMetadataApi } from './messages/restore.ts'
 
 /** All declared APIs, by key. A broker advertises those that it also handles. */
 export const APIS: readonly Api[] = Object.freeze([
@@ -132,7 +133,9 @@ export const APIS: readonly Api[] = Object.freeze([
   DeleteShareGroupOffsetsApi,
 ])
 
-const BY_KEY: ReadonlyMap<number, Api> = new Map(APIS.map((api) => [api.key, api]))
+const BY_KEY: ReadonlyMap<number, Api> = new Map(
+  [...APIS, RestoreClusterApi, RestoreMetadataApi].map((api) => [api.key, api]),
+)
 
 /** The API with this key, or undefined if none is declared: the broker then closes the connection. */
 export function apiByKey(key: number): Api | undefined {

@@ -44,6 +44,11 @@ export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
     '30000',
     'How often a broker checks its tiered partitions for segments to upload or delete.',
   ],
+  'remote.log.owner.lease.ms': [
+    int({ min: 100 }),
+    '60000',
+    'How long a broker writes to remote storage after it has confirmed that its cluster owns it. A restore waits 1.5 times as long.',
+  ],
   'remote.log.request.timeout.ms': [
     int({ min: 1 }),
     '30000',

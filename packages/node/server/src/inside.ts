@@ -15,8 +15,10 @@ class LateModule<T> {
 /** For what runs inside of a node and uses the cluster. */
 export const clusterModule = new LateModule(() => import('./cluster/node-cluster.ts'))
 export const mirrorModule = new LateModule(() => import('@millrace/migration'))
+/** Cluster snapshots and restores. */
+export const tieringModule = new LateModule(() => import('./tiering/node-tiering.ts'))
 
 /** Loads these modules before a node needs them. Simulated nodes cannot wait for real files. */
 export async function loadInside(): Promise<void> {
-  await Promise.all([clusterModule.get(), mirrorModule.get()])
+  await Promise.all([clusterModule.get(), mirrorModule.get(), tieringModule.get()])
 }

@@ -8,6 +8,9 @@ import type { NodeCopies } from '@millrace/migration'
 import { NodeMigration, sourceIn } from './migration/node-migration.ts'
 import { SourceIdentity } from './migration/source-identity.ts'
 import type { NodeConfig } from './node-config.ts'
+import { tieringModule } from './inside.ts'
+import type { NodeTiering } from './tiering/node-tiering.ts'
+import type { TieringNode } from './tiering/snapshots.ts'
 
 /** An HTTP server inside of a node that uses the cluster as a client, such as its schema registry. */
 export interface NodeService {
@@ -54,6 +57,7 @@ interface StartParts extends Omit<ServiceParts, 'at'> {
 export class NodeServices {
   private readonly places: readonly ServicePlace[]
   private readonly sourceFile: string | undefined
+  private tiering: NodeTiering | null = null
   private copies: NodeMigration | null = null
   private identity: SourceIdentity | null = null
   private isStopped = false
@@ -81,6 +85,11 @@ export class NodeServices {
     await Promise.all(this.places.map((place) => place.load()))
   }
 
+  /** For a broker with a bucket, before clients come. */
+  async addTiering(node: TieringNode): Promise<NodeTiering> {
+    return (this.tiering = new (await tieringModule.get()).NodeTiering(node))
+  }
+
   /** To be called when the node serves, because they use the cluster. */
   start({ broker, fetchedBytes, openSource, ...parts }: StartParts): void {
     for (const place of this.places) place.start(parts)
@@ -90,19 +99,26 @@ export class NodeServices {
     if (source !== null) this.identity = new SourceIdentity(parts.world.clock, source)
     this.copies = new NodeMigration({ ...parts, broker, fetchedBytes, openSource: source })
     this.copies.start()
+    this.tiering?.start()
   }
 
   get problems(): readonly HealthReason[] {
-    return [...this.places.flatMap((place) => place.problems), ...(this.copies?.problems ?? [])]
+    return [...this.places, this.copies, this.tiering].flatMap((part) => part?.problems ?? [])
   }
 
   metrics(into: Exposition): void {
     for (const place of this.places) place.metrics(into)
+    this.tiering?.metrics(into)
   }
 
   async stop(): Promise<void> {
     this.isStopped = true
-    await Promise.all([...this.places.map((place) => place.stop()), this.copies?.stop(), this.identity?.stop()])
+    await Promise.all([
+      ...this.places.map((place) => place.stop()),
+      this.copies?.stop(),
+      this.identity?.stop(),
+      this.tiering?.stop(),
+    ])
   }
 }
 

@@ -175,9 +175,12 @@ class RunningNode implements Node {
     const broker = this.broker
     if (broker === null) return
     const { world } = this
-    this.changes = ChangeLog.of({ world, broker: broker.context, openCluster: () => this.openCluster() })
+    const { tiering } = broker
+    const openCluster = (): Promise<NodeCluster> => this.openCluster()
+    this.changes = ChangeLog.of({ world, broker: broker.context, openCluster })
     const server = (this.kafkaServer = new KafkaServer(broker.context, undefined, this.changed))
     server.sourceClusterId = () => this.services.sourceClusterId()
+    if (tiering !== null) server.restores = await this.services.addTiering({ broker, tiering, openCluster })
     for (const listener of this.config.listeners) {
       const protection = this.config.security.listeners.get(listener.name) as ListenerProtection
       const security = await openProtection(protection, this.protectionParts())

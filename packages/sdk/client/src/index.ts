@@ -29,6 +29,7 @@ export type { QuorumDescription, QuorumListener, QuorumReplica, Voter } from './
 export { QuotaAdmin } from './admin/quotas.ts'
 export type { ClientQuotas, QuotaChange, QuotaEntity, QuotaFilter } from './admin/quotas.ts'
 export type { OffsetPlace, OpenTransaction, PartitionProducer, RecordDeletion } from './admin/records.ts'
+export type { LoweredOffset, RestoredPartition, RestoredTopic, RestoreOptions, RestoreReport } from './admin/restore.ts'
 export { ScramAdmin } from './admin/scram.ts'
 export type {
   NewScramCredential,

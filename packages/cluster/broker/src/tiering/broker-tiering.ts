@@ -1,6 +1,6 @@
 import { MillraceError, type ObjectStore, withDeadlines } from '@millrace/base'
 import { brokerConfigValue, parseWhole } from '@millrace/settings'
-import { ManifestCache } from '@millrace/tiering'
+import { BucketOwnership, ManifestCache, ownedStore } from '@millrace/tiering'
 import { bucketCounts, countedStore } from './counted-store.ts'
 import { RemoteReads, type RemoteReadsParts } from './remote-reads.ts'
 import type { TieringStatus, UploadBacklog } from './status.ts'
@@ -21,7 +21,10 @@ export function createTiering(parts: TieringParts): BrokerTiering | null {
 /** The parts of a broker that use the bucket. */
 export class BrokerTiering {
   /** Its calls have deadlines, and are counted. */
+  readonly unguardedStore: ObjectStore
+  /** The same, but it changes nothing unless the cluster owns the bucket. Only a restore uses the other one. */
   readonly store: ObjectStore
+  readonly ownership: BucketOwnership
   readonly manifests: ManifestCache
   readonly uploads: Uploads
   readonly reads: RemoteReads
@@ -29,7 +32,11 @@ export class BrokerTiering {
 
   constructor(parts: TieringParts, bucket: ObjectStore) {
     const timeoutUs = parseWhole(brokerConfigValue(parts.config.properties, 'remote.log.request.timeout.ms')) * 1000
-    this.store = countedStore(withDeadlines(bucket, parts.world.timers, timeoutUs), this.requests)
+    this.unguardedStore = countedStore(withDeadlines(bucket, parts.world.timers, timeoutUs), this.requests)
+    const leaseMs = parseWhole(brokerConfigValue(parts.config.properties, 'remote.log.owner.lease.ms'))
+    const owned = { world: parts.world, image: parts.membership.image, store: this.unguardedStore, leaseMs }
+    this.ownership = new BucketOwnership(owned)
+    this.store = ownedStore(owned, this.ownership)
     this.manifests = new ManifestCache(this.store)
     this.reads = new RemoteReads(parts, this.store, this.manifests)
     this.uploads = new Uploads({ ...parts, store: this.store, manifests: this.manifests })
@@ -37,11 +44,13 @@ export class BrokerTiering {
 
   /** To be called once the log directories are open. */
   start(): void {
+    this.ownership.start()
     this.uploads.start()
     this.reads.start()
   }
 
   stop(): void {
+    this.ownership.stop()
     this.uploads.stop()
     this.reads.reader.stop()
     this.store.close()

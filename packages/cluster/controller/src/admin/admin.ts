@@ -2,7 +2,7 @@ import { BrokenInvariant, ErrorCode, LIMITS } from '@millrace/base'
 import type { Clock, Logger } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import type { ClusterImage } from '@millrace/metadata'
-import { apiByKey } from '@millrace/protocol'
+import { apiByKey, RestoreMetadataApi } from '@millrace/protocol'
 import type { Api } from '@millrace/protocol'
 import { decode, DecodeError, EncodeError, encodeToBytes } from '@millrace/codec'
 import { DecisionTooLarge, NOT_APPLIED } from '../proposals.ts'
@@ -14,6 +14,7 @@ import { alterConfigs, incrementalAlterConfigs } from './configs.ts'
 import { type MutationQuota, MutationQuotas } from './mutation-quota.ts'
 import { alterPartitionReassignments, electLeaders, listPartitionReassignments } from './partitions.ts'
 import { alterClientQuotas } from './quotas.ts'
+import { restoreMetadata } from './restore.ts'
 import { alterUserScramCredentials } from './scram-credentials.ts'
 import { createPartitions, createTopics, deleteTopics } from './topics.ts'
 import { addRaftVoter, removeRaftVoter } from './voters.ts'
@@ -75,6 +76,7 @@ const HANDLERS: ReadonlyMap<number, AdminHandler<never, unknown>> = new Map<numb
   [64, unregisterBroker],
   [80, addRaftVoter],
   [81, removeRaftVoter],
+  [RestoreMetadataApi.key, restoreMetadata],
 ])
 
 /** These respond from the state of the quorum and not through `Proposals.submit`, so the leadership is confirmed first. */

@@ -18,6 +18,7 @@ export interface HealthReason {
     | 'disk-stalled'
     | 'schema-registry'
     | 'console'
+    | 'bucket'
     | 'migration'
   readonly message: string
 }

@@ -7,6 +7,7 @@ import {
   gauge,
   type Logger,
   type MetricFamily,
+  SCHEMAS_TOPIC,
   VERSION,
   type World,
 } from '@millrace/base'
@@ -34,7 +35,6 @@ import { registryAccess } from './registry-access.ts'
 /** How many requests got which kind of status. */
 type StatusCounts = Map<string, number>
 
-const TOPIC = '_schemas'
 /** Clients keep their connections open. The registry itself limits what it does at a time. */
 const LIMITS: HttpLimits = { connections: 1000, answers: Infinity }
 /** Shorter than the timeout of clients, so that they receive the reason. */
@@ -74,7 +74,7 @@ export class NodeRegistry implements NodeService {
     const client = cluster.client({ clientId: 'schema-registry', retryTimeoutMs: RETRY_MS })
     // Opened without waiting for the cluster, so that each request gets the reason why its schemas cannot be read.
     const times = { timeoutMs: RESPONSE_TIMEOUT_MS, openTimeoutMs: 0 }
-    const log = new LateLog(topicLog({ ...times, client, clock, topic: TOPIC, log: world.log }))
+    const log = new LateLog(topicLog({ ...times, client, clock, topic: SCHEMAS_TOPIC, log: world.log }))
     const answers: StatusCounts = new Map()
     const nodeId = cluster.broker.context.config.nodeId
     const changes = parts.changed === null ? null : new RegistryChanges({ world, nodeId, changed: parts.changed })
@@ -92,7 +92,7 @@ export class NodeRegistry implements NodeService {
       })
       world.log.info({ url: registry.url }, 'schema registry ready')
       // Problems with its records are known then before anybody asks for them.
-      if (image.topicByName(TOPIC) !== null)
+      if (image.topicByName(SCHEMAS_TOPIC) !== null)
         await log
           .open()
           .catch((error: unknown) => world.log.warn({ error }, 'the schema registry cannot use its topic'))
@@ -108,7 +108,7 @@ export class NodeRegistry implements NodeService {
     const [first] = brokenRecords
     if (first === undefined) return []
     const records = brokenRecords.length === 1 ? 'a record' : `${brokenRecords.length} records`
-    const message = `The schema registry cannot use ${records} of the topic ${TOPIC}, the first at offset ${first.offset}. See the log of the node for the reason. All other schemas are served.`
+    const message = `The schema registry cannot use ${records} of the topic ${SCHEMAS_TOPIC}, the first at offset ${first.offset}. See the log of the node for the reason. All other schemas are served.`
     return [{ reason: 'schema-registry', message }]
   }
 

@@ -36,6 +36,7 @@ import {
   type RecordDeletion,
   writeBatch,
 } from './records.ts'
+import { RESTORE, restoreCluster, type RestoreOptions, type RestoreReport } from './restore.ts'
 import { ScramAdmin } from './scram.ts'
 import { ShareGroupAdmin } from './share-groups.ts'
 import { deleteTopics } from './topic-deletion.ts'
@@ -308,6 +309,15 @@ export class Admin {
   async producers(topic: string, partition: number, options: CallOptions = {}): Promise<readonly PartitionProducer[]> {
     check('admin.producers', ADMIN.producers, { topic, partition, options })
     return only(await this.calls.run(options, (call) => producers(call, [{ topic, partition }])))
+  }
+
+  /**
+   * Restores an empty Millrace cluster from the bucket in its `remote.log.storage.url`, which `url` must name. A broker does the work, and continues
+   * if the call is cancelled. Rejects with `MillraceError` REQUEST_REFUSED if the restore is refused or fails; it can then be repeated.
+   */
+  async restoreCluster(url: string, options: RestoreOptions = {}): Promise<RestoreReport> {
+    check('admin.restoreCluster', RESTORE, { url, options })
+    return this.calls.run(options, (call) => restoreCluster(call, url, options))
   }
 
   /** Closes the connections. Later calls fail. */

@@ -1,0 +1,299 @@
+import { globSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { IoError } from '@millrace/base'
+import { createClient, type RestoreReport } from '@millrace/client'
+import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { type Ended, ended, run, startProcess, watchOutput } from './command.ts'
+
+const TIERED = { 'remote.storage.enable': 'true' }
+const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
+const until = (isTrue: () => unknown): Promise<unknown> => vi.waitUntil(isTrue, { timeout: 40_000, interval: 20 })
+const tieringOf = (cluster: TestCluster) => cluster.node(1).broker?.tiering ?? expect.unreachable()
+const valuesOf = async (cluster: TestCluster, topic: string) => (await cluster.records(topic)).map(({ value }) => value)
+
+/** A directory as a bucket, and the clusters that use it. */
+class Site {
+  readonly directory = mkdtempSync(join(tmpdir(), 'millrace-restore-'))
+  readonly url = pathToFileURL(this.directory).href
+
+  constructor() {
+    onTestFinished(() => rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 }))
+  }
+
+  async cluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+    const properties = {
+      'remote.log.storage.url': this.url,
+      'remote.log.owner.lease.ms': '600',
+      'remote.log.snapshot.interval.ms': '100',
+      'remote.log.manager.task.interval.ms': '20',
+      'remote.log.sweep.interval.ms': '100',
+      'remote.log.roll.ms': '20',
+      ...options.properties,
+    }
+    const cluster = await createTestCluster({ ...options, properties })
+    onTestFinished(() => cluster.close())
+    await until(() => tieringOf(cluster).ownership.state !== 'unconfirmed')
+    return cluster
+  }
+
+  /** A cluster whose topic `orders` has two uploaded records. */
+  async withOrders(options: TestClusterOptions = {}): Promise<TestCluster> {
+    const cluster = await this.cluster(options)
+    await cluster.client.admin.createTopic({ name: 'orders', partitions: 1, configs: TIERED })
+    await upload(cluster, 'orders', ['a', 'b'])
+    return cluster
+  }
+
+  files(pattern: string): string[] {
+    return globSync(join(this.directory, pattern)).toSorted()
+  }
+
+  /** Waits for a snapshot that begins after this call. */
+  async snapshot(): Promise<void> {
+    for (const _ of [1, 2]) {
+      const last = this.files('snapshots/*').at(-1)
+      await until(() => this.files('snapshots/*').at(-1) !== last)
+    }
+  }
+
+  restore(cluster: TestCluster, ...args: string[]): Promise<Ended> {
+    return run(['restore', this.url, '-b', cluster.bootstrap.join(), ...args])
+  }
+
+  async report(cluster: TestCluster, ...args: string[]): Promise<RestoreReport> {
+    const { code, stdout, stderr } = await this.restore(cluster, '--json', ...args)
+    if (code !== 0) throw new Error(stderr)
+    return JSON.parse(stdout) as RestoreReport
+  }
+}
+
+async function upload(cluster: TestCluster, topic: string, values: readonly string[], partition = 0): Promise<void> {
+  await cluster.send(
+    topic,
+    values.map((value) => ({ value, partition })),
+  )
+  const { latest } = await cluster.client.admin.offsets(topic, partition)
+  const { topicId } = await cluster.client.admin.describeTopic(topic)
+  await until(() => cluster.node(1).broker?.context.image.tierHead(topicId, partition)?.endOffset === latest)
+}
+
+/** Makes the first node's uploads to a folder fail. */
+function failUploads(cluster: TestCluster, folder: string): { mockRestore(): void } {
+  const store = tieringOf(cluster).unguardedStore
+  const usual = store.upload.bind(store)
+  return vi
+    .spyOn(store, 'upload')
+    .mockImplementation((key, source, done) =>
+      usual(key, key.startsWith(folder) ? (fail) => fail(new IoError('EOTHER', key, 'injected'), null) : source, done),
+    )
+}
+
+async function register({ registry }: TestCluster, subject: string, type: string): Promise<unknown> {
+  const request = {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ schema: `"${type}"` }),
+  }
+  return ((await (await fetch(`${registry}/subjects/${subject}/versions`, request)).json()) as { id: number }).id
+}
+
+describe('millrace restore', { timeout: 120_000 }, () => {
+  it('restores a cluster, says what is missing, and can do so again right afterwards', async () => {
+    const site = new Site()
+    const secured = { ...AUTHORIZER, 'super.users': 'User:ANONYMOUS' }
+    const lost = await site.withOrders({ registry: true, properties: { ...secured, 'log.retention.ms': '-1' } })
+    const { admin } = lost.client
+    failUploads(lost, 'topics/')
+    await admin.createTopic({ name: 'plain', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+    for (const topic of ['orders', 'plain']) await lost.send(topic, [{ key: 'k', value: 'lost' }])
+    await admin.groups.alterOffsets('slow', [{ topic: 'orders', partition: 0, offset: 1, metadata: 'note' }])
+    await admin.groups.alterOffsets('fast', [{ topic: 'orders', partition: 0, offset: 3 }])
+    await admin.shareGroups.alterOffsets('jobs', [{ topic: 'orders', partition: 0, offset: 1 }])
+    await admin.acls.create([
+      { resourceType: 'topic', resourceName: 'orders', principal: 'User:ann', operation: 'read' },
+    ])
+    await admin.scram.set([{ user: 'ann', mechanism: 'SCRAM-SHA-256', password: 'secret' }])
+    await admin.quotas.alter([{ entity: { user: 'ann' }, quotas: { producer_byte_rate: 1000 } }])
+    await admin.configs.alter([{ type: 'group', name: 'jobs', changes: { 'share.auto.offset.reset': 'earliest' } }])
+    expect([await register(lost, 'one', 'int'), await register(lost, 'two', 'long')]).toEqual([1, 2])
+    const stateOf = async ({ client: { admin: of } }: TestCluster) => [
+      (await of.describeTopics(['orders', 'plain', '_schemas'])).map(({ topicId }) => topicId),
+      (await of.topicConfigs('orders')).map(({ name, value }) => [name, value]),
+      await of.configs.describe([{ type: 'group', name: 'jobs' }]),
+      [await of.acls.list(), await of.scram.list(), await of.quotas.list(), await of.groups.offsets('slow')],
+      (await of.shareGroups.offsets('jobs')).map(({ offset }) => offset),
+    ]
+    const before = await stateOf(lost)
+    await site.snapshot()
+    lost.kill(1)
+
+    const second = await site.cluster({ properties: secured })
+    const { stdout } = await site.restore(second, '--dry-run')
+    expect(stdout).toMatch(/plain +1 +0 .* empty: not tiered +1 /)
+    expect(stdout).toContain('orders-0: 2 to 2')
+    expect(tieringOf(second).ownership.state).toBe('foreign')
+    expect(await site.report(second)).toMatchObject({
+      topics: [{ name: 'orders', partitions: [{ startOffset: 0, endOffset: 2, missing: 1 }] }, { isTiered: false }],
+      loweredOffsets: [{ group: 'fast', from: 3, to: 2 }],
+      damage: [],
+    })
+    second.kill(1)
+
+    const third = await site.cluster({ registry: true, properties: secured })
+    await site.report(third)
+    expect(await stateOf(third)).toEqual(before)
+    expect([await register(third, 'two', 'long'), await register(third, 'three', 'string')]).toEqual([2, 3])
+    await upload(third, 'orders', ['c'])
+    expect(await valuesOf(third, 'orders')).toEqual(['a', 'b', 'c'])
+    expect((await third.client.admin.producers('orders', 0))[0]?.producerId).toBeGreaterThan(2e9)
+    expect((await site.restore(third)).stderr).toContain('already restored')
+  })
+
+  it('finds what is newer than the snapshot', async () => {
+    const site = new Site()
+    const lost = await site.withOrders()
+    const { admin } = lost.client
+    await admin.createTopics([
+      { name: 'again', partitions: 1, configs: TIERED },
+      { name: 'later', partitions: 1 },
+    ])
+    await upload(lost, 'again', ['old'])
+    await admin.groups.alterOffsets('readers', [{ topic: 'again', partition: 0, offset: 1 }])
+    await site.snapshot()
+    failUploads(lost, 'snapshots/')
+    await admin.deleteTopic('again')
+    await admin.createTopics(['again', 'new'].map((name) => ({ name, partitions: 1, configs: TIERED })))
+    await admin.alterTopicConfigs('later', TIERED)
+    await admin.createPartitions('orders', 2)
+    await admin.deleteRecords('orders', 0, 1)
+    for (const topic of ['again', 'new', 'later', 'orders']) await upload(lost, topic, [topic])
+    await upload(lost, 'orders', ['wider'], 1)
+    lost.kill(1)
+
+    const next = await site.cluster()
+    expect((await site.report(next)).notes.join('\n')).toMatch(/deleted and created again[^]*orders was expanded/)
+    for (const topic of ['again', 'new', 'later']) expect(await valuesOf(next, topic)).toEqual([topic])
+    expect(new Set(await valuesOf(next, 'orders'))).toEqual(new Set(['b', 'orders', 'wider']))
+    expect(await next.client.admin.groups.offsets('readers')).toEqual([])
+  })
+
+  it('refuses a wrong URL, topics, too few brokers and a running owner, which stops writing if it is forced', async () => {
+    const site = new Site()
+    const owner = await site.withOrders({ nodes: 3, properties: { 'remote.log.owner.lease.ms': '3000' } })
+    await site.snapshot()
+    expect((await site.report(owner, '--dry-run')).topics).toHaveLength(1)
+    const next = await site.cluster({ topics: { mine: 1 } })
+    expect((await run(['restore', 'file:///other', '-b', next.bootstrap.join()])).stderr).toContain('not file:///other')
+    expect(await site.restore(next)).toMatchObject({ code: 1, stderr: expect.stringContaining('has 1 topic (mine)') })
+    await next.client.admin.deleteTopic('mine')
+    expect((await site.restore(next)).stderr).toContain('--max-replication-factor 1')
+    expect((await site.restore(next, '--max-replication-factor', '1')).stderr).toContain('is still running')
+    await site.report(next, '--max-replication-factor', '1', '--force')
+    expect(tieringOf(owner).ownership.mayWrite).toBe(false)
+    await upload(next, 'orders', ['c'])
+    expect(await valuesOf(next, 'orders')).toEqual(['a', 'b', 'c'])
+  })
+
+  it('needs remote storage, and ALTER on the cluster', async () => {
+    const site = new Site()
+    await using plain = await createTestCluster()
+    expect((await site.restore(plain)).stderr).toContain('has no remote storage')
+    const secured = await site.cluster({ properties: { ...AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true' } })
+    await secured.client.admin.acls.create([
+      { resourceType: 'cluster', resourceName: 'kafka-cluster', principal: 'User:*', operation: 'describe' },
+    ])
+    expect((await site.restore(secured, '--dry-run')).stderr).toMatch(/authoriz/i)
+  })
+
+  it('keeps applications out of a half-restored cluster, also after a restart, and continues', async () => {
+    const site = new Site()
+    const lost = await site.withOrders({ registry: true })
+    await register(lost, 'one', 'int')
+    const schemas = await valuesOf(lost, '_schemas')
+    await site.snapshot()
+    lost.kill(1)
+    const next = await site.cluster()
+    failUploads(next, 'snapshots/')
+    expect((await site.restore(next)).stderr).toMatch(/failed while saving a snapshot[^]*run the restore again/)
+    const objects = site.files('{snapshots,topics}/**')
+    next.kill(1)
+    await next.start(1)
+    await using application = createClient({ bootstrap: next.bootstrap, retryTimeoutMs: 300 })
+    await expect(
+      application.admin.groups.alterOffsets('early', [{ topic: 'orders', partition: 0, offset: 0 }]),
+    ).rejects.toThrow(/closed/)
+    const sent = next.send('orders', ['c'])
+    expect(tieringOf(next).ownership.state).toBe('restoring')
+    expect(site.files('{snapshots,topics}/**')).toEqual(objects)
+    await site.report(next)
+    await sent
+    expect(await valuesOf(next, 'orders')).toEqual(['a', 'b', 'c'])
+    expect(await valuesOf(next, '_schemas')).toEqual(schemas)
+  })
+
+  it('names corrupt objects, and never sweeps the segments that have lost their manifest', async () => {
+    const site = new Site()
+    const lost = await site.withOrders()
+    await site.snapshot()
+    await site.snapshot()
+    await lost.close()
+    for (const file of [...site.files('topics/*/0/manifests/*'), ...site.files('snapshots/*').slice(-1)])
+      writeFileSync(file, 'x')
+    const segments = site.files('topics/*/0/segments/*')
+    const next = await site.cluster()
+    expect((await site.restore(next)).stderr).toMatch(
+      /snapshot is truncated[^]*orders-0: invalid manifest[^]*--allow-missing/,
+    )
+    expect((await site.report(next, '--allow-missing')).topics).toMatchObject([
+      { partitions: [{ startOffset: 2, endOffset: 2 }] },
+    ])
+    await upload(next, 'orders', ['c'])
+    expect(await next.records('orders')).toMatchObject([{ offset: 2, value: 'c' }])
+    const { sweepRounds } = tieringOf(next).status()
+    await until(() => tieringOf(next).status().sweepRounds > sweepRounds + 1)
+    expect(site.files('topics/*/0/segments/*')).toEqual(expect.arrayContaining(segments))
+    await next.client.admin.deleteTopic('orders')
+    await until(() => site.files('topics/*/0/segments/*').length === 0)
+  })
+
+  it('carries over the offsets of a coordinator that is down, with their age', async () => {
+    const site = new Site()
+    const lost = await site.withOrders({
+      nodes: 3,
+      properties: { 'offsets.topic.replication.factor': '1', 'offsets.topic.num.partitions': '3' },
+    })
+    for (const group of ['a', 'b', 'c'])
+      await lost.client.admin.groups.alterOffsets(group, [{ topic: 'orders', partition: 0, offset: 1 }])
+    await site.snapshot()
+    lost.kill(1)
+    const killedAt = Date.now()
+    await site.snapshot()
+    const report = await site.report(lost, '--dry-run')
+    expect(report.counts.groups).toBe(3)
+    expect([report.groupsAt, report.snapshotAt].map((at) => (at ?? NaN) <= killedAt)).toEqual([true, false])
+  })
+
+  it('takes a snapshot after a change and at shutdown, and restores it into a local cluster', async () => {
+    const site = new Site()
+    const lost = await site.cluster({ properties: { 'remote.log.snapshot.interval.ms': '3600000' } })
+    await until(() => site.files('snapshots/*').length === 1)
+    await lost.client.admin.createTopic({ name: 'orders', partitions: 1, configs: TIERED })
+    await until(() => site.files('snapshots/*').length === 2)
+    await upload(lost, 'orders', ['a', 'b'])
+    await lost.client.admin.groups.alterOffsets('late', [{ topic: 'orders', partition: 0, offset: 1 }])
+    await lost.stop(1)
+    const data = new Site()
+    expect((await run(['restore', data.url, '--data', data.directory])).stderr).toContain('has no snapshot')
+    expect(readdirSync(data.directory)).not.toContain('owners')
+    const child = startProcess('restore', site.url, '--data', data.directory, '--port', '0', '--json')
+    const [output, end] = [watchOutput(child), ended(child)]
+    onTestFinished(async () => void (child.kill() && (await end)))
+    await until(() => output().includes('"bootstrap"'))
+    await using client = createClient({ bootstrap: [/"bootstrap":\[?"([^"]+)/.exec(output())?.[1] ?? ''] })
+    expect(await client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: 2 })
+    expect(await client.admin.groups.offsets('late')).toMatchObject([{ offset: 1 }])
+  })
+})

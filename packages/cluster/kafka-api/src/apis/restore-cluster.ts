@@ -1,0 +1,62 @@
+import { NODE_LISTENER } from '@millrace/broker'
+import { restoreAttempt } from '@millrace/metadata'
+import {
+  ApiVersionsApi,
+  DescribeClusterApi,
+  DescribeConfigsApi,
+  DescribeQuorumApi,
+  MetadataApi,
+  RestoreClusterApi,
+  type RestoreClusterRequest,
+  type RestoreClusterResponse,
+  SaslAuthenticateApi,
+  SaslHandshakeApi,
+  UnregisterBrokerApi,
+} from '@millrace/protocol'
+import { DecodeError } from '@millrace/codec'
+import { Operation } from '@millrace/security'
+import { type Access, CLUSTER_DENIED } from '../access/access.ts'
+import type { Exchange } from '../connections/exchange.ts'
+import type { Handler, Services } from '../services.ts'
+
+/** What an operator needs to connect, to look at the nodes, and to run the restore again. */
+const SERVED_DURING_RESTORE: ReadonlySet<number> = new Set(
+  [
+    ApiVersionsApi,
+    SaslHandshakeApi,
+    SaslAuthenticateApi,
+    MetadataApi,
+    DescribeClusterApi,
+    DescribeConfigsApi,
+    DescribeQuorumApi,
+    UnregisterBrokerApi,
+    RestoreClusterApi,
+  ].map(({ key }) => key),
+)
+
+/** ALTER on the cluster, as for changing ACLs. Who knows the random ID of a restore may follow it, whatever the restored ACLs say. */
+export const restoreClusterAccess: Access<RestoreClusterRequest, RestoreClusterResponse> = ({
+  request,
+  permissions,
+  services,
+}) =>
+  services.restores()?.knows(request.restoreId) === true || permissions.mayCluster(Operation.ALTER)
+    ? null
+    : { response: { ...CLUSTER_DENIED, fix: null, progress: '', report: new Uint8Array(0) } }
+
+/** Starts a restore, or returns its progress. */
+export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterResponse> = (exchange, request, services) => {
+  const restores = services.restores()
+  if (restores === null) throw new DecodeError('RestoreCluster is not supported without remote.log.storage.url')
+  exchange.respond(restores.follow(request))
+}
+
+/**
+ * Whether a restore keeps this request out. Its connection is then closed, which every client retries. Only the embedded client of the
+ * latest attempt, which has the attempt as its client ID, may use a half-restored cluster.
+ */
+export function waitsForRestore({ api, clientId }: Exchange, { broker, listener }: Services): boolean {
+  const attempt = broker.image.tierOwner === null ? null : restoreAttempt(broker.image)
+  if (attempt === null || SERVED_DURING_RESTORE.has(api.key)) return false
+  return listener.name !== NODE_LISTENER || clientId !== attempt
+}

@@ -1,0 +1,116 @@
+import { countOf, ErrorCode, isInternalTopic, SCHEMAS_TOPIC } from '@millrace/base'
+import { firstProducerId } from '@millrace/settings'
+import { FEATURES } from './features.ts'
+import type { ClusterImage, ConfigResource } from './image.ts'
+import type { MachineContext } from './machine.ts'
+import { withSecurityLevel } from './metadata-level.ts'
+import { Rejected, succeeded } from './outcome.ts'
+import { Placement } from './placement.ts'
+import type { MetadataRecord } from './records.ts'
+import { REMOVED_USERS } from './removed-users.ts'
+import type { Decision, Outcome, RequestOf } from './requests.ts'
+import { restoreAttempt, restoreAttemptRecord, type RestoredTopic } from './restore-state.ts'
+import { aclRecord, quotaRecord, scramRecord } from './security-state.ts'
+import { configRecord } from './snapshot.ts'
+import { newPartitions } from './topics.ts'
+
+const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
+/** More producer IDs than a cluster allocates between two snapshots. */
+const PRODUCER_ID_GAP = 1_000_000_000
+
+/** Decides one step of a restore. Each step can be repeated. */
+export function restoreMetadata(context: MachineContext, request: RequestOf<'restoreMetadata'>): Decision<Outcome> {
+  try {
+    return { records: recordsOf(context, request), response: succeeded }
+  } catch (error) {
+    return { records: [], response: Rejected.outcome(error) }
+  }
+}
+
+/** Why no restore can begin in this cluster; null if one can. The caller must check that the topic of the schemas has no records. */
+export function restoreObstacle(image: ClusterImage): string | null {
+  if (image.tierOwner === null)
+    return 'not all brokers have the same remote.log.storage.url, or some nodes run an older release'
+  if (restoreAttempt(image) !== null) return null
+  const names = Array.from(image.topics.values(), ({ name }) => name)
+  const own = names.filter((name) => !isInternalTopic(name) && name !== SCHEMAS_TOPIC)
+  if (own.length === 0) return null
+  return `it is not empty, but has ${countOf(own.length, 'topic')} (${own.slice(0, 5).join(', ')}${own.length > 5 ? ', …' : ''})`
+}
+
+/**
+ * What a restore copies from the `lost` cluster besides its topics. Nothing that belongs to single brokers is copied. Users of the
+ * `present` cluster keep their passwords, so that the operator is not locked out.
+ */
+export function* restoredClusterRecords(
+  lost: ClusterImage,
+  present: ClusterImage,
+  nowMs: number,
+): Iterable<MetadataRecord> {
+  for (const [name, level] of lost.features)
+    if (FEATURES.some((feature) => feature.name === name)) yield { name: 'featureLevel', value: { name, level } }
+  const groups = Array.from(lost.configured('group').keys(), (name): ConfigResource => ({ kind: 'group', name }))
+  for (const resource of [CLUSTER_WIDE, REMOVED_USERS, ...groups])
+    for (const [name, value] of lost.configs(resource)) yield configRecord(resource, name, value)
+  // Without a snapshot, the time is a number that counting has not reached.
+  const used =
+    lost.clusterId === null
+      ? Math.floor(nowMs)
+      : Math.max(lost.nextProducerId, firstProducerId(lost.configs(CLUSTER_WIDE)))
+  // Unlike a new range, this setting also makes brokers drop the blocks that they hold.
+  yield configRecord(CLUSTER_WIDE, 'producer.id.first', String(used + PRODUCER_ID_GAP))
+  for (const [user, credentials] of lost.scramUsers)
+    for (const [mechanism, credential] of credentials)
+      if (present.scramCredential(user, mechanism) === null) yield scramRecord(user, mechanism, credential)
+  for (const acl of lost.acls) yield aclRecord(acl)
+  for (const { entity, limits } of lost.quotas.values())
+    for (const [limit, value] of limits) yield quotaRecord(entity, limit, value)
+  for (const [topicId, name] of lost.deletedTieredTopics)
+    yield { name: 'deletedTieredTopic', value: { topicId, name, purged: false } }
+}
+
+function recordsOf(
+  context: MachineContext,
+  { attempt, step, records, topics }: RequestOf<'restoreMetadata'>,
+): readonly MetadataRecord[] {
+  const { state, config } = context
+  const current = restoreAttempt(state)
+  if (step === 'begin') {
+    const obstacle = restoreObstacle(state)
+    if (obstacle !== null) throw new Rejected(ErrorCode.POLICY_VIOLATION, obstacle)
+    return [restoreAttemptRecord(attempt)]
+  }
+  if (step === 'end' && current === null) return []
+  if (current !== attempt) throw new Rejected(ErrorCode.POLICY_VIOLATION, 'a later restore has replaced this one')
+  if (step === 'end') return [restoreAttemptRecord(null)]
+  // Coordinators are using the internal topics that exist.
+  const created = topics.filter(
+    ({ topicId, name }) => !state.topics.has(topicId) && !(isInternalTopic(name) && state.topicByName(name) !== null),
+  )
+  const count = created.reduce((sum, { partitions }) => sum + partitions, 0)
+  if (state.partitionCount + count > config.maxPartitions)
+    throw new Rejected(
+      ErrorCode.INVALID_PARTITIONS,
+      `it may have at most ${config.maxPartitions} partitions; raise max.partitions on the controllers`,
+    )
+  context.divider.visited += count
+  const placement = new Placement(context)
+  return [...withSecurityLevel(state, records), ...created.flatMap((topic) => topicRecords(context, topic, placement))]
+}
+
+/** A topic with the same name has no records, because no client could write any. */
+function topicRecords(context: MachineContext, topic: RestoredTopic, placement: Placement): readonly MetadataRecord[] {
+  const { topicId, name, leaderEpoch } = topic
+  const replaced = context.state.topicByName(name)
+  const assignments = placement.place({ count: topic.partitions, factor: topic.replicationFactor, existing: [] })
+  return [
+    ...(replaced === null ? [] : [{ name: 'removeTopic', value: { topicId: replaced.id } } as const]),
+    { name: 'topic', value: { topicId, name } },
+    ...newPartitions(context, { id: topicId, name, partitions: [] }, assignments).map((record) =>
+      record.name === 'partition'
+        ? { ...record, value: { ...record.value, leaderEpoch, lineEpoch: leaderEpoch } }
+        : record,
+    ),
+    ...topic.records,
+  ]
+}

@@ -1,0 +1,175 @@
+import { listAll, type ObjectDone, type ObjectStore, type Timer, type Uuid, type World } from '@millrace/base'
+import { type ClusterImage, restoreAttempt } from '@millrace/metadata'
+import { TOPICS_FOLDER } from '../format/keys.ts'
+import { SNAPSHOTS_FOLDER } from '../format/snapshot.ts'
+import { claimKey, heartbeatKey, type ListedOwner, type Owner, OWNERS_FOLDER, ownersIn } from './owners.ts'
+
+/**
+ * Only `owned` allows writes. `foreign`: the bucket has another cluster's data. `superseded`: another cluster was restored from it.
+ * `missing`: this cluster has uploaded segments, but the bucket has no owner.
+ */
+export const OWNERSHIP_STATES = ['unconfirmed', 'owned', 'restoring', 'foreign', 'superseded', 'missing'] as const
+export type OwnershipState = (typeof OWNERSHIP_STATES)[number]
+
+export interface OwnershipParts {
+  readonly world: Pick<World, 'clock' | 'timers' | 'log'>
+  /** Its calls have deadlines. */
+  readonly store: ObjectStore
+  readonly image: Pick<ClusterImage, 'tierOwner' | 'tierHead' | 'topics' | 'configs'>
+  readonly leaseMs: number
+}
+
+type Refusal = 'foreign' | 'superseded' | 'missing'
+
+const EMPTY = new Uint8Array(0)
+/** How often a broker looks for its cluster's token, which needs no request. */
+const TOKEN_POLL_MS = 100
+const RETRY_MS = 1000
+
+/**
+ * Decides whether this broker may change the bucket. A listing that shows the cluster as the current owner grants a lease, counted from
+ * before the request. The listing must follow a recent heartbeat, so a restore that has seen none for a lease and a half after its own
+ * claim knows that all leases have expired.
+ */
+export class BucketOwnership {
+  /** This cluster's claim, when it was last confirmed. */
+  owner: Owner | null = null
+  private readonly parts: OwnershipParts
+  private leaseEndsUs = -Infinity
+  private refusal: Refusal | null = null
+  private failure: string | null = null
+  private timer: Timer | null = null
+  private isStopped = false
+
+  constructor(parts: OwnershipParts) {
+    this.parts = parts
+  }
+
+  start(): void {
+    this.check()
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.timer?.cancel()
+  }
+
+  get state(): OwnershipState {
+    if (this.refusal !== 'superseded' && restoreAttempt(this.parts.image) !== null) return 'restoring'
+    return this.refusal ?? (this.parts.world.clock.monotonicUs() < this.leaseEndsUs ? 'owned' : 'unconfirmed')
+  }
+
+  get mayWrite(): boolean {
+    return this.state === 'owned'
+  }
+
+  /** Why writes are refused, and what to do. Null if they are not, and before the first check has ended. */
+  get problem(): string | null {
+    const { store, image } = this.parts
+    const restore = `"millrace restore ${store.url}"`
+    const claim = claimKey({ counter: 1, token: image.tierOwner ?? '' })
+    return {
+      owned: null,
+      unconfirmed: this.failure && `This broker cannot confirm that its cluster owns ${store.url}: ${this.failure}`,
+      restoring: `This cluster is being restored and serves no applications. If the restore was interrupted, run ${restore} again.`,
+      foreign: `${store.url} has the data of another cluster, so this cluster writes nothing there. Run ${restore} to continue that cluster, or set remote.log.storage.url to this cluster's own prefix.`,
+      superseded: `Another cluster has taken over ${store.url}, so this cluster no longer writes there. Move its clients to the restored cluster and stop it.`,
+      missing: `This cluster has uploaded segments, but ${store.url} has no owner, so nothing is written there. Correct remote.log.storage.url. If it is correct, create the empty object ${claim} there.`,
+    }[this.state]
+  }
+
+  private check(): void {
+    const token = this.parts.image.tierOwner
+    if (token === null) this.checkAfter(TOKEN_POLL_MS)
+    else this.list(token, { hasHeartbeat: false })
+  }
+
+  private list(token: Uuid, { hasHeartbeat }: { readonly hasHeartbeat: boolean }): void {
+    const { store, world, leaseMs } = this.parts
+    const askedUs = world.clock.monotonicUs()
+    const isRecent = ({ wallMs }: { wallMs: number }): boolean => Math.abs(world.clock.wallMs() - wallMs) < leaseMs / 3
+    listAll(
+      store,
+      { prefix: OWNERS_FOLDER },
+      this.step(({ objects }) => {
+        const owners = ownersIn(objects)
+        const owner = owners.at(-1)
+        if (owner === undefined) return this.claim(token)
+        if (owner.token !== token)
+          return this.refuse(owners.some((one) => one.token === token) ? 'superseded' : 'foreign')
+        if (!hasHeartbeat && !owner.heartbeats.some(isRecent)) return this.heartbeat(owner)
+        this.owner = owner
+        this.refusal = this.failure = null
+        this.leaseEndsUs = askedUs + leaseMs * 1000
+        this.checkAfter(leaseMs / 3)
+      }),
+    )
+  }
+
+  private claim(token: Uuid): void {
+    const { store, image } = this.parts
+    if (hasManifests(image)) return this.refuse('missing')
+    listAll(
+      store,
+      { prefix: '', folders: true },
+      this.step(({ folders }) => {
+        if (!folders.includes(TOPICS_FOLDER) && !folders.includes(SNAPSHOTS_FOLDER))
+          return void store.put(
+            claimKey({ counter: 1, token }),
+            EMPTY,
+            this.step(() => this.checkAfter(0)),
+          )
+        // Another broker of this cluster may have claimed the bucket and written to it since the first listing.
+        listAll(
+          store,
+          { prefix: OWNERS_FOLDER },
+          this.step(({ objects }) => (ownersIn(objects).length === 0 ? this.refuse('foreign') : this.checkAfter(0))),
+        )
+      }),
+    )
+  }
+
+  private heartbeat(owner: ListedOwner): void {
+    const { store, world, leaseMs } = this.parts
+    const key = heartbeatKey(owner, { wallMs: world.clock.wallMs(), leaseMs })
+    store.put(
+      key,
+      EMPTY,
+      this.step(() => {
+        // The next heartbeat removes what is left. The limit matters if the credentials allow no removals.
+        for (const older of owner.heartbeats.slice(0, 10)) store.remove(older.key, () => {})
+        this.list(owner.token, { hasHeartbeat: true })
+      }),
+    )
+  }
+
+  private refuse(refusal: Refusal): void {
+    const isNew = this.refusal !== refusal
+    this.refusal = refusal
+    if (isNew) this.parts.world.log.error({ problem: this.problem }, 'this cluster does not own its bucket')
+    // A restore makes a foreign bucket this cluster's own.
+    this.checkAfter(refusal === 'foreign' ? RETRY_MS : Infinity)
+  }
+
+  /** Continues the check with the result of a call, or ends it with the call's error. */
+  private step<T>(next: (value: T) => void): ObjectDone<T> {
+    return (error, value) => {
+      if (this.isStopped) return
+      if (error === null) return next(value)
+      if (this.failure === null) this.parts.world.log.warn({ error }, 'cannot confirm the ownership of the bucket')
+      this.failure = error.message
+      this.checkAfter(RETRY_MS)
+    }
+  }
+
+  private checkAfter(delayMs: number): void {
+    const { world, leaseMs } = this.parts
+    this.timer = world.timers.after(Math.ceil(Math.min(delayMs, leaseMs / 3)) * 1000, () => this.check())
+  }
+}
+
+function hasManifests(image: OwnershipParts['image']): boolean {
+  for (const { id, partitions } of image.topics.values())
+    if (partitions.some(({ partition }) => typeof image.tierHead(id, partition)?.manifest === 'string')) return true
+  return false
+}

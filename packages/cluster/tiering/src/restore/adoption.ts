@@ -1,0 +1,149 @@
+import { countOf } from '@millrace/base'
+import type { TierHead } from '@millrace/metadata'
+import { objectKey, type ParsedName, parseObjectName, partitionFolder } from '../format/keys.ts'
+import { decodeManifest, decodePage, extentOf } from '../format/manifest.ts'
+import type { Manifest, RemoteSegment, TieredPartition } from '../format/types.ts'
+import { type Bucket, damageIn } from './bucket.ts'
+
+/** A partition as the snapshot knows it. */
+export interface KnownPartition extends TieredPartition {
+  readonly leaderEpoch: number
+  readonly head: TierHead | null
+}
+
+/** What a partition takes over from its folder. */
+export interface Adoption {
+  /** Null if the partition has never been tiered. */
+  readonly head: TierHead | null
+  /** The topic's name in the manifest. That of the folder may be shortened. */
+  readonly topic: string | null
+  /** The highest leader epoch of which there is evidence. */
+  readonly leaderEpoch: number
+  readonly lastSegment: RemoteSegment | null
+  /** The segments that are newer than the adopted manifest, which has `version`. */
+  readonly unlisted: { readonly segments: number; readonly version: number }
+  /** Evidence that uploaded records cannot be restored. */
+  readonly damage: readonly string[]
+}
+
+/** How far leader epochs and head versions continue above the known ones, since the lost cluster may have used more. */
+export const RESTORE_GAP = 100_000
+
+interface Stored extends ParsedName {
+  readonly name: string
+  readonly bytes: number
+}
+
+interface Candidate extends Stored {
+  readonly manifest: Manifest | null
+  readonly lastSegment: RemoteSegment | null
+  readonly problem: string | null
+}
+
+/** For a partition of which nothing is in the bucket. */
+export function withoutObjects(known: KnownPartition): Adoption {
+  return adoptionOf(known, [], [])
+}
+
+/**
+ * Chooses the newest manifest whose objects are all there. Uploads have only committed records, so it does not matter whether the manifest
+ * itself was committed. It lists the folder and reads manifests and pages, but no segment.
+ */
+export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adoption> {
+  const prefix = partitionFolder(known)
+  const objects = (await bucket.list({ prefix })).objects.flatMap(({ key, bytes }): Stored[] => {
+    const name = key.slice(prefix.length)
+    const parsed = parseObjectName(name)
+    return parsed === null ? [] : [{ ...parsed, name, bytes }]
+  })
+  const sizes = new Map(objects.map(({ name, bytes }) => [name, bytes]))
+  const manifests = objects.filter(
+    (one) => one.kind === 'manifest' && (isNewer(one, known) || one.name === known.head?.manifest),
+  )
+  const candidates: Candidate[] = []
+  for (const stored of manifests.toReversed()) {
+    // Retries leave several manifests with the same epoch and version.
+    if (candidates.some((one) => one.problem === null && byOrigin(one, stored) < 0)) break
+    candidates.push(await examine(bucket, known, { stored, sizes }))
+  }
+  return adoptionOf(known, objects, candidates)
+}
+
+/** Whether the object can have been committed after the snapshot. Other objects count only if the snapshot's head refers to them. */
+function isNewer({ leaderEpoch, version }: ParsedName, known: KnownPartition): boolean {
+  return leaderEpoch >= known.leaderEpoch && version > (known.head?.version ?? 0)
+}
+
+/** The newest first. */
+function byOrigin(one: ParsedName, other: ParsedName): number {
+  return other.leaderEpoch - one.leaderEpoch || other.version - one.version
+}
+
+async function examine(
+  bucket: Bucket,
+  known: KnownPartition,
+  { stored, sizes }: { readonly stored: Stored; readonly sizes: ReadonlyMap<string, number> },
+): Promise<Candidate> {
+  const read = async <T>(name: string, decode: (bytes: Uint8Array, key: string) => T): Promise<T> =>
+    decode(await bucket.get(objectKey(known, name)), name)
+  let manifest: Manifest | null = null
+  try {
+    manifest = await read(stored.name, decodeManifest)
+    const start = Math.max(manifest.startOffset, known.head?.startOffset ?? 0)
+    const segments: RemoteSegment[] = []
+    for (const page of manifest.pages) if (page.endOffset > start) segments.push(...(await read(page.name, decodePage)))
+    segments.push(...manifest.segments)
+    const lost = segments.filter((one) => one.endOffset > start && sizes.get(one.name) !== one.bytes + one.indexBytes)
+    const range = `between offsets ${lost[0]?.baseOffset} and ${lost.at(-1)?.endOffset}`
+    const problem = lost.length === 0 ? null : `the bucket lacks ${countOf(lost.length, 'segment')} ${range}`
+    return { ...stored, manifest, lastSegment: segments.at(-1) ?? null, problem }
+  } catch (error) {
+    return { ...stored, manifest, lastSegment: manifest?.segments.at(-1) ?? null, problem: damageIn(error) }
+  }
+}
+
+function adoptionOf(known: KnownPartition, objects: readonly Stored[], candidates: readonly Candidate[]): Adoption {
+  const readable = candidates
+    .filter(({ manifest }) => manifest !== null)
+    .toSorted((one, other) => byOrigin(one, other) || (other.manifest?.endOffset ?? 0) - (one.manifest?.endOffset ?? 0))
+  const chosen = readable.find(({ problem }) => problem === null) ?? readable[0] ?? null
+  const wanted = known.head?.manifest ?? null
+  const version = chosen?.version ?? (wanted === null ? (known.head?.version ?? 0) : 0)
+  const unlisted = objects.filter((one) => one.kind === 'segment' && one.version > version)
+  const damage = candidates.flatMap((one) =>
+    // A sweep may have been removing what lost against the chosen manifest.
+    one.problem === null || (chosen !== null && one !== chosen && one.manifest !== null && one.version <= version)
+      ? []
+      : [one.problem],
+  )
+  if (candidates.length === 0 && wanted !== null)
+    damage.push(`${wanted} is missing; it was lost, or the topic's remote data was deleted after the snapshot`)
+  // An upload in progress is only one version ahead. A restore raises the version without a manifest.
+  else if (
+    unlisted.some((one) => one.version > Math.max(version, known.head?.version ?? 0) + 1 && isNewer(one, known)) &&
+    damage.length === 0
+  )
+    damage.push(`the manifest that lists its newest ${countOf(unlisted.length, 'segment')} is missing`)
+  return {
+    head: known.head === null && objects.length === 0 ? null : headOf(known, chosen, { objects, readable }),
+    topic: chosen?.manifest?.topic ?? null,
+    leaderEpoch: objects.reduce((highest, one) => Math.max(highest, one.leaderEpoch), known.leaderEpoch),
+    lastSegment: chosen?.lastSegment ?? null,
+    unlisted: { segments: unlisted.length, version },
+    damage,
+  }
+}
+
+function headOf(
+  { head }: KnownPartition,
+  chosen: Candidate | null,
+  { objects, readable }: { readonly objects: readonly Stored[]; readonly readable: readonly Candidate[] },
+): TierHead {
+  const version = objects.reduce((highest, one) => Math.max(highest, one.version), head?.version ?? 0) + RESTORE_GAP
+  // Deleted records stay deleted, whichever manifest is adopted.
+  const startOffset = Math.max(head?.startOffset ?? 0, ...readable.map(({ manifest }) => manifest?.startOffset ?? 0))
+  if (chosen !== null && chosen.manifest !== null)
+    return { ...extentOf(chosen.manifest, chosen.name), version, startOffset }
+  const nothing = { manifest: null, endOffset: 0, lastEpoch: -1, bytes: 0, segments: 0 }
+  return { ...nothing, version, startOffset: Math.max(startOffset, head?.endOffset ?? 0) }
+}

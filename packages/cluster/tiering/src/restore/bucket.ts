@@ -1,0 +1,157 @@
+import {
+  IoError,
+  listAll,
+  type ObjectCall,
+  type ObjectDone,
+  type ObjectPage,
+  type ObjectQuery,
+  type ObjectStore,
+  type Steps,
+  type Timer,
+  type World,
+} from '@millrace/base'
+import { type ClusterSnapshot, decodeSnapshot, SNAPSHOTS_FOLDER, snapshotSequence } from '../format/snapshot.ts'
+import { type ListedOwner, OWNERS_FOLDER, ownersIn } from '../ownership/owners.ts'
+
+const RETRY_DELAYS_MS = [100, 400, 1600, 5000]
+
+/** The newest snapshot that is intact. */
+export interface FoundSnapshot {
+  /** Empty if there is none. */
+  readonly key: string
+  readonly snapshot: ClusterSnapshot | null
+  /** What is wrong with the newer ones. */
+  readonly damage: readonly string[]
+}
+
+/** A store with promises and retries, for snapshots and restores, which are long sequences of calls off the data path. */
+export class Bucket {
+  readonly url: string
+  private readonly store: ObjectStore
+  private readonly world: Pick<World, 'timers'>
+  private readonly pending = new Set<() => void>()
+  private isClosed = false
+
+  /** The calls of `store` have deadlines. */
+  constructor(store: ObjectStore, world: Pick<World, 'timers'>) {
+    this.url = store.url
+    this.store = store
+    this.world = world
+  }
+
+  list(query: ObjectQuery): Promise<ObjectPage> {
+    return this.retried((done) => listAll(this.store, query, done))
+  }
+
+  get(key: string): Promise<Uint8Array> {
+    return this.retried((done) => this.store.get(key, null, done))
+  }
+
+  put(key: string, bytes: Uint8Array): Promise<void> {
+    return this.retried((done) => this.store.put(key, bytes, done))
+  }
+
+  remove(key: string): Promise<void> {
+    return this.retried((done) => this.store.remove(key, done))
+  }
+
+  /** Takes each piece in a turn of its own. It is not retried. */
+  upload(key: string, pieces: Iterator<Uint8Array, void>): Promise<void> {
+    const source = (done: ObjectDone<readonly Uint8Array[] | null>): void =>
+      void this.world.timers.after(0, () => {
+        const next = pieces.next()
+        done(null, next.done === true ? null : [next.value])
+      })
+    return this.call((done) => this.store.upload(key, source, done))
+  }
+
+  /** The current owner is the last one. */
+  async owners(): Promise<readonly ListedOwner[]> {
+    return ownersIn((await this.list({ prefix: OWNERS_FOLDER })).objects)
+  }
+
+  /** From the oldest to the newest. */
+  async snapshotKeys(): Promise<readonly string[]> {
+    const { objects } = await this.list({ prefix: SNAPSHOTS_FOLDER })
+    return objects.map(({ key }) => key).filter((key) => snapshotSequence(key) !== null)
+  }
+
+  async newestSnapshot(keys: readonly string[]): Promise<FoundSnapshot> {
+    const damage: string[] = []
+    for (const key of keys.toReversed())
+      try {
+        return { key, snapshot: await this.inTurns(decodeSnapshot(await this.get(key), key)), damage }
+      } catch (error) {
+        damage.push(damageIn(error))
+      }
+    return { key: '', snapshot: null, damage }
+  }
+
+  sleep(ms: number): Promise<void> {
+    return this.call((done) => this.world.timers.after(Math.ceil(ms) * 1000, () => done(null)))
+  }
+
+  /** Does each step in a turn of its own. */
+  async inTurns<T>(steps: Steps<T>): Promise<T> {
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done === true) return step.value
+      await this.sleep(0)
+    }
+  }
+
+  /** Rejects all calls and waits, now and later. The store stays open. */
+  close(): void {
+    this.isClosed = true
+    for (const cancel of this.pending) cancel()
+    this.pending.clear()
+  }
+
+  private async retried<T>(start: (done: ObjectDone<T>) => ObjectCall): Promise<T> {
+    for (const delayMs of RETRY_DELAYS_MS)
+      try {
+        return await this.call(start)
+      } catch (error) {
+        if (!(error instanceof IoError) || error.code !== 'EAGAIN') throw error
+        await this.sleep(delayMs)
+      }
+    return this.call(start)
+  }
+
+  private call<T>(start: (done: ObjectDone<T>) => ObjectCall | Timer): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const closed = (): void => reject(new IoError('ECLOSED', this.url, 'the call was cancelled'))
+      if (this.isClosed) return closed()
+      const call = start((error, value) => {
+        this.pending.delete(cancel)
+        if (error === null) resolve(value)
+        else reject(error)
+      })
+      const cancel = (): void => {
+        call.cancel()
+        closed()
+      }
+      this.pending.add(cancel)
+    })
+  }
+}
+
+/** The message of an error that shows an object to be missing or corrupt. Any other error proves nothing, and is thrown again. */
+export function damageIn(error: unknown): string {
+  if (error instanceof IoError && (error.code === 'ENOENT' || error.code === 'EIO')) return error.message
+  throw error
+}
+
+/** Maps the items with a bounded number of calls in progress, and begins no more after the first error. */
+export async function mapConcurrently<T, R>(items: readonly T[], map: (item: T) => Promise<R>): Promise<R[]> {
+  const results: R[] = []
+  let next = 0
+  const work = async (): Promise<void> => {
+    try {
+      for (let at = next++; at < items.length; at = next++) results[at] = await map(items[at] as T)
+    } finally {
+      next = items.length
+    }
+  }
+  await Promise.all(Array.from({ length: Math.min(16, items.length) }, work))
+  return results
+}

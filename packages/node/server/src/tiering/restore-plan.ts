@@ -1,0 +1,204 @@
+import { countOf, MillraceError, type Uuid } from '@millrace/base'
+import { createImage, isTiered, targetOf, type TopicImage } from '@millrace/metadata'
+import { brokerConfigValue, type Properties } from '@millrace/settings'
+import {
+  adopt,
+  type Adoption,
+  type Bucket,
+  type ClusterSnapshot,
+  type KnownPartition,
+  mapConcurrently,
+  NOTHING_SAVED,
+  parseObjectKey,
+  parseTopicFolder,
+  type TieredTopic,
+  topicFolder,
+  TOPICS_FOLDER,
+  withoutObjects,
+} from '@millrace/tiering'
+import { defaultRetention } from './saved-state.ts'
+
+/** The cluster that is to be restored. */
+export interface RestoreTarget {
+  /** Null if it does not run yet. */
+  readonly token: Uuid | null
+  readonly properties: Properties
+  readonly maxReplicationFactor: number
+  readonly progress: (text: string) => void
+}
+
+export interface PlannedTopic extends TieredTopic {
+  readonly replicationFactor: number
+  readonly settings: Properties
+  readonly partitions: readonly Adoption[]
+}
+
+/** What a restore will create. Making it changes nothing. */
+export interface RestorePlan {
+  readonly url: string
+  readonly snapshot: ClusterSnapshot
+  readonly lastSeenMs: number | null
+  readonly topics: readonly PlannedTopic[]
+  readonly damage: readonly string[]
+  readonly notes: readonly string[]
+}
+
+type FoundTopic = Omit<PlannedTopic, 'settings' | 'replicationFactor'>
+
+/** For a topic whose real settings are newer than the snapshot. A guessed retention could delete its records. */
+const KEEP_EVERYTHING = {
+  'remote.storage.enable': 'true',
+  'cleanup.policy': 'delete',
+  'retention.ms': '-1',
+  'retention.bytes': '-1',
+}
+const CLOCK_SKEW_MS = 60_000
+
+/** Combines the newest snapshot with the manifests, which may be newer. */
+export async function planRestore(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
+  target.progress('reading the snapshot')
+  const { token } = target
+  // An interrupted attempt may have written a snapshot, which no longer knows what is missing.
+  const keys = (await bucket.snapshotKeys()).filter((key) => token === null || !key.includes(token))
+  const folders = (await bucket.list({ prefix: TOPICS_FOLDER, folders: true })).folders.flatMap(
+    (one) => parseTopicFolder(one) ?? [],
+  )
+  if (keys.length === 0 && folders.length === 0)
+    throw new MillraceError('REQUEST_REFUSED', `${bucket.url} has no snapshot and no topics of another cluster.`, {
+      fix: 'Use the remote.log.storage.url of the lost cluster, including its prefix.',
+    })
+  const newest = await bucket.newestSnapshot(keys)
+  const snapshot = newest.snapshot ?? { ...NOTHING_SAVED, image: createImage() }
+  const notes: string[] = []
+  const found = current(await findTopics(bucket, { snapshot, folders, target }), snapshot, notes)
+  const topics = found.map((topic) => planTopic(topic, { snapshot, target, notes }))
+  const damage = [
+    ...newest.damage,
+    ...(newest.snapshot === null
+      ? ['there is no intact snapshot, so only tiered topics are restored, without their settings']
+      : []),
+    ...topics.flatMap(({ topic, partitions }) =>
+      partitions.flatMap((one, at) => one.damage.map((text) => `${topic}-${at}: ${text}`)),
+    ),
+  ]
+  const lost = (await bucket.owners()).findLast((owner) => owner.token === snapshot.image.tierOwner)
+  return { url: bucket.url, snapshot, lastSeenMs: lost?.heartbeats.at(-1)?.wallMs ?? null, topics, damage, notes }
+}
+
+/** The topics of the snapshot, followed by those that only have a folder. */
+async function findTopics(
+  bucket: Bucket,
+  {
+    snapshot: { image },
+    folders,
+    target,
+  }: { snapshot: ClusterSnapshot; folders: readonly TieredTopic[]; target: RestoreTarget },
+): Promise<readonly FoundTopic[]> {
+  const stored = new Set(folders.map(({ topicId }) => topicId))
+  const topics = [
+    ...Array.from(image.topics.values(), ({ id, name }) => ({ topicId: id, topic: name })),
+    ...folders.filter(({ topicId }) => !image.topics.has(topicId) && !image.deletedTieredTopics.has(topicId)),
+  ]
+  const places = await mapConcurrently(topics, async (topic) => {
+    const listed = stored.has(topic.topicId)
+      ? (await bucket.list({ prefix: topicFolder(topic), folders: true })).folders
+      : []
+    const numbers = new Set(listed.flatMap((folder) => parseObjectKey(folder)?.partition ?? []))
+    const length = numbers
+      .values()
+      .reduce((count, number) => Math.max(count, number + 1), image.topics.get(topic.topicId)?.partitions.length ?? 0)
+    return Array.from({ length }, (_, partition) => ({ ...topic, partition, hasFolder: numbers.has(partition) }))
+  })
+  const all = places.flat()
+  let done = 0
+  const adoptions = await mapConcurrently(all, async ({ hasFolder, ...place }) => {
+    const leaderEpoch = image.partition(place.topicId, place.partition)?.leaderEpoch ?? 0
+    const known: KnownPartition = { ...place, leaderEpoch, head: image.tierHead(place.topicId, place.partition) }
+    const adoption = hasFolder ? await adopt(bucket, known) : withoutObjects(known)
+    target.progress(`reading manifests: ${++done} of ${countOf(all.length, 'partition')}`)
+    return adoption
+  })
+  let from = 0
+  return topics.map(({ topicId, topic }, at) => {
+    const partitions = adoptions.slice(from, (from += places[at]?.length ?? 0))
+    return { topicId, topic: partitions.find((one) => one.topic !== null)?.topic ?? topic, partitions }
+  })
+}
+
+/** Chooses one topic for each name. The folders of the others stay, because nothing records their deletion. */
+function current(
+  found: readonly FoundTopic[],
+  { image, takenMs }: ClusterSnapshot,
+  notes: string[],
+): readonly FoundTopic[] {
+  const existedMs = ({ topicId, partitions }: FoundTopic): number =>
+    partitions.reduce(
+      (last, one) => Math.max(last, one.lastSegment?.uploadedMs ?? -Infinity),
+      image.topics.has(topicId) ? takenMs : -Infinity,
+    )
+  const byName = new Map<string, FoundTopic>()
+  for (const topic of found.toSorted((one, other) => existedMs(other) - existedMs(one) || 0)) {
+    const skip = (why: string): void =>
+      void notes.push(`${topicFolder(topic)} is not restored, and its objects stay in the bucket: ${why}.`)
+    if (existedMs(topic) === -Infinity) skip('the snapshot does not know it, and no intact manifest lists a segment')
+    else if (existedMs(topic) < takenMs - CLOCK_SKEW_MS) skip('it is older than the snapshot, which does not know it')
+    else if (byName.has(topic.topic)) skip('the topic was deleted and created again')
+    else byName.set(topic.topic, topic)
+  }
+  return [...byName.values()].toSorted((one, other) => (one.topic < other.topic ? -1 : 1))
+}
+
+interface Planning {
+  readonly snapshot: ClusterSnapshot
+  readonly target: RestoreTarget
+  readonly notes: string[]
+}
+
+function planTopic(found: FoundTopic, planning: Planning): PlannedTopic {
+  const { snapshot, target, notes } = planning
+  const { topic, topicId, partitions } = found
+  const known = snapshot.image.topics.get(topicId)
+  if (partitions.length > (known?.partitions.length ?? 0))
+    notes.push(
+      `${topic} was ${known === undefined ? 'created' : 'expanded'} after the snapshot. It gets ${countOf(partitions.length, 'partition')}, and may have had more that uploaded nothing.`,
+    )
+  for (const [at, { unlisted }] of partitions.entries())
+    if (unlisted.segments > 0)
+      notes.push(
+        `${topic}-${at} has ${countOf(unlisted.segments, 'segment')} without a manifest, which ${unlisted.segments === 1 ? 'stays' : 'stay'} in the bucket until the topic is deleted.`,
+      )
+  const first = known?.partitions[0]
+  const factor =
+    first === undefined
+      ? Number(brokerConfigValue(target.properties, 'default.replication.factor'))
+      : targetOf(first).length
+  return {
+    ...found,
+    settings: settingsOf(found, known, planning),
+    replicationFactor: Math.min(factor, target.maxReplicationFactor),
+  }
+}
+
+function settingsOf(
+  { topic, partitions }: FoundTopic,
+  known: TopicImage | undefined,
+  { snapshot, target, notes }: Planning,
+): Properties {
+  const { image, retention } = snapshot
+  const own: Properties = known === undefined ? new Map() : image.configs({ kind: 'topic', name: topic })
+  if (known !== undefined && isTiered(image, topic)) {
+    const here = defaultRetention(image.configs({ kind: 'broker', name: '' }), target.properties)
+    const pinned = Object.entries(retention).filter(([name, value]) => !own.has(name) && here[name] !== value)
+    if (pinned.length > 0)
+      notes.push(
+        `${topic} gets ${pinned.map((pair) => pair.join('=')).join(', ')}, because this cluster has another default than the lost one.`,
+      )
+    return new Map([...own, ...pinned])
+  }
+  if (partitions.every(({ head }) => (head?.manifest ?? null) === null)) return own
+  notes.push(
+    `${topic} began to use tiered storage after the snapshot, so its settings are unknown. Its retention is now unlimited: set it again.`,
+  )
+  // Only a mirror topic that was promoted can be tiered.
+  return new Map([...[...own].filter(([name]) => name !== 'mirror.source'), ...Object.entries(KEEP_EVERYTHING)])
+}

@@ -1,0 +1,254 @@
+import {
+  countOf,
+  ErrorCode,
+  isInternalTopic,
+  MillraceError,
+  randomUuid,
+  SCHEMAS_TOPIC,
+  type Uuid,
+} from '@millrace/base'
+import type { BrokerContext } from '@millrace/broker'
+import { type Client, KafkaError, type RestoreReport } from '@millrace/client'
+import { restoreAttempt, restoredClusterRecords, restoreObstacle, type RestoreStep } from '@millrace/metadata'
+import type { RestoreClusterRequest } from '@millrace/protocol'
+import { brokerConfigValue, storageLocation } from '@millrace/settings'
+import { Bucket, mapConcurrently, ownerName, Takeover } from '@millrace/tiering'
+import { planRestore, type RestorePlan } from './restore-plan.ts'
+import { reportOf, type RestoredOffset, restoredOffsets } from './restore-report.ts'
+import { sendStep, topicSteps } from './restore-steps.ts'
+import { inChunks } from './saved-state.ts'
+import { type TieringNode, writeSnapshot } from './snapshots.ts'
+
+const RECORDS_PER_STEP = 500
+/** Members that joined before the restore began can no longer send heartbeats, so their sessions expire. */
+const MEMBERS_LEAVE_SECONDS = 120
+const HAS_MEMBERS: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.NON_EMPTY_GROUP])
+
+/** One attempt to restore this broker's cluster from its bucket. It continues what earlier attempts have done. */
+export class RestoreRun {
+  progress = 'checking the cluster'
+  private readonly node: TieringNode
+  private readonly broker: BrokerContext
+  private readonly request: RestoreClusterRequest
+  private readonly bucket: Bucket
+  private readonly attempt: Uuid
+  private client: Client | null = null
+
+  constructor(node: TieringNode, request: RestoreClusterRequest) {
+    this.node = node
+    this.broker = node.broker.context
+    this.request = request
+    this.bucket = new Bucket(node.tiering.unguardedStore, this.broker.world)
+    this.attempt = randomUuid(this.broker.world.random)
+  }
+
+  async run(): Promise<RestoreReport> {
+    try {
+      this.checkLocation()
+      this.client = (await this.node.openCluster()).client({ clientId: this.attempt, retryTimeoutMs: 120_000 })
+      return await (this.request.dryRun ? this.rehearse(this.client) : this.restore(this.client))
+    } finally {
+      await this.cancel()
+    }
+  }
+
+  async cancel(): Promise<void> {
+    this.bucket.close()
+    await this.client?.close({ timeoutMs: 0 })
+  }
+
+  /** In the cluster that owns the bucket, this shows what its loss would cost now. */
+  private async rehearse(client: Client): Promise<RestoreReport> {
+    const isOwner = this.node.tiering.ownership.state === 'owned'
+    const plan = await this.plan(isOwner ? null : this.broker.image.tierOwner)
+    const refusals = isOwner ? [] : [await this.notEmpty(client), this.tooFewBrokers(plan)]
+    const notes = [...refusals.flatMap((one) => (one === null ? [] : [`${one.message} ${one.fix}`])), ...plan.notes]
+    return this.bucket.inTurns(reportOf({ ...plan, notes }, { isDryRun: true }))
+  }
+
+  private async restore(client: Client): Promise<RestoreReport> {
+    const { broker, bucket } = this
+    const takeover = await this.takeOver(client)
+    // Only now the bucket stands still.
+    const planned = await this.plan(broker.image.tierOwner)
+    refuse(this.damaged(planned))
+    const plan = await this.restoreMetadata(planned)
+    await this.restoreSchemas(client, plan)
+    const offsets = restoredOffsets(plan)
+    await this.restoreGroups(client, offsets)
+    // Before any client writes, the bucket must know the new leader epochs and producer IDs, or another restore would use them again.
+    this.progress = 'saving a snapshot of the restored cluster'
+    const owner = await takeover.confirm()
+    const before = { ...plan.snapshot, ends: [], offsets }
+    await writeSnapshot({ broker, bucket, client }, { owner, keys: await bucket.snapshotKeys(), before })
+    const report = await bucket.inTurns(reportOf(plan, { isDryRun: false }))
+    await bucket.put(`restores/${ownerName(owner)}-${this.attempt}.json`, Buffer.from(JSON.stringify(report)))
+    await this.send({ step: 'end' })
+    return report
+  }
+
+  /** Changes nothing until all checks have passed. */
+  private async takeOver(client: Client): Promise<Takeover> {
+    const { image, world } = this.broker
+    refuse(await this.notEmpty(client))
+    const token = image.tierOwner as Uuid
+    const plan = await this.plan(token)
+    refuse(this.tooFewBrokers(plan))
+    const takeover = new Takeover({
+      bucket: this.bucket,
+      clock: world.clock,
+      token,
+      progress: (text) => (this.progress = text),
+    })
+    // A cluster that still runs replaces manifests, which can look like damage.
+    if (!this.request.force) {
+      await takeover.checkAbandoned()
+      refuse(this.damaged(plan))
+    }
+    refuse(await this.notEmpty(client))
+    await this.send({ step: 'begin' })
+    await takeover.claim()
+    return takeover
+  }
+
+  /** Returns the plan with the topics as they now are: those of an earlier attempt stay, also if a late write has changed the bucket since. */
+  private async restoreMetadata(plan: RestorePlan): Promise<RestorePlan> {
+    const { image, world } = this.broker
+    this.progress = 'restoring settings, users and ACLs'
+    for (const records of inChunks(
+      restoredClusterRecords(plan.snapshot.image, image, world.clock.wallMs()),
+      RECORDS_PER_STEP,
+    ))
+      await this.send({ records })
+    let done = 0
+    for (const topics of topicSteps(plan)) {
+      this.progress = `creating topics: ${done} of ${plan.topics.length}`
+      await this.send({ topics })
+      done += topics.length
+    }
+    const topics = plan.topics.map((topic) => {
+      const created = image.topics.get(topic.topicId)?.partitions ?? []
+      const partitions = topic.partitions
+        .slice(0, created.length)
+        .map((one, at) => ({ ...one, head: image.tierHead(topic.topicId, at) }))
+      return { ...topic, partitions, replicationFactor: created[0]?.replicas.length ?? 0 }
+    })
+    return { ...plan, topics }
+  }
+
+  private async restoreSchemas(client: Client, { snapshot: { schemas, image } }: RestorePlan): Promise<void> {
+    if (image.topicByName(SCHEMAS_TOPIC) === null) return
+    this.progress = `restoring ${countOf(schemas.length, 'record')} of the schema registry`
+    const bytesOf = (text: string | null): Uint8Array | null => (text === null ? null : Buffer.from(text, 'base64'))
+    const { latest: written } = await client.admin.offsets(SCHEMAS_TOPIC, 0)
+    const producer = client.producer()
+    for (const chunk of inChunks(schemas.slice(written), 100))
+      await Promise.all(
+        chunk.map(({ key, value }) =>
+          producer.send({ topic: SCHEMAS_TOPIC, partition: 0, key: bytesOf(key), value: bytesOf(value) }),
+        ),
+      )
+  }
+
+  private async restoreGroups({ admin }: Client, offsets: readonly RestoredOffset[]): Promise<void> {
+    const groups = [...Map.groupBy(offsets, ({ group }) => group)]
+    let done = 0
+    await mapConcurrently(groups, async ([group, rows]) => {
+      const calls = rows[0]?.isShare === true ? admin.shareGroups : admin.groups
+      for (const chunk of inChunks(rows, RECORDS_PER_STEP))
+        await this.onceEmpty(group, () => calls.alterOffsets(group, chunk))
+      this.progress = `restoring offsets: ${++done} of ${countOf(groups.length, 'group')}`
+    })
+  }
+
+  private async onceEmpty(group: string, change: () => Promise<void>): Promise<void> {
+    for (let seconds = 0; ; seconds++)
+      try {
+        return await change()
+      } catch (error) {
+        if (!(error instanceof KafkaError) || !HAS_MEMBERS.has(error.code) || seconds >= MEMBERS_LEAVE_SECONDS)
+          throw error
+        this.progress = `waiting for the sessions of the members of group ${group.slice(0, 200)} to expire`
+        await this.bucket.sleep(1000)
+      }
+  }
+
+  private plan(token: Uuid | null): Promise<RestorePlan> {
+    const { maxReplicationFactor: max } = this.request
+    const { properties } = this.broker.config
+    return planRestore(this.bucket, {
+      token,
+      properties,
+      maxReplicationFactor: max < 1 ? Infinity : max,
+      progress: (text) => (this.progress = text),
+    })
+  }
+
+  private async send(step: Partial<RestoreStep>): Promise<void> {
+    // Rejects if this attempt was cancelled.
+    await this.bucket.sleep(0)
+    await sendStep(this.broker.controller, { attempt: this.attempt, step: 'add', records: [], topics: [], ...step })
+  }
+
+  /** The URL of the request is only compared. A client cannot make a broker open it. */
+  private checkLocation(): void {
+    const own = storageLocation(brokerConfigValue(this.broker.config.properties, 'remote.log.storage.url'))
+    const given = storageLocation(this.request.url.slice(0, 2000))
+    if (given !== own)
+      throw refusal(
+        `This cluster uses ${own}, not ${given}.`,
+        'Start all nodes with the remote.log.storage.url of the lost cluster.',
+      )
+  }
+
+  private async notEmpty({ admin }: Client): Promise<MillraceError | null> {
+    const { image } = this.broker
+    if (restoreAttempt(image) !== null) return null
+    const owner = (await this.bucket.owners()).at(-1)
+    if (owner?.token === image.tierOwner)
+      return owner.counter === 1
+        ? refusal(
+            `${this.bucket.url} has only the data of this cluster.`,
+            'Start a new cluster with the remote.log.storage.url of the lost one, including its prefix.',
+          )
+        : refusal(
+            `This cluster was already restored from ${this.bucket.url}.`,
+            'The report is in the folder restores/ of the bucket.',
+          )
+    const hasSchemas = image.topicByName(SCHEMAS_TOPIC) !== null && (await admin.offsets(SCHEMAS_TOPIC, 0)).latest > 0
+    const obstacle =
+      restoreObstacle(image) ?? (hasSchemas ? `it is not empty, but has schemas in ${SCHEMAS_TOPIC}` : null)
+    if (obstacle === null) return null
+    return refusal(
+      `This cluster cannot be restored: ${obstacle}.`,
+      'Use a new cluster. If applications have created the topics, stop them and delete the topics.',
+    )
+  }
+
+  private tooFewBrokers({ topics }: RestorePlan): MillraceError | null {
+    const brokers = this.broker.image.brokers.size
+    const tooWide = topics.filter(({ replicationFactor }) => replicationFactor > brokers)
+    const named = tooWide.find(({ topic }) => !isInternalTopic(topic)) ?? tooWide[0]
+    if (named === undefined) return null
+    return refusal(
+      `Topic ${named.topic} has ${named.replicationFactor} replicas, but this cluster has ${countOf(brokers, 'broker')}.`,
+      `Start more brokers, or add --max-replication-factor ${brokers}.`,
+    )
+  }
+
+  private damaged({ damage }: RestorePlan): MillraceError | null {
+    if (damage.length === 0 || this.request.allowMissing) return null
+    return refusal(
+      ['Objects in the bucket are missing or corrupt:', ...damage.slice(0, 10)].join('\n  '),
+      '--dry-run lists all of them. Recover them from older object versions, or add --allow-missing to restore the rest.',
+    )
+  }
+}
+
+function refusal(message: string, fix: string): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', message, { fix })
+}
+
+function refuse(error: MillraceError | null): void {
+  if (error !== null) throw error
+}

@@ -1,0 +1,76 @@
+import { ErrorCode, errorName, MillraceError } from '@millrace/base'
+import type { ControllerLink } from '@millrace/broker'
+import { decode, encodeToBytes } from '@millrace/codec'
+import {
+  type ClusterImage,
+  configRecord,
+  encodeBatch,
+  holdsOf,
+  holdsRecord,
+  type MetadataRecord,
+  type RestoredTopic,
+  type RestoreStep,
+} from '@millrace/metadata'
+import { RestoreMetadataApi } from '@millrace/protocol'
+import { RESTORE_GAP } from '@millrace/tiering'
+import type { PlannedTopic, RestorePlan } from './restore-plan.ts'
+
+const PARTITIONS_PER_STEP = 500
+const TIMEOUT_MS = 30_000
+const TRIES = 3
+
+/** Resolves when this broker's image has the step. */
+export async function sendStep(controller: ControllerLink, step: RestoreStep): Promise<void> {
+  const { key, request, response } = RestoreMetadataApi
+  const topics = step.topics.map((topic) => ({ ...topic, records: encodeBatch(topic.records) }))
+  const body = encodeToBytes(request, 0, { ...step, records: encodeBatch(step.records), topics })
+  for (let tries = 1; ; tries++) {
+    const answer = await new Promise<Uint8Array | ErrorCode>((resolve) =>
+      controller.forward(
+        { apiKey: key, apiVersion: 0, clientId: 'restore', body, timeoutMs: TIMEOUT_MS },
+        (error, bytes) => resolve(error === ErrorCode.NONE && bytes !== null ? bytes : error),
+      ),
+    )
+    if (typeof answer === 'number') {
+      if (tries < TRIES) continue
+      throw new MillraceError(
+        'UNREACHABLE',
+        `The controller did not handle a step of the restore: ${errorName(answer)}.`,
+      )
+    }
+    const { errorCode, errorMessage } = decode(response, 0, answer)
+    if (errorCode === ErrorCode.NONE) return
+    throw new MillraceError('REQUEST_REFUSED', `This cluster cannot be restored: ${errorMessage}.`)
+  }
+}
+
+/** The topics of each step. A topic is never divided, so its partitions never exist without their heads. */
+export function* topicSteps({ topics, snapshot }: RestorePlan): Iterable<readonly RestoredTopic[]> {
+  let step: RestoredTopic[] = []
+  let partitions = 0
+  for (const [at, topic] of topics.entries()) {
+    step.push(restoredTopic(topic, snapshot.image))
+    partitions += topic.partitions.length
+    if (partitions < PARTITIONS_PER_STEP && at < topics.length - 1) continue
+    yield step
+    step = []
+    partitions = 0
+  }
+}
+
+function restoredTopic(
+  { topic: name, topicId, replicationFactor, settings, partitions }: PlannedTopic,
+  lost: ClusterImage,
+): RestoredTopic {
+  const leaderEpoch = partitions.reduce((highest, one) => Math.max(highest, one.leaderEpoch), 0) + RESTORE_GAP
+  const records: MetadataRecord[] = Array.from(settings, ([key, value]) =>
+    configRecord({ kind: 'topic', name }, key, value),
+  )
+  for (const [partition, { head, unlisted }] of partitions.entries()) {
+    if (head !== null) records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
+    const holds = [...holdsOf(lost, topicId, partition)]
+    if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
+    if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))
+  }
+  return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }
+}

@@ -1,0 +1,176 @@
+import { randomUuid, SCHEMAS_TOPIC, type Steps } from '@millrace/base'
+import type { Broker, BrokerContext, BrokerTiering } from '@millrace/broker'
+import type { Client } from '@millrace/client'
+import type { ClusterImage, FollowedImage } from '@millrace/metadata'
+import { brokerConfigValue } from '@millrace/settings'
+import {
+  Bucket,
+  encodeSnapshot,
+  NOTHING_SAVED,
+  type Owner,
+  ownerName,
+  type SavedState,
+  snapshotKey,
+  snapshotSequence,
+} from '@millrace/tiering'
+import type { NodeCluster } from '../cluster/node-cluster.ts'
+import { inChunks, readState, type StateSource } from './saved-state.ts'
+
+const KEPT_SNAPSHOTS = 5
+/** A change waits at most this long for its snapshot, unless snapshots are slow. */
+const CHECK_MS = 5000
+const SHUTDOWN_MS = 5000
+/** Short, because what cannot be read is carried over. */
+const CLIENT = { clientId: 'cluster-snapshots', retryTimeoutMs: 1500, requestTimeoutMs: 10_000 }
+
+export interface TieringNode {
+  readonly broker: Broker
+  readonly tiering: BrokerTiering
+  readonly openCluster: () => Promise<NodeCluster>
+}
+
+interface Written {
+  readonly key: string
+  readonly state: SavedState
+}
+
+/** Writes the snapshot that follows those in `keys`. */
+export async function writeSnapshot(
+  source: StateSource & { readonly bucket: Bucket },
+  { owner, keys, before }: { readonly owner: Owner; readonly keys: readonly string[]; readonly before: SavedState },
+): Promise<Written> {
+  const { world, image } = source.broker
+  const state = { ...(await readState(source, before)), takenMs: world.clock.wallMs() }
+  const key = snapshotKey(ownerName(owner), (snapshotSequence(keys.at(-1) ?? '') ?? 0) + 1, randomUuid(world.random))
+  await source.bucket.upload(key, encodeSnapshot(state, (image as FollowedImage).snapshotParts()))
+  return { key, state }
+}
+
+/** Takes the cluster's snapshots while this node is the active broker with the lowest ID. Two writers at a time do no harm. */
+export class Snapshots {
+  failures = 0
+  /** Of the last attempt. */
+  failure: string | null = null
+  private readonly node: TieringNode
+  private readonly broker: BrokerContext
+  private readonly bucket: Bucket
+  private readonly intervalMs: number
+  private client: Client | null = null
+  private last: Written | null = null
+  /** What the last snapshot has of the things whose change calls for a new one. */
+  private marks: readonly unknown[] = []
+  private dueUs = 0
+  private writerSinceMs: number | null = null
+  private looking: Promise<void> = Promise.resolve()
+  private isStopping = false
+
+  constructor(node: TieringNode) {
+    this.node = node
+    this.broker = node.broker.context
+    this.bucket = new Bucket(node.tiering.store, this.broker.world)
+    this.intervalMs = Number(brokerConfigValue(this.broker.config.properties, 'remote.log.snapshot.interval.ms'))
+  }
+
+  /** The age of the oldest part of the last snapshot, or for how long this node has failed to take one. Null on other nodes. */
+  get ageMs(): number | null {
+    if (this.writerSinceMs === null) return null
+    const { groupsMs, schemasMs } = this.last?.state ?? NOTHING_SAVED
+    return Math.max(0, this.broker.world.clock.wallMs() - (Math.min(groupsMs, schemasMs) || this.writerSinceMs))
+  }
+
+  start(): void {
+    // It ends when the bucket is closed.
+    this.run().catch(() => undefined)
+  }
+
+  /** Takes a last snapshot, if that is possible within a few seconds. */
+  async stop(): Promise<void> {
+    this.isStopping = true
+    await Promise.race([this.looking.then(() => this.look()), this.bucket.sleep(SHUTDOWN_MS)])
+    this.bucket.close()
+    await this.client?.close({ timeoutMs: 0 })
+  }
+
+  private async run(): Promise<void> {
+    const { clock } = this.broker.world
+    while (!this.isStopping) {
+      const startedUs = clock.monotonicUs()
+      await (this.looking = this.look())
+      // The first confirmation of the ownership is usually a moment away.
+      const pauseMs = this.node.tiering.ownership.owner === null ? CHECK_MS / 20 : CHECK_MS
+      // A large cluster that changes all the time spends at most a quarter of it on snapshots.
+      await this.bucket.sleep(
+        Math.min(this.intervalMs, Math.max(pauseMs, (3 * (clock.monotonicUs() - startedUs)) / 1000)),
+      )
+    }
+  }
+
+  private async look(): Promise<void> {
+    const { world } = this.broker
+    const { owner, mayWrite } = this.node.tiering.ownership
+    if (!this.isWriter) return void (this.writerSinceMs = this.last = this.failure = null)
+    this.writerSinceMs ??= world.clock.wallMs()
+    if (owner === null || !mayWrite) return
+    try {
+      this.client ??= (await this.node.openCluster()).client(CLIENT)
+      const marks = [await this.schemasEnd(this.client), ...(await this.bucket.inTurns(marksOf(this.broker.image)))]
+      const hasChanged = marks.length !== this.marks.length || marks.some((mark, at) => mark !== this.marks[at])
+      if (!hasChanged && this.last !== null && !this.isStopping && world.clock.monotonicUs() < this.dueUs) return
+      await this.take(this.client, owner)
+      this.marks = marks
+      this.failure = null
+    } catch (error) {
+      if (this.failure === null) world.log.warn({ error }, 'cannot save a snapshot of the cluster in the bucket')
+      this.failures++
+      this.failure = (error as Error).message
+    }
+  }
+
+  private async take(client: Client, owner: Owner): Promise<void> {
+    const { broker, bucket, last } = this
+    const { clock } = broker.world
+    const startedMs = clock.wallMs()
+    const keys = await bucket.snapshotKeys()
+    const before =
+      last !== null && last.key === keys.at(-1)
+        ? last.state
+        : ((await bucket.newestSnapshot(keys)).snapshot ?? NOTHING_SAVED)
+    this.last = await writeSnapshot({ broker, bucket, client }, { owner, keys, before })
+    const isComplete = Math.min(this.last.state.groupsMs, this.last.state.schemasMs) >= startedMs
+    this.dueUs = clock.monotonicUs() + (isComplete ? this.intervalMs : this.intervalMs / 10) * 1000
+    for (const key of keys.slice(0, 1 - KEPT_SNAPSHOTS)) await bucket.remove(key)
+  }
+
+  /** A broker that has lost the controller has stale metadata, which must not become the newest snapshot. */
+  private get isWriter(): boolean {
+    const { image, config } = this.broker
+    const active = [...image.brokers.values()].filter(({ fenced, shuttingDown }) => !fenced && !shuttingDown)
+    if (Math.min(...active.map(({ id }) => id)) !== config.nodeId) return false
+    const { serving, controllerId } = this.node.broker.status()
+    return serving && controllerId !== -1
+  }
+
+  private async schemasEnd({ admin }: Client): Promise<unknown> {
+    if (this.broker.image.topicByName(SCHEMAS_TOPIC) === null) return null
+    const [end] = await admin.partitionOffsets([{ topic: SCHEMAS_TOPIC, partition: 0 }], 'last-stable').catch(() => [])
+    return end ?? this.marks[0]
+  }
+}
+
+function* marksOf(image: ClusterImage): Steps<unknown[]> {
+  const marks: unknown[] = []
+  for (const chunk of inChunks(eachMark(image), 10_000)) {
+    marks.push(...chunk)
+    yield
+  }
+  return marks
+}
+
+/** An image replaces the objects that change, so their identities are enough. */
+function* eachMark(image: ClusterImage): Iterable<unknown> {
+  for (const { id, partitions } of image.topics.values()) yield* [id, partitions.length]
+  for (const kind of ['topic', 'group'] as const) yield* image.configured(kind).values()
+  yield* [image.configs({ kind: 'broker', name: '' }), image.quotas, ...image.features.values()]
+  yield* image.acls
+  yield* image.scramUsers.values()
+}
