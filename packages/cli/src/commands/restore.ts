@@ -66,14 +66,14 @@ async function restoreLocally(url: string, options: Options & { readonly data: s
 }
 
 async function preview(url: string, maxReplicationFactor: number): Promise<RestoreReport> {
-  const [{ SystemTimers, openObjectStore }, { tieringModule }] = await Promise.all([
+  const [{ SystemClock, SystemTimers, openObjectStore }, { tieringModule }] = await Promise.all([
     import('@millrace/runtime'),
     import('@millrace/server'),
   ])
   const { previewRestore } = await tieringModule.get()
   const store = openObjectStore(url)
   try {
-    return await previewRestore(store, new SystemTimers(), {
+    return await previewRestore(store, new SystemTimers(new SystemClock()), {
       properties: new Map(),
       maxReplicationFactor,
       progress: progressLines(),

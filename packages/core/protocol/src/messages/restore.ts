@@ -11,7 +11,7 @@ export const RestoreClusterRequest = message({
   flexible: 0,
   fields: {
     /** Random. Only the first request with this ID starts a restore. */
-    restoreId: uuid,
+    restoreId: string,
     url: string,
     dryRun: bool,
     force: bool,

@@ -6,7 +6,6 @@ import {
   MillraceError,
   type ObjectStore,
   type Timers,
-  type Uuid,
   withDeadlines,
 } from '@millrace/base'
 import type { RestoreReport } from '@millrace/client'
@@ -40,7 +39,7 @@ interface Followed {
 export class NodeTiering implements Restores {
   private readonly node: TieringNode
   private readonly snapshots: Snapshots
-  private readonly restores = new Map<Uuid, Followed>()
+  private readonly restores = new Map<string, Followed>()
 
   constructor(node: TieringNode) {
     this.node = node
@@ -55,7 +54,7 @@ export class NodeTiering implements Restores {
     await Promise.all([this.snapshots.stop(), ...Array.from(this.restores.values(), ({ run }) => run.cancel())])
   }
 
-  knows(restoreId: Uuid): boolean {
+  knows(restoreId: string): boolean {
     return this.restores.has(restoreId)
   }
 
@@ -63,7 +62,7 @@ export class NodeTiering implements Restores {
     let followed = this.restores.get(request.restoreId)
     if (followed === undefined) {
       // A command that was interrupted and repeated follows the restore that it has started.
-      const running = this.restores.values().find(({ result }) => result === null)
+      const running = [...this.restores.values()].find(({ result }) => result === null)
       if (running !== undefined && optionsOf(running.request) !== optionsOf(request))
         return failed(`A restore with other options is running: ${running.run.progress}.`, 'Wait until it has ended.')
       this.restores.set(request.restoreId, (followed = running ?? this.begin(request)))

@@ -104,9 +104,10 @@ async function findTopics(
       ? (await bucket.list({ prefix: topicFolder(topic), folders: true })).folders
       : []
     const numbers = new Set(listed.flatMap((folder) => parseObjectKey(folder)?.partition ?? []))
-    const length = numbers
-      .values()
-      .reduce((count, number) => Math.max(count, number + 1), image.topics.get(topic.topicId)?.partitions.length ?? 0)
+    const length = [...numbers].reduce(
+      (count, number) => Math.max(count, number + 1),
+      image.topics.get(topic.topicId)?.partitions.length ?? 0,
+    )
     return Array.from({ length }, (_, partition) => ({ ...topic, partition, hasFolder: numbers.has(partition) }))
   })
   const all = places.flat()

@@ -1,7 +1,7 @@
 import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, type Steps, type Uuid } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import { BatchError, type Client, type NewOffset } from '@millrace/client'
-import { partitionKey } from '@millrace/metadata'
+import { type PartitionImage, partitionKey, type TopicImage } from '@millrace/metadata'
 import { type ConfigKey, layered, type Properties, TOPIC_KEYS, topicConfigValue } from '@millrace/settings'
 import type { Bucket, SavedGroupOffset, SavedOffset, SavedSchema, SavedState } from '@millrace/tiering'
 
@@ -53,10 +53,7 @@ async function readEnds({ broker, client, bucket }: StateSource, before: SavedSt
   const known = await bucket.inTurns(grouped(before.ends, partitionKey))
   const topics = [...broker.image.topics.values()].filter(({ name }) => !isInternalTopic(name))
   const ends: SavedOffset[] = []
-  for (const chunk of inChunks(
-    topics.values().flatMap(({ partitions }) => partitions),
-    PARTITIONS_PER_CALL,
-  )) {
+  for (const chunk of inChunks(partitionsOf(topics), PARTITIONS_PER_CALL)) {
     const readMs = broker.world.clock.wallMs()
     // One leader that does not respond must not hide the offsets of the others.
     const each = Array.from(Map.groupBy(chunk, ({ leader }) => leader).values(), async (led) => {
@@ -76,6 +73,10 @@ async function readEnds({ broker, client, bucket }: StateSource, before: SavedSt
     ends.push(...(await Promise.all(each)).flat())
   }
   return ends
+}
+
+function* partitionsOf(topics: readonly TopicImage[]): Iterable<PartitionImage> {
+  for (const { partitions } of topics) yield* partitions
 }
 
 /** A listing silently omits the groups of a missing coordinator. So a known group is dropped only when its coordinator says that it has no offsets. */

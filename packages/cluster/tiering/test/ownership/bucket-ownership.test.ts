@@ -1,0 +1,126 @@
+import { Draw, type IoError, randomUuid, withDeadlines } from '@millrace/base'
+import { NO_TIER_HEAD, type TopicImage } from '@millrace/metadata'
+import { SeededRandom } from '@millrace/runtime'
+import { CALM_BUCKET, SimBucket, testWorld } from '@millrace/sim-world'
+import { expect, test } from 'vitest'
+import { Bucket, BucketOwnership, ownedStore, Takeover } from '../../src/index.ts'
+
+const LEASE_MS = 600
+const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
+const SEEDS = Array.from({ length: 30 * Number(process.env['MILLRACE_DEPTH'] ?? 1) }, (_, at) => FIRST + at)
+
+function scene(seed = 0) {
+  const random = new SeededRandom(`ownership ${seed}`)
+  const world = testWorld()
+  const { time } = world
+  const bucket = new SimBucket({ schedule: time.schedule, random })
+  const connect = () => withDeadlines(bucket.store(time.life), time, 500_000)
+  const broker = (tierOwner = randomUuid(random), manifest: string | null = null) => {
+    const topics = new Map([['id', { id: 'id', partitions: [{ partition: 0 }] } as unknown as TopicImage]])
+    const image = { tierOwner, topics, tierHead: () => ({ ...NO_TIER_HEAD, manifest }), configs: () => new Map() }
+    const parts = { world, image, store: connect(), leaseMs: LEASE_MS }
+    const ownership = new BucketOwnership(parts)
+    ownership.start()
+    return { ownership, store: ownedStore(parts, ownership), token: tierOwner }
+  }
+  const takeover = (token: string) =>
+    new Takeover({ bucket: new Bucket(connect(), world), clock: time, token, progress: () => {} })
+  /** Runs virtual time until the promise is settled, and returns whether it was fulfilled. */
+  const succeeds = async (promise: Promise<unknown>): Promise<boolean> => {
+    const outcomes: boolean[] = []
+    promise.then(
+      () => outcomes.push(true),
+      () => outcomes.push(false),
+    )
+    while (outcomes.length === 0) {
+      time.pass(10)
+      await new Promise(setImmediate)
+    }
+    return outcomes[0] === true
+  }
+  return { time, bucket, broker, takeover, succeeds, draw: new Draw(random) }
+}
+
+test('a wiped cluster changes nothing in the bucket of its predecessor, and says what to do', () => {
+  const { time, bucket, broker } = scene()
+  const old = broker()
+  time.pass(100)
+  old.store.put('snapshots/1', new Uint8Array(1), () => {})
+  old.ownership.stop()
+  time.pass(100)
+  const before = new Map(bucket.objects)
+  const { store } = broker()
+  time.pass(10 * LEASE_MS)
+  const errors: unknown[] = []
+  const done = (error: IoError | null) => void errors.push(error?.message)
+  store.put('snapshots/2', new Uint8Array(1), done)
+  store.upload('snapshots/3', (give) => give(null, null), done)
+  store.remove('snapshots/1', done)
+  store.abortUploads('', 0, done)
+  time.pass(100)
+  expect(errors).toEqual(Array.from({ length: 4 }, () => expect.stringContaining('millrace restore')))
+  expect(before.has('snapshots/1')).toBe(true)
+  expect(bucket.objects).toEqual(before)
+})
+
+test('a cluster with uploaded segments does not claim an empty prefix, until the operator does', () => {
+  const { time, bucket, broker } = scene()
+  const { ownership } = broker(undefined, 'manifest')
+  time.pass(LEASE_MS)
+  expect([ownership.state, bucket.objects.size]).toEqual(['missing', 0])
+  bucket.objects.set(/owners\/\S+/.exec(ownership.problem ?? '')?.[0] ?? '', new Uint8Array(0))
+  time.pass(LEASE_MS)
+  expect(ownership.state).toBe('owned')
+})
+
+test('data without an owner is not claimed', () => {
+  const { time, bucket, broker } = scene()
+  bucket.objects.set('topics/orders/0', new Uint8Array(1))
+  const { ownership } = broker()
+  time.pass(LEASE_MS)
+  expect([ownership.state, bucket.objects.size]).toEqual(['foreign', 1])
+})
+
+test('a takeover sees an owner that runs, and not one that has stopped', async () => {
+  const { time, broker, takeover, succeeds } = scene()
+  const old = broker()
+  time.pass(LEASE_MS)
+  expect(await succeeds(takeover('new').checkAbandoned())).toBe(false)
+  old.ownership.stop()
+  time.pass(100)
+  expect(await succeeds(takeover('new').checkAbandoned())).toBe(true)
+})
+
+test.each(SEEDS)('after a takeover under faults, the old cluster never writes again (seed %i)', async (seed) => {
+  const { time, bucket, broker, takeover, succeeds, draw } = scene(seed)
+  const first = broker()
+  const old = [first, broker(first.token), broker(first.token)]
+  time.pass(LEASE_MS)
+  expect(old.map(({ ownership }) => ownership.state)).toEqual(['owned', 'owned', 'owned'])
+  const rate = () => draw.between(0, 100)
+  bucket.faults = {
+    ...CALM_BUCKET,
+    refusedPer1000: rate(),
+    hangsPer1000: rate(),
+    lostPer1000: rate(),
+    latePer1000: rate(),
+    lateMeanUs: 400_000,
+  }
+  const next = broker()
+  time.pass(draw.between(0, 3 * LEASE_MS))
+  expect(next.ownership.mayWrite).toBe(false)
+  // These brokers no longer reach the bucket, so only their leases stop them.
+  for (const { ownership } of draw.subset(old, 60)) ownership.stop()
+  const taking = takeover(next.token)
+  if (draw.chance(50)) await succeeds(taking.checkAbandoned())
+  old.push(broker(first.token))
+  time.pass(draw.between(0, 30))
+  while (!(await succeeds(taking.claim())));
+  const returned = broker(first.token)
+  for (let step = 0; step < 60; step++) {
+    expect([...old, returned].some(({ ownership }) => ownership.mayWrite)).toBe(false)
+    if (step === 20) bucket.heal()
+    time.pass(50)
+  }
+  expect([returned.ownership.state, next.ownership.state]).toEqual(['superseded', 'owned'])
+})
