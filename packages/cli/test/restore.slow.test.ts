@@ -185,7 +185,7 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     const owner = await site.withOrders({ nodes: 3, properties: { 'remote.log.owner.lease.ms': '3000' } })
     await site.snapshot()
     expect((await site.report(owner, '--dry-run')).topics).toHaveLength(1)
-    const next = await site.cluster({ topics: { mine: 1 } })
+    const next = await site.cluster({ topics: { mine: { partitions: 1 } } })
     expect((await run(['restore', 'file:///other', '-b', next.bootstrap.join()])).stderr).toContain('not file:///other')
     expect(await site.restore(next)).toMatchObject({ code: 1, stderr: expect.stringContaining('has 1 topic (mine)') })
     await next.client.admin.deleteTopic('mine')
@@ -225,7 +225,7 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     await expect(
       application.admin.groups.alterOffsets('early', [{ topic: 'orders', partition: 0, offset: 0 }]),
     ).rejects.toThrow(/closed/)
-    const sent = next.send('orders', ['c'])
+    const sent = next.send('orders', [{ value: 'c' }])
     expect(tieringOf(next).ownership.state).toBe('restoring')
     expect(site.files('{snapshots,topics}/**')).toEqual(objects)
     await site.report(next)

@@ -1,5 +1,5 @@
 import { countOf } from '@millrace/base'
-import type { TierHead } from '@millrace/metadata'
+import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import { objectKey, type ParsedName, parseObjectName, partitionFolder } from '../format/keys.ts'
 import { decodeManifest, decodePage, extentOf } from '../format/manifest.ts'
 import type { Manifest, RemoteSegment, TieredPartition } from '../format/types.ts'
@@ -20,7 +20,7 @@ export interface Adoption {
   /** The highest leader epoch of which there is evidence. */
   readonly leaderEpoch: number
   readonly lastSegment: RemoteSegment | null
-  /** The segments that are newer than the adopted manifest, which has `version`. */
+  /** The segments above `version` that are not adopted, but may have been committed. */
   readonly unlisted: { readonly segments: number; readonly version: number }
   /** Evidence that uploaded records cannot be restored. */
   readonly damage: readonly string[]
@@ -36,7 +36,7 @@ interface Stored extends ParsedName {
 
 interface Candidate extends Stored {
   readonly manifest: Manifest | null
-  readonly lastSegment: RemoteSegment | null
+  readonly segments: readonly RemoteSegment[]
   readonly problem: string | null
 }
 
@@ -96,42 +96,53 @@ async function examine(
     const lost = segments.filter((one) => one.endOffset > start && sizes.get(one.name) !== one.bytes + one.indexBytes)
     const range = `between offsets ${lost[0]?.baseOffset} and ${lost.at(-1)?.endOffset}`
     const problem = lost.length === 0 ? null : `the bucket lacks ${countOf(lost.length, 'segment')} ${range}`
-    return { ...stored, manifest, lastSegment: segments.at(-1) ?? null, problem }
+    return { ...stored, manifest, segments, problem }
   } catch (error) {
-    return { ...stored, manifest, lastSegment: manifest?.segments.at(-1) ?? null, problem: damageIn(error) }
+    return { ...stored, manifest, segments: manifest?.segments ?? [], problem: damageIn(error) }
   }
 }
 
 function adoptionOf(known: KnownPartition, objects: readonly Stored[], candidates: readonly Candidate[]): Adoption {
   const readable = candidates
     .filter(({ manifest }) => manifest !== null)
-    .toSorted((one, other) => byOrigin(one, other) || (other.manifest?.endOffset ?? 0) - (one.manifest?.endOffset ?? 0))
+    .toSorted((one, other) => byOrigin(one, other) || endOf(other) - endOf(one))
   const chosen = readable.find(({ problem }) => problem === null) ?? readable[0] ?? null
-  const wanted = known.head?.manifest ?? null
-  const version = chosen?.version ?? (wanted === null ? (known.head?.version ?? 0) : 0)
-  const unlisted = objects.filter((one) => one.kind === 'segment' && one.version > version)
+  const version = settledVersion(known, chosen)
+  const listed = new Set(chosen?.segments.map(({ name }) => name))
+  const unlisted = objects.filter((one) => one.kind === 'segment' && one.version > version && !listed.has(one.name))
+  // A manifest that has no more than the chosen one may be a failed attempt whose objects were swept.
   const damage = candidates.flatMap((one) =>
-    // A sweep may have been removing what lost against the chosen manifest.
-    one.problem === null || (chosen !== null && one !== chosen && one.manifest !== null && one.version <= version)
-      ? []
-      : [one.problem],
+    chosen !== null && one !== chosen && endOf(one) <= endOf(chosen) ? [] : (one.problem ?? []),
   )
-  if (candidates.length === 0 && wanted !== null)
-    damage.push(`${wanted} is missing; it was lost, or the topic's remote data was deleted after the snapshot`)
-  // An upload in progress is only one version ahead. A restore raises the version without a manifest.
-  else if (
-    unlisted.some((one) => one.version > Math.max(version, known.head?.version ?? 0) + 1 && isNewer(one, known)) &&
-    damage.length === 0
-  )
-    damage.push(`the manifest that lists its newest ${countOf(unlisted.length, 'segment')} is missing`)
   return {
     head: known.head === null && objects.length === 0 ? null : headOf(known, chosen, { objects, readable }),
     topic: chosen?.manifest?.topic ?? null,
     leaderEpoch: objects.reduce((highest, one) => Math.max(highest, one.leaderEpoch), known.leaderEpoch),
-    lastSegment: chosen?.lastSegment ?? null,
+    lastSegment: chosen?.segments.at(-1) ?? null,
     unlisted: { segments: unlisted.length, version },
-    damage,
+    damage: damage.length > 0 ? damage : missingManifest(known, chosen, unlisted),
   }
+}
+
+function endOf({ manifest }: Candidate): number {
+  return manifest?.endOffset ?? Infinity
+}
+
+/** The version up to which segments that are not adopted are known to be garbage. */
+function settledVersion({ head }: KnownPartition, chosen: Candidate | null): number {
+  if (chosen === null) return head?.manifest === null ? head.version : 0
+  // Another manifest with the same version may be the one that was committed.
+  return chosen.name === head?.manifest ? chosen.version : chosen.version - 1
+}
+
+function missingManifest(known: KnownPartition, chosen: Candidate | null, unlisted: readonly Stored[]): string[] {
+  const { manifest, version } = known.head ?? NO_TIER_HEAD
+  if (chosen === null && manifest !== null)
+    return [`${manifest} is missing; it was lost, or the topic's remote data was deleted after the snapshot`]
+  // An upload in progress is only one version ahead of the head.
+  const inProgress = Math.max(chosen?.version ?? 0, version) + 1
+  const hasLater = unlisted.some((one) => one.version > inProgress && isNewer(one, known))
+  return hasLater ? [`the manifest of its newest ${countOf(unlisted.length, 'segment')} is missing`] : []
 }
 
 function headOf(
@@ -144,6 +155,5 @@ function headOf(
   const startOffset = Math.max(head?.startOffset ?? 0, ...readable.map(({ manifest }) => manifest?.startOffset ?? 0))
   if (chosen !== null && chosen.manifest !== null)
     return { ...extentOf(chosen.manifest, chosen.name), version, startOffset }
-  const nothing = { manifest: null, endOffset: 0, lastEpoch: -1, bytes: 0, segments: 0 }
-  return { ...nothing, version, startOffset: Math.max(startOffset, head?.endOffset ?? 0) }
+  return { ...NO_TIER_HEAD, version, startOffset: Math.max(startOffset, head?.endOffset ?? 0) }
 }

@@ -2,6 +2,7 @@ import { argument, MillraceError } from '@millrace/base'
 import { RestoreClusterApi, type RestoreClusterRequest, type RestoreClusterResponse } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { argumentsOf, limits, OPTIONS } from './arguments.ts'
+import { describeCluster } from './brokers.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { callback } from '../options.ts'
 
@@ -95,9 +96,9 @@ export async function restoreCluster(call: AdminCall, url: string, options: Rest
   const { dryRun = false, force = false, allowMissing = false, maxReplicationFactor = -1, onProgress } = options
   const { cluster } = call
   const request = { restoreId: cluster.world.uuid(), url, dryRun, force, allowMissing, maxReplicationFactor }
-  await call.retrying('restore', () => cluster.refreshBrokers())
+  const { brokers } = await call.retrying('restore', () => describeCluster(call))
   // Only the broker that runs a restore knows its progress.
-  const broker = Math.min(...cluster.brokerIds)
+  const broker = Math.min(...brokers.map(({ id }) => id))
   for (let shown = ''; ;) {
     const { progress, report } = await call.retrying('restore', () => follow(call, broker, request))
     if (report.length > 0) return JSON.parse(new TextDecoder().decode(report)) as RestoreReport
