@@ -110,9 +110,7 @@ function adoptionOf(known: KnownPartition, objects: readonly Stored[], candidate
   const version = settledVersion(known, chosen)
   const listed = new Set(chosen?.segments.map(({ name }) => name))
   const unlisted = objects.filter((one) => one.kind === 'segment' && one.version > version && !listed.has(one.name))
-  const damage = candidates.flatMap((one) =>
-    chosen !== null && isSuperseded(one, chosen) ? [] : (one.problem ?? []),
-  )
+  const damage = candidates.flatMap((one) => (chosen !== null && isSuperseded(one, chosen) ? [] : (one.problem ?? [])))
   return {
     head: known.head === null && objects.length === 0 ? null : headOf(known, chosen, { objects, readable }),
     topic: chosen?.manifest?.topic ?? null,
@@ -126,7 +124,10 @@ function adoptionOf(known: KnownPartition, objects: readonly Stored[], candidate
 /** Whether `one` has nothing more than `chosen`, or preceded a deletion. It is then a failed attempt, whose objects may be gone. */
 function isSuperseded(one: Candidate, chosen: Candidate): boolean {
   if (one === chosen || one.manifest === null || chosen.manifest === null) return false
-  return endOf(one) <= endOf(chosen) || (one.segments[0]?.baseOffset ?? Infinity) < (chosen.segments[0]?.baseOffset ?? endOf(chosen))
+  return (
+    endOf(one) <= endOf(chosen) ||
+    (one.segments[0]?.baseOffset ?? Infinity) < (chosen.segments[0]?.baseOffset ?? endOf(chosen))
+  )
 }
 
 function endOf({ manifest }: Candidate): number {
