@@ -1343,6 +1343,9 @@ importers:
       '@millrace/codec':
         specifier: workspace:*
         version: link:../packages/core/codec
+      '@millrace/diagnostics':
+        specifier: workspace:*
+        version: link:../packages/services/diagnostics
       '@millrace/history-checker':
         specifier: workspace:*
         version: link:../packages/verify/history-checker
@@ -1376,6 +1379,9 @@ importers:
       '@millrace/testing':
         specifier: workspace:*
         version: link:../packages/node/testing
+      '@millrace/tiering':
+        specifier: workspace:*
+        version: link:../packages/cluster/tiering
       kafkajs:
         specifier: ^2.2.4
         version: 2.2.4

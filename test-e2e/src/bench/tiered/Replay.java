@@ -6,7 +6,7 @@ import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
-/** Arguments: bootstrap, topic, partitions, and the records to read of each. Prints a `Replay` of replays.ts. */
+/** Arguments: bootstrap, topic, partitions, and the records to read of each. Prints an empty line when it starts to read, and then a `Replay` of replays.ts. */
 public class Replay {
   public static void main(String[] args) {
     var partitions = IntStream.range(0, Integer.parseInt(args[2])).mapToObj(at -> new TopicPartition(args[1], at)).toList();
@@ -14,6 +14,7 @@ public class Replay {
     var digests = partitions.stream().map(partition -> new CRC32()).toList();
     Map<String, Object> settings = Map.of("bootstrap.servers", args[0], "auto.offset.reset", "none");
     try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+      System.out.println();
       long start = System.nanoTime();
       consumer.assign(partitions);
       consumer.seekToBeginning(partitions);

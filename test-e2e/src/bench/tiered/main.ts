@@ -12,7 +12,7 @@ import { picture, report } from './report.ts'
 const USAGE = `npm run e2e -- tiered [--bytes 5GB] [--local SIZE] [--cache 128MiB] [--rate 50MB] [--picture FILE.svg] [--json]
 
 --local    what each broker retains of the topic; default: 200MB, or a tenth of --bytes if that is less
---cache    each broker's cache; a replay comes from the bucket only if this is well below a third of --bytes
+--cache    each broker's cache on disk; a replay comes from the bucket only if this and the 64 MiB in memory are well below a third of --bytes
 --rate     the bytes that are written per second`
 const { values, say } = program(USAGE, {
   bytes: '5GB',
@@ -40,9 +40,7 @@ async function main(): Promise<boolean> {
   say(`\n${report(results)}`)
   for (const { client, source, traffic } of results.replays)
     if (source === 'bucket' && traffic.bytes < bytes / 2)
-      say(
-        `Only ${sizeText(traffic.bytes)} were downloaded for ${client}. To measure the bucket, lower --cache or --local.`,
-      )
+      say(`Only ${sizeText(traffic.bytes)} were downloaded for ${client}. To measure the bucket, raise --bytes.`)
   const good = results.replays.every(({ isEqual }) => isEqual)
   if (values.picture !== undefined) writeFileSync(values.picture, picture(results))
   if (values.json) process.stdout.write(`${JSON.stringify({ good, ...results })}\n`)

@@ -32,6 +32,7 @@ export async function measure(site: TieredCluster, plan: Plan): Promise<Results>
   const topics = { disk: await fill(site.client, 'local', { bytes, bytesPerSecond: Infinity }), bucket: filled }
   const { bootstrap } = site.cluster
   const tail = new Worker(join(import.meta.dirname, 'tail-program.ts'), { workerData: { ...filled, bootstrap } })
+  const reset = (): void => tail.postMessage('reset', [])
   try {
     plan.say('measuring the latency without a replay')
     await sleep(WARM_UP_MS).then(() => latencyOf(tail))
@@ -42,8 +43,8 @@ export async function measure(site: TieredCluster, plan: Plan): Promise<Results>
         const topic = topics[source]
         plan.say(`${client} reads ${sizeText(topic.bytes)} from the ${source}`)
         const before = await trafficOf(site, 'get')
-        await latencyOf(tail)
-        const { seconds, digests } = await read(bootstrap, topic)
+        reset()
+        const { seconds, digests } = await read(bootstrap, topic, reset)
         const [latency, after] = [await latencyOf(tail), await trafficOf(site, 'get')]
         const traffic = { requests: after.requests - before.requests, bytes: after.bytes - before.bytes }
         const isEqual = digests.join() === topic.digests.join()
@@ -112,7 +113,7 @@ async function trafficOf(site: TieredCluster, operation: string | null): Promise
 }
 
 async function latencyOf(tail: Worker): Promise<Latency> {
-  tail.postMessage(null, [])
+  tail.postMessage('report', [])
   const [times] = (await once(tail, 'message', { signal: AbortSignal.timeout(120_000) })) as [number[]]
   return { records: times.length, medianMs: percentile(times, 50), p99Ms: percentile(times, 99) }
 }

@@ -14,15 +14,23 @@ interface Replay {
   readonly digests: readonly number[]
 }
 
-/** Each client reads from the beginning of the partitions up to the last record of `filled`. */
-export const READERS = { Java: withJava, librdkafka: withKcat, Millrace: withMillrace }
+/** A client with a slow startup calls `started` after it. */
+type Reader = (bootstrap: string[], filled: Filled, started: () => void) => Promise<Replay>
 
-async function withJava(bootstrap: string[], { topic, records }: Filled): Promise<Replay> {
+/** Each client reads from the beginning of the partitions up to the last record of `filled`. */
+export const READERS: Readonly<Record<string, Reader>> = {
+  Java: withJava,
+  librdkafka: withKcat,
+  Millrace: withMillrace,
+}
+
+async function withJava(bootstrap: string[], { topic, records }: Filled, started: () => void): Promise<Replay> {
   const jvm = ['-Xmx512m', '-XX:+UseSerialGC', '-Xlog:disable', '-Dlog4j2.level=OFF']
   const program = ['-cp', `${process.env['KAFKA_LIBS']}/*`, join(import.meta.dirname, 'Replay.java')]
   const args = [bootstrap.join(), topic, String(PARTITIONS.length), String(records)]
-  const { stdout } = await promisify(execFile)('java', [...jvm, ...program, ...args], LIMITS)
-  return JSON.parse(stdout) as Replay
+  const java = promisify(execFile)('java', [...jvm, ...program, ...args], LIMITS)
+  java.child.stdout?.once('data', started)
+  return JSON.parse((await java).stdout) as Replay
 }
 
 function withKcat(bootstrap: string[], { topic, records }: Filled): Promise<Replay> {

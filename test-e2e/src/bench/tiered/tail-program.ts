@@ -1,4 +1,4 @@
-// Writes to the end of a topic and reads there, in a thread that no replay blocks. It responds to a message with the latencies since the last one.
+// Writes to the end of a topic and reads there, in a thread that no replay blocks. It responds to `report` with the latencies since the last message.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { createClient } from '@millrace/client'
@@ -26,7 +26,10 @@ async function report(untilMs: number): Promise<void> {
   while ((unread.values().next().value ?? Infinity) < untilMs) await sleep(INTERVAL_MS)
   parentPort?.postMessage(latencies.splice(0), [])
 }
-parentPort?.on('message', () => void report(performance.now()))
+parentPort?.on('message', (command) => {
+  if (command === 'reset') latencies.length = 0
+  else void report(performance.now())
+})
 
 const assign = PARTITIONS.map((partition) => ({ topic, partition, from: { offset: records } }))
 for await (const { value, partition, offset } of client.consumer({ assign })) {

@@ -1,11 +1,12 @@
 import type { LogDirReplica } from '@millrace/client'
 import {
+  decodeManifest,
+  decodePage,
   objectKey,
   parseObjectKey,
   parseObjectName,
   TOPICS_FOLDER,
-} from '../../../../packages/cluster/tiering/src/format/keys.ts'
-import { decodeManifest, decodePage } from '../../../../packages/cluster/tiering/src/format/manifest.ts'
+} from '@millrace/tiering'
 import type { TestBucket } from '../../harness/cluster/test-bucket.ts'
 
 /** Checks that the bucket has exactly the newest manifest of each partition and its objects, and that the brokers report this manifest. */

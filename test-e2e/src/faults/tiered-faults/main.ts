@@ -7,7 +7,8 @@ import { runFaults, SETTINGS } from './run.ts'
 
 const USAGE = `npm run e2e -- tiered-faults [--seconds 300] [--seed N] [--json]
 
-The seed determines which of the three brokers and the S3 server get SIGKILL, when, and for how long.`
+The seed determines which of the three brokers and the S3 server get SIGKILL, when, and for how long.
+Each fault also waits for an upload since the last one, so a run takes longer on a busy machine.`
 const options = program(USAGE, { seconds: '300', seed: String(Date.now() % 100_000), json: false })
 const { values, say } = options
 

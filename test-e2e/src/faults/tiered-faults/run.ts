@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { TOPICS_FOLDER } from '@millrace/tiering'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { describeFault, type Fault } from '../../harness/cluster/fault-plan.ts'
 import type { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
@@ -38,7 +39,7 @@ export async function runFaults(
   )
   try {
     for (const fault of faults) {
-      await sleep(fault.afterMs)
+      await Promise.all([sleep(fault.afterMs), nextUpload(site)])
       say(`${acknowledged()} acknowledged; ${describeFault(fault).replace('worker 1', 'the S3 server')}`)
       work.push(...ledgers.filter(({ place }) => place.topic === 'trimmed').map((one) => one.deleteOldestQuarter()))
       await kill(site, fault)
@@ -80,6 +81,15 @@ async function createTopics({ client }: TieredCluster): Promise<readonly Ledger[
       (_, partition) => new Ledger(client, { topic: name, partition }, retentionBytes),
     ),
   )
+}
+
+/** On a busy machine, the faults would otherwise hit only nodes that are still starting. */
+async function nextUpload({ bucket }: TieredCluster): Promise<void> {
+  const known = new Set((await bucket.list(TOPICS_FOLDER)).map(({ key }) => key))
+  await waitFor('an upload between two faults', 180_000, async () => {
+    await sleep(250)
+    return (await bucket.list(TOPICS_FOLDER)).find(({ key }) => !known.has(key)) ?? null
+  })
 }
 
 async function kill(site: TieredCluster, { workers, brokers, forMs }: Fault): Promise<void> {

@@ -1,5 +1,5 @@
 import { type Client, createClient, type LogDirReplica } from '@millrace/client'
-import { samplesOf } from '../../../../packages/services/diagnostics/src/watch/metrics-text.ts'
+import { samplesOf } from '@millrace/diagnostics'
 import { waitFor } from './cluster-view.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from './process-cluster.ts'
 import { TestBucket } from './test-bucket.ts'
