@@ -251,3 +251,37 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 3m }
       - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MillraceCompactionFails", instance="n1"}', value: 1 }] }
+  - name: a segment waits for its upload; uploads that keep up do not count
+    interval: 1m
+    input_series:
+      - { series: 'millrace_tiered_oldest_pending_seconds{instance="n1", topic="t"}', values: 0+60x30 }
+      - { series: 'millrace_tiered_oldest_pending_seconds{instance="n2", topic="t"}', values: 30x30 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 20m }
+      - { expr: *firing, eval_time: 22m, exp_samples: [{ labels: '{alertname="MillraceUploadsBehind", instance="n1"}', value: 1 }] }
+  - name: half of the requests to the bucket fail; one in a hundred does not count
+    interval: 1m
+    input_series:
+      - { series: 'millrace_tiered_requests_total{instance="n1", operation="get"}', values: 0+100x20 }
+      - { series: 'millrace_tiered_request_failures_total{instance="n1", operation="get"}', values: 0+50x20 }
+      - { series: 'millrace_tiered_requests_total{instance="n2", operation="get"}', values: 0+100x20 }
+      - { series: 'millrace_tiered_request_failures_total{instance="n2", operation="get"}', values: 0+1x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="MillraceBucketRequestsFail", instance="n1"}', value: 1 }] }
+  - name: the bucket belongs to another cluster
+    interval: 1m
+    input_series:
+      - { series: 'millrace_tiered_ownership{instance="n1", state="foreign"}', values: 1x20 }
+      - { series: 'millrace_tiered_ownership{instance="n2", state="foreign"}', values: 0x20 }
+      - { series: 'millrace_tiered_ownership{instance="n2", state="owned"}', values: 1x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 14m }
+      - { expr: *firing, eval_time: 16m, exp_samples: [{ labels: '{alertname="MillraceBucketNotOwned", instance="n1"}', value: 1 }] }
+  - name: no snapshot has reached the bucket for an hour
+    interval: 1m
+    input_series:
+      - { series: 'millrace_tiered_snapshot_age_seconds{instance="n1"}', values: 0+60x70 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 64m }
+      - { expr: *firing, eval_time: 67m, exp_samples: [{ labels: '{alertname="MillraceClusterSnapshotOld", instance="n1"}', value: 1 }] }

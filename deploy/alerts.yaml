@@ -212,3 +212,33 @@ groups:
         annotations:
           summary: "Compaction in {{ $labels.directory }} on {{ $labels.instance }} is failing"
           description: "{{ printf \"%.0f\" $value }} failures in the last hour. The node's log has the details."
+  - name: millrace-tiered-storage
+    rules:
+      - alert: MillraceUploadsBehind
+        expr: millrace_tiered_oldest_pending_seconds > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Uploads of topic {{ $labels.topic }} on {{ $labels.instance }} are behind"
+          description: "A segment has waited for {{ $value | humanizeDuration }}, and stays on disk. Check the node's log for errors of the bucket, then open transactions and remote.log.manager.copy.max.bytes.per.second."
+      - alert: MillraceBucketRequestsFail
+        expr: rate(millrace_tiered_request_failures_total[5m]) / rate(millrace_tiered_requests_total[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Requests of {{ $labels.instance }} to the bucket are failing"
+          description: "{{ $value | humanizePercentage }} of the {{ $labels.operation }} requests fail. Check the network, the credentials and the bucket's permissions."
+      - alert: MillraceBucketNotOwned
+        expr: millrace_tiered_ownership{state!="owned"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not write to the bucket"
+          description: "Its ownership is {{ $labels.state }}. The node's /readyz and log have the reason."
+      - alert: MillraceClusterSnapshotOld
+        expr: millrace_tiered_snapshot_age_seconds > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster's snapshot in the bucket is old"
+          description: "A restore would lack the topics and group offsets of the last {{ $value | humanizeDuration }}. Check the log of {{ $labels.instance }}."

@@ -33,11 +33,17 @@ function partsOf(expr: string, ...kinds: readonly string[]): string[] {
   return found
 }
 
+const LATE_METRICS = ['kafka_consumergroup_group_max_lag_seconds', 'millrace_tiered_snapshot_age_seconds']
+
 /** Collects all metrics of a cluster in which one group has rebalanced and another has lag. */
 async function scraped(): Promise<Sample[]> {
-  await using cluster = await createTestCluster({ http: true, properties: { 'group.lag.interval.ms': '50' } })
+  await using cluster = await createTestCluster({
+    http: true,
+    tieredStorage: true,
+    properties: { 'group.lag.interval.ms': '50' },
+  })
   const { admin } = cluster.client
-  await admin.createTopic({ name: 't', partitions: 1 })
+  await admin.createTopic({ name: 't', partitions: 1, configs: { 'remote.storage.enable': 'true' } })
   const producer = cluster.client.producer()
   for (let at = 0; at < 3; at++) await producer.send({ topic: 't', partition: 0, value: 'v' })
 
@@ -49,9 +55,9 @@ async function scraped(): Promise<Sample[]> {
   await joined
   await consumer.disconnect()
   await admin.groups.alterOffsets('late', [{ topic: 't', partition: 0, offset: 1 }])
-  return await eventually('the lag', async () => {
+  return await eventually('all metrics', async () => {
     const samples = parseExposition(await (await fetch(`${cluster.http[0]}/metrics`)).text())
-    return samples.some(({ name }) => name === 'kafka_consumergroup_group_max_lag_seconds') ? samples : null
+    return LATE_METRICS.every((late) => samples.some(({ name }) => name === late)) ? samples : null
   })
 }
 

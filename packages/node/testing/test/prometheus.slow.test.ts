@@ -32,8 +32,16 @@ describe.skipIf(lacks('prometheus'))('the dashboard with Prometheus', () => {
 
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'millrace-prometheus-'))
-    cluster = await createTestCluster({ http: true, properties: { 'group.lag.interval.ms': '50' } })
-    await cluster.client.admin.createTopic({ name: 't', partitions: 1, configs: { 'retention.ms': '3600000' } })
+    cluster = await createTestCluster({
+      http: true,
+      tieredStorage: true,
+      properties: { 'group.lag.interval.ms': '50' },
+    })
+    await cluster.client.admin.createTopic({
+      name: 't',
+      partitions: 1,
+      configs: { 'retention.ms': '3600000', 'remote.storage.enable': 'true' },
+    })
     await cluster.client.producer().send({ topic: 't', value: 'v' })
     await cluster.client.admin.groups.alterOffsets('late', [{ topic: 't', partition: 0, offset: 0 }])
     const [port] = await freePorts(1)
