@@ -71,6 +71,8 @@ export class ActiveController {
       image: machine.image,
       fence: (brokerId, brokerEpoch, reason) => this.fence(brokerId, brokerEpoch, reason),
       closeSession: (brokerId, reason) => this.sessions.close(brokerId, reason),
+      // At the end of the turn, so that it follows the fencing of the dead ones.
+      allAccountedFor: () => void (hasDividedDecisions(image) && world.timers.endOfTurn(() => this.settlePartitions())),
     })
     this.balancing = new Balancing({ ...parts, image: committed.image, proposals: this.proposals })
     const admin = new Admin(this.proposals, {
@@ -95,7 +97,6 @@ export class ActiveController {
 
   start(): void {
     this.proposals.submit({ kind: 'formCluster', clusterId: this.parts.clusterId }, () => {})
-    if (hasDividedDecisions(this.machine.image)) this.settlePartitions()
     this.liveness.start(this.parts.previousLeader)
     this.leaderless.start()
     this.balance.start()
@@ -131,7 +132,10 @@ export class ActiveController {
     this.sessions.closeAll(leader, term)
   }
 
-  /** The previous controller may have failed in the middle of a divided decision. */
+  /**
+   * The previous controller may have failed in the middle of a divided decision. If that was a fencing, it must be completed first. Otherwise
+   * the dead brokers would be elected again, and a fencing that takes longer than a controller stays active would never end.
+   */
   private settlePartitions(): void {
     this.proposals.submit({ kind: 'settlePartitions' }, (partitions) => {
       if (partitions !== null && partitions > 0)

@@ -17,6 +17,8 @@ export interface LivenessActions {
   fence(brokerId: number, brokerEpoch: number, reason: string): void
   /** Closes the connection of a broker that was silent for a whole session. */
   closeSession(brokerId: number, reason: string): void
+  /** Each broker that was unfenced at the start has connected or was found dead. Called once, within a session timeout. */
+  allAccountedFor(): void
 }
 
 /** What is known of one incarnation of a broker. */
@@ -57,6 +59,8 @@ export class Liveness {
   private readonly brokers = new Map<number, Watched>()
   /** The brokers that lost their connection, and have neither reconnected nor been fenced. */
   private readonly disconnectedBrokers = new Set<number>()
+  /** The brokers of the previous controller that have neither connected nor been found dead. */
+  private readonly awaited = new Set<number>()
   private readonly tickUs: number
   private tick: Timer | null = null
   private takeover: Timer | null = null
@@ -87,6 +91,8 @@ export class Liveness {
   start(previousLeader: number | null): void {
     for (const broker of this.actions.image.brokers.values())
       if (!broker.fenced) this.brokers.set(broker.id, watched(broker.incarnationId, false))
+    for (const id of this.brokers.keys()) this.awaited.add(id)
+    if (this.awaited.size === 0) this.actions.allAccountedFor()
     this.scheduleTick()
     this.takeover = this.world.timers.after(this.config.takeoverMs * 1000, () => {
       this.takeover = null
@@ -114,6 +120,7 @@ export class Liveness {
       old.silentUs = 0
       old.grace = null
     } else this.brokers.set(brokerId, watched(incarnationId, true))
+    this.accountFor(brokerId)
   }
 
   heard(brokerId: number): void {
@@ -210,6 +217,11 @@ export class Liveness {
     if (registered?.incarnationId === broker.incarnationId && !registered.fenced)
       this.actions.fence(id, registered.epoch, reason)
     if (broker.connected) this.actions.closeSession(id, reason)
+    this.accountFor(id)
+  }
+
+  private accountFor(id: number): void {
+    if (this.awaited.delete(id) && this.awaited.size === 0) this.actions.allAccountedFor()
   }
 }
 

@@ -46,11 +46,17 @@ function commitParts({ quorum, time }: Cluster, count: number): void {
   time.pass(1)
 }
 
-function failOver({ quorum, time }: Cluster): void {
+/** The `living` brokers connect to the next controller. */
+function failOver({ quorum, time }: Cluster, living: readonly FakeBroker[] = []): void {
   quorum.follow(null)
   time.pass(1)
   quorum.delayMs = 1
   quorum.lead()
+  time.pass(50)
+  for (const broker of living) {
+    broker.open(CURRENT)
+    broker.register(CURRENT)
+  }
   time.pass(50)
 }
 
@@ -81,8 +87,37 @@ describe('a controller that takes over in the middle of a decision', () => {
     brokers[0].sendHeartbeat()
     commitParts(cluster, 2)
     expect(leaders(cluster).filter((leader) => leader === 1)).toHaveLength(8)
-    failOver(cluster)
+    failOver(cluster, brokers)
     expect(leaders(cluster)).toEqual(all(1))
+  })
+
+  test('makes these elections even if another broker never connects', () => {
+    const { cluster, brokers } = large([1])
+    brokers[0].heartbeat({ wantFence: true })
+    cluster.quorum.delayMs = null
+    brokers[0].sendHeartbeat()
+    commitParts(cluster, 2)
+    failOver(cluster, [brokers[0]])
+    for (let second = 0; second < 10; second++) {
+      brokers[0].heartbeat()
+      cluster.time.pass(1000)
+    }
+    expect(leaders(cluster)).toEqual(all(1))
+  })
+
+  test('continues a fencing, which therefore ends although no controller lasts for all of it', () => {
+    const { cluster } = large([1, 2, 3])
+    const progress = Array.from({ length: 3 }, () => {
+      cluster.quorum.delayMs = null
+      cluster.time.pass(10_000)
+      commitParts(cluster, 2)
+      failOver(cluster)
+      return leaders(cluster).filter((leader) => leader === -1).length
+    })
+    expect(progress).toEqual([8, 16, 24])
+    cluster.time.pass(10_000)
+    expect([...cluster.controller.image.brokers.values()].map(({ fenced }) => fenced)).toEqual([true, true, true])
+    expect(cluster.partition('t')).toMatchObject({ leaderEpoch: 1, elr: [1, 2, 3] })
   })
 
   test('returns the leaderships to a broker that was not fenced after all', () => {
@@ -91,7 +126,7 @@ describe('a controller that takes over in the middle of a decision', () => {
     brokers[0].sendHeartbeat({ wantFence: true })
     commitParts(cluster, 2)
     expect(leaders(cluster).filter((leader) => leader === -1)).toHaveLength(8)
-    failOver(cluster)
+    failOver(cluster, brokers)
     expect(leaders(cluster)).toEqual(all(1))
     expect(cluster.partition('t')).toMatchObject({ leaderRecovery: 'recovered', lostToEpoch: 0 })
   })

@@ -101,7 +101,8 @@ export function compareDivided(from: FollowedImage, properties: Properties, requ
     met.divided++
     if (!REPEATABLE.has(request.kind)) return
     exempt ??= new Set([from, atomic.follower].flatMap((image) => unsettled(image, properties)))
-    checkTakeover(new Fork(fork.follower, properties), request, { due: atomic.follower, exempt })
+    for (const settlesFirst of [true, false])
+      checkTakeover(new Fork(fork.follower, properties), request, { due: atomic.follower, exempt, settlesFirst })
   }
   expect(fork.divided(request, checkPart)).toEqual(response)
   expect(partitionsOf(fork.follower)).toEqual(partitionsOf(atomic.follower))
@@ -130,11 +131,14 @@ function unsettled(image: FollowedImage, properties: Properties): readonly strin
 function checkTakeover(
   next: Fork,
   request: Request,
-  { due, exempt }: { due: FollowedImage; exempt: ReadonlySet<string> },
+  { due, exempt, settlesFirst }: { due: FollowedImage; exempt: ReadonlySet<string>; settlesFirst: boolean },
 ): void {
-  met.settled += next.divided({ kind: 'settlePartitions' }, () => {}) as number
-  checkLegal(next.follower)
-  next.divided(request, () => {})
+  const settle = (): void => void (met.settled += next.divided({ kind: 'settlePartitions' }, () => {}) as number)
+  const repeat = (): void => void next.divided(request, () => {})
+  for (const decide of settlesFirst ? [settle, repeat] : [repeat, settle]) {
+    decide()
+    checkLegal(next.follower)
+  }
   // A broker that was about to leave may have led once more. Then epochs are higher, blank replicas have got a directory, and
   // brokers that left with it may have dropped out of the ELR, as if they had left before.
   const expected = partitionsOf(due)
