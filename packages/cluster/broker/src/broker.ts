@@ -139,10 +139,7 @@ class BrokerNode implements Broker, BrokerInspection {
       verifyTransaction: (verification: Verification): void => transactions.ask(verification),
       roleChanged: (replica: BrokerReplica): void => {
         streams.roleChanged(replica)
-        tiering?.uploads.replicaChanged(replica)
-        groups.replicaChanged(replica)
-        transactions.replicaChanged(replica)
-        shareCoordinator.replicaChanged(replica)
+        for (const part of [tiering?.uploads, groups, transactions, shareCoordinator]) part?.replicaChanged(replica)
       },
     }
     const replicaSet = new ReplicaSet({ config, slots: replicas, ...disks, services: replicaParts })

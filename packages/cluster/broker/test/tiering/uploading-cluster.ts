@@ -1,7 +1,7 @@
+import assert from 'node:assert/strict'
 import { ErrorCode } from '@millrace/base'
 import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import { decodeManifest, decodeSegmentObject, type Manifest, objectKey } from '@millrace/tiering'
-import { expect } from 'vitest'
 import type { BrokerConfig, TieringStatus } from '../../src/index.ts'
 import type { BrokerReplica } from '../../src/replicas/replica.ts'
 import { batchOf, SETTINGS } from '../cluster.ts'
@@ -63,9 +63,10 @@ export class UploadingCluster extends VirtualCluster {
   async configure(settings: Settings): Promise<void> {
     const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
     const resources = [{ kind: 2, name: 't', configs }]
-    expect(this.controller.decide({ kind: 'alterConfigs', validateOnly: false, resources })).toMatchObject([
-      { error: 0 },
-    ])
+    assert.equal(
+      this.controller.decide({ kind: 'alterConfigs', validateOnly: false, resources })[0]?.error,
+      ErrorCode.NONE,
+    )
     await this.pass(50)
   }
 
@@ -83,11 +84,11 @@ export class UploadingCluster extends VirtualCluster {
       for (const { log, settings } of this.broker(id).inspection.replicas() as Iterable<BrokerReplica>)
         log.configure({ ...settings.log, segmentBytes: 2500 })
     for (let count = 0; count < batches; count++)
-      expect(await this.answer((done) => this.leader.append(this.batch(), -1, done))).toBe(ErrorCode.NONE)
+      assert.equal(await this.answer((done) => this.leader.append(this.batch(), -1, done)), ErrorCode.NONE)
   }
 
   async reaches(condition: () => boolean): Promise<void> {
-    expect(await this.until(condition), condition.toString()).toBe(true)
+    assert.ok(await this.until(condition), condition.toString())
   }
 
   logged(text: string): number {

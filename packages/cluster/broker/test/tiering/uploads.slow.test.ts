@@ -79,7 +79,7 @@ describe('uploads', () => {
     expect(cluster.keys).toEqual([])
     expect(cluster.status.topics[0]?.blocked).toContain('open transaction at offset 0')
     await cluster.answer((done) =>
-      cluster.leader.transactions.end({ ...producer, commit: false, coordinatorEpoch: 0 }, done),
+      cluster.leader.transactions.end({ ...producer, commit: false, coordinatorEpoch: 0, raisedEpoch: false }, done),
     )
     await cluster.reaches(() => cluster.head.endOffset === 5)
     expect(cluster.uploaded[0]?.aborted).toMatchObject([{ producerId: 7, firstOffset: 0, lastOffset: 7 }])
