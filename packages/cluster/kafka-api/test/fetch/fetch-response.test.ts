@@ -25,7 +25,7 @@ describe('the encoded Fetch response', () => {
           diverging: null,
           preferredReplica: preferred,
           parts: records,
-          aborted: [{ producerId: 2 ** 40, firstOffset: 5, lastOffset: 9, lastStableOffset: 10 }],
+          aborted: [{ producerId: 2 ** 40, firstOffset: 5, lastOffset: 9 }],
           bytes,
         }
         const failed: FetchedPartition = {

@@ -6,7 +6,13 @@ const SHARED_PROGRAM_BYTES = 40e6
 const NODE = { brokers: 1, logDirectories: 1, listeners: 1, controllers: 1, registries: 2, consoles: 1 }
 
 /** What the current budgets allow all together. */
-function allowedBytes({ logDirectories, listeners, registries, consoles }: Required<MemoryUsers>): number {
+function allowedBytes({
+  logDirectories,
+  listeners,
+  registries,
+  consoles,
+  tieredBrokers,
+}: Required<MemoryUsers>): number {
   const { tailCacheBytes, indexCacheBytes, journalBacklogBytes, fetchBuffers, fetchPieceBytes } = LIMITS
   const ofConsole =
     BUDGETS.parallelQueries * (BUDGETS.queryMemoryBytes - SHARED_PROGRAM_BYTES) +
@@ -18,6 +24,7 @@ function allowedBytes({ logDirectories, listeners, registries, consoles }: Requi
     registries * (BUDGETS.schemaCharacters + 16 * BUDGETS.parsedSchemaCharacters) +
     consoles * ofConsole +
     (fetchBuffers * fetchPieceBytes + 400 * LIMITS.fetchSessionPartitions) +
+    tieredBrokers * (LIMITS.remoteChunkMemoryBytes + 3 * LIMITS.remoteIndexBytes) +
     LIMITS.shareCacheBytes +
     (BUDGETS.groupMemberBytes + BUDGETS.lateChangeBytes + LIMITS.raftTailBytes + LIMITS.metadataHistoryBytes)
   )
@@ -28,7 +35,7 @@ describe('the budgets of a process', () => {
     for (const mib of [512, 700, 1024, 2048, 4096, 8192])
       for (const count of [1, 2, 5])
         for (const consoles of [0, 1]) {
-          const users = { ...NODE, logDirectories: count, listeners: count, consoles }
+          const users = { ...NODE, logDirectories: count, listeners: count, consoles, tieredBrokers: count % 2 }
           using _ = limitMemory(mib * MIB, users)
           expect(allowedBytes(users)).toBeLessThan((mib - 128) * MIB * 0.8)
         }
