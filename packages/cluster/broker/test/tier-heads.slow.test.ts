@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import { describe, expect, it } from 'vitest'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
-import { batchOf, Cluster, eventually, type TestBroker } from './cluster.ts'
+import { batchOf, Cluster, eventually, type Produced, type TestBroker } from './cluster.ts'
 import { contents, logOf } from './contents.ts'
 
 /** The tests write the heads themselves, and nothing reaches a bucket. */
@@ -75,6 +75,7 @@ describe('a new leader of a tiered partition', () => {
     cluster.controller.force('t', { leader: 2 })
     await write(cluster.broker(2), 'c')
     await allHave(cluster, ['0:a', '1:b', '2:c'])
+    expect(await strays(cluster.broker(2))).toBe(0)
   })
 
   it.each(['b', 'bc', 'bcdef'])('moves a log with the other records "%s" to stray/', async (values) => {
@@ -167,17 +168,17 @@ describe('a batch that is only in remote storage', () => {
     return cluster
   }
 
-  async function expectDuplicate(cluster: Cluster, id: number): Promise<void> {
+  async function retriedOn(cluster: Cluster, id: number): Promise<Produced> {
     const leader = cluster.broker(id)
     cluster.controller.force('t', { leader: id, isr: [id] })
     await write(leader, 'c')
     expect((await leader.append('t', batch(0))).error).toBe(ErrorCode.INVALID_PRODUCER_EPOCH)
-    expect(await leader.append('t', batch())).toMatchObject({ error: ErrorCode.NONE, baseOffset: 0 })
+    return leader.append('t', batch())
   }
 
   it('is not written again by a replica that never had it', async () => {
     await using cluster = await deletedLocally()
-    await expectDuplicate(cluster, 2)
+    expect(await retriedOn(cluster, 2)).toMatchObject({ error: ErrorCode.NONE, baseOffset: 0 })
   })
 
   it.each([1, 2])('is not written again after broker %i has crashed and lost its snapshots', async (id) => {
@@ -188,7 +189,7 @@ describe('a batch that is only in remote storage', () => {
     for (const name of [...snapshots, 'settled-logs'])
       await new Promise((resolve) => broker.disk.remove(`/data/${name}`, resolve))
     await broker.start()
-    await expectDuplicate(cluster, id)
+    expect(await retriedOn(cluster, id)).toMatchObject({ error: ErrorCode.NONE, baseOffset: 0 })
   })
 })
 

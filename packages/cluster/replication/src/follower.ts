@@ -286,18 +286,18 @@ export class Follower {
 
   private ack(): void {
     const { clock, log, out } = this.replica
-    const known = log.ackableEnd === this.ackedEnd && log.logStart === this.ackedLogStart
+    const known = log.ackableEnd === this.ackedEnd && log.ackableStart === this.ackedLogStart
     if (known && clock.nowUs - this.ackedAtUs < ACK_RESEND_US) return
     this.ackedAtUs = clock.nowUs
     this.ackedEnd = log.ackableEnd
     if (this.ackedEnd > this.acknowledged) this.acknowledged = this.ackedEnd
-    this.ackedLogStart = log.logStart
+    this.ackedLogStart = log.ackableStart
     out.message({
       kind: 'ack',
       to: this.leader,
       session: this.session,
       durableEnd: log.ackableEnd,
-      logStart: log.logStart,
+      logStart: this.ackedLogStart,
     })
   }
 

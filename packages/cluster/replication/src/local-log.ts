@@ -28,6 +28,11 @@ export class LocalLog {
     return this.flushMode === 'fsync' ? this.durableEnd : this.endOffset
   }
 
+  /** The log start that this replica may acknowledge: the node has applied it to the log, and it is on disk. */
+  get ackableStart(): number {
+    return Math.min(this.logStart, this.history.logStart ?? Infinity, this.history.formerStart ?? Infinity)
+  }
+
   get purgedEnd(): number {
     return this.history.purgedEnd ?? 0
   }

@@ -251,6 +251,10 @@ export interface PartitionOutput {
 export interface EpochHistory {
   /** Below this offset the log may lack tombstones and transaction markers, because compaction has removed them. */
   readonly purgedEnd?: number
+  /** It lags behind that of the state machine until the node has applied the step's output. */
+  readonly logStart?: number
+  /** The log start that a crash would bring back, while the current one is not on disk. */
+  readonly formerStart?: number | null
   /** The largest epoch of the log at or below `epoch`, and where it ends; null if there is none. */
   epochEnd(epoch: number): { readonly epoch: number; readonly endOffset: number } | null
 }

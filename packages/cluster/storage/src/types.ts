@@ -148,6 +148,8 @@ export interface PartitionLog {
   readonly partition: number
   /** The first offset that may be read. */
   readonly logStart: number
+  /** While the journal lacks the last `advanceLogStart`, the log start that a crash brings back; else null. A durable report accompanies each change. */
+  readonly formerStart?: number | null
   /** The offset after the last batch. */
   readonly endOffset: number
   /** All records below this offset are on disk. */

@@ -36,14 +36,14 @@ export class LogStartWaiters {
   }
 }
 
-/** The smallest log start in the ISR of this leader, and in its head. A follower that has not reported its log start counts as 0. */
+/** The smallest durable log start in the ISR of this leader, and in its head. A follower that has not acknowledged its log start counts as 0. */
 export function lowWatermarkOf({ machine, log, settings, tierHead }: ReplicaState, brokerId: number): number {
-  let low = log.logStart
+  let low = Math.min(log.logStart, log.formerStart ?? Infinity)
   if (settings.config.remoteStorageEnable) low = Math.min(low, tierHead?.startOffset ?? 0)
   for (const member of machine.isr) {
     if (member === brokerId) continue
     const follower = machine.followers.find((each) => each.brokerId === member)
-    low = Math.min(low, follower?.logStart ?? 0)
+    low = Math.min(low, follower === undefined || follower.durableEnd === -1 ? 0 : follower.logStart)
   }
   return low
 }

@@ -317,6 +317,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   durable(end: number, generation: number): void {
     if (generation === this.log.generation) this.step({ kind: 'durable', endOffset: end, generation })
+    if (!this.logStartWaiters.empty) this.touch()
   }
 
   failed(error: IoError): void {

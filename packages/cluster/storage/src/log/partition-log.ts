@@ -53,8 +53,6 @@ export interface LogState {
   readonly repaired?: boolean
 }
 
-const SILENT: LogEvents = { durable: () => undefined, failed: () => undefined }
-
 /**
  * A partition's log in Kafka's segment files; see {@link PartitionLog} for the contract. This class has the state. Writer, truncation,
  * reads, search and sync work on it.
@@ -78,8 +76,9 @@ export class SegmentedLog implements PartitionLog {
   readonly purgeMark: PurgeMark
   readonly retention: LogRetention
   config: LogConfig
-  events: LogEvents = SILENT
+  events: LogEvents = { durable: () => undefined, failed: () => undefined }
   logStart: number
+  formerStart: number | null = null
   endOffset: number
   durableEnd: number
   /** The segments are synced up to here. With a journal the durable end can be higher. */

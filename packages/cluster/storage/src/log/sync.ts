@@ -24,6 +24,8 @@ export class LogSync implements SyncTarget {
   /** Rounds that have not succeeded. After a failed one it stays unknown what is on disk. */
   private rounds = 0
   private waiting: Done<void>[] = []
+  /** New log starts that the journal does not have yet. */
+  private pendingStarts = 0
 
   constructor(log: SegmentedLog) {
     this.log = log
@@ -84,6 +86,18 @@ export class LogSync implements SyncTarget {
   /** The high watermark or the log start in the checkpoint is too high. The checkpoint is written again before the next durable report. */
   checkpointLowered(): void {
     this.checkpointTooHigh = true
+  }
+
+  /** Writes the new log start to the journal, if there is one. */
+  startMoved(before: number): void {
+    const { log } = this
+    const { logStart, services } = log
+    if (services.journal === null) return
+    log.formerStart ??= before
+    this.pendingStarts++
+    services.journal.changed(log, { op: 'trim', from: logStart }, (error) => {
+      if (error === null) log.formerStart = --this.pendingStarts === 0 ? null : logStart
+    })
   }
 
   /**

@@ -276,11 +276,12 @@ export class LogTruncation {
   private moveStart(target: number): void {
     const { log } = this
     if (target <= log.logStart) return
+    const before = log.logStart
     log.logStart = target
     // Its checkpoint records what is on disk. A follower may have less than the records that its leader has deleted.
     log.highWatermark = Math.max(log.highWatermark, Math.min(target, log.durableEnd))
     log.epochs.truncateStart(target)
-    log.services.journal?.changed(log, { op: 'trim', from: target })
+    log.sync.startMoved(before)
   }
 
   /**
