@@ -176,5 +176,7 @@ export function layered(...layers: readonly Properties[]): Properties {
 
 function problemOf(key: ConfigKey, value: string): string | null {
   const problem = key.problem(value)
+  // An invalid URL may contain credentials.
+  if (problem !== null && key.name === 'remote.log.storage.url') return `${key.name}: ${problem}`
   return problem === null ? null : `${key.name}=${value.length > 200 ? `${value.slice(0, 200)}…` : value}: ${problem}`
 }

@@ -268,3 +268,9 @@ describe('the settings of a group', () => {
     expect(groupConfigsProblem(NONE, NONE)).toBeNull()
   })
 })
+
+test('a storage URL with credentials is refused without repeating them', () => {
+  expect(brokerConfigProblem('remote.log.storage.url', 's3://key:secret@bucket')).toBe(
+    'remote.log.storage.url: must be s3://BUCKET/PREFIX or file:///DIRECTORY, without credentials',
+  )
+})
