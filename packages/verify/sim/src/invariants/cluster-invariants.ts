@@ -41,6 +41,7 @@ interface NodeWatch {
 }
 
 export class ClusterInvariants implements Invariants {
+  observer: Invariants['observer'] = null
   private readonly options: InvariantsOptions
   private readonly fsync: boolean
   private readonly raft: RaftChecks
@@ -65,6 +66,7 @@ export class ClusterInvariants implements Invariants {
       entryCommitted: (index, kind, payload) => {
         if (kind === 'data') this.topics.entryCommitted(payload)
         this.metadata.entryCommitted(index, kind, payload)
+        this.observer?.decided(this.metadata.image, this.partitions.values())
       },
       mayForget: (node) => this.mayForget(node),
     })
@@ -77,6 +79,7 @@ export class ClusterInvariants implements Invariants {
       nextMinimums: (topic) =>
         hasDividedDecisions(this.metadata.image) ? (options.requestedMinimums?.(topic) ?? []) : [],
       limited: (topic) => hasRetention(this.metadata.image, topic),
+      tierHead: ({ topicId, partition }) => this.metadata.image.tierHead(topicId, partition),
       brokerEpoch: (id) => this.metadata.image.brokers.get(id)?.epoch,
       isFull: ({ replicas, directories }, id) =>
         this.metadata.image.brokers.get(id)?.fullDirectories.includes(directories[replicas.indexOf(id)] as Uuid) ===
@@ -258,6 +261,7 @@ export class ClusterInvariants implements Invariants {
     let mirror = model.mirrors.get(node)
     if (mirror === undefined) {
       model.mirrors.set(node, (mirror = new ReplicaMirror(node, directoryId, this.options)))
+      if (this.observer !== null) mirror.onBatch = (batch) => this.observer?.wrote(model, batch)
       if (replica.topic === TRANSACTION_STATE_TOPIC) mirror.coordinated = new CoordinatedTransactions()
     }
     const watch = new ReplicaWatch({ replica, model, mirror, life })
@@ -309,6 +313,7 @@ export class ClusterInvariants implements Invariants {
       model.promises.followed(watch)
       if (machine.highWatermark !== watch.highWatermark) model.followed(watch, watch.highWatermark)
     }
+    this.observer?.replicaRan(watch)
     watch.leads = machine.role === 'leader' ? machine.leaderEpoch : -1
     watch.leaderEpoch = machine.leaderEpoch
     watch.highWatermark = machine.highWatermark

@@ -4,6 +4,8 @@ import type { ClusterImage } from '@millrace/metadata'
 import type { NodeView } from '@millrace/server'
 import type { Denial } from './denials.ts'
 import type { InvariantCounts } from './partition-rules.ts'
+import type { PartitionModel } from './partition-model.ts'
+import type { ReplicaWatch } from './replica-watch.ts'
 import type { Files } from './replica-mirror.ts'
 import { ClusterInvariants } from './cluster-invariants.ts'
 
@@ -25,11 +27,23 @@ export interface InvariantsOptions extends Files {
   readonly allowedLoss?: (partition: string) => void
 }
 
+/** Further checks that build on the models of the partitions. */
+export interface PartitionObserver {
+  /** An entry of the metadata log was committed. */
+  decided(image: ClusterImage, partitions: Iterable<PartitionModel>): void
+  /** A batch was read from a replica's files. The bytes are valid only during the call. */
+  wrote(partition: PartitionModel, batch: Uint8Array): void
+  /** A replica has made a step. The watch still has the state before it. */
+  replicaRan(watch: ReplicaWatch): void
+}
+
 /**
  * The invariants of a cluster. They are checked after every event of a node, and throw `Violation`. Call the functions in this order for each process:
  * `nodeSpawned`, `nodeStarted`, any number of `nodeRan`, `nodeEnded`.
  */
 export interface Invariants {
+  /** Set it before the first node starts. */
+  observer: PartitionObserver | null
   /** A process starts. Give it the returned world, which records what it writes to its Raft store and sends to its peers. */
   nodeSpawned(node: number, life: string, world: World): World
   /** `startNode` has returned the node. */

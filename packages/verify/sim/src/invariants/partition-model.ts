@@ -146,6 +146,8 @@ export class PartitionModel {
   private acceptLoss(survivor: ReplicaMirror | undefined, end: number): void {
     let kept = 0
     if (survivor !== undefined) while (kept < this.committed.length && !this.lost(kept, survivor, end)) kept++
+    // No election can lose what was uploaded.
+    kept = Math.max(kept, this.committed.above(this.rules.tierHead(this.state)?.endOffset ?? 0))
     if (kept < this.committed.length) checkNoBetterCopy(this, kept, this.rules)
     if (kept < this.committed.length && survivor?.damaged === true) this.rules.damageCost(this.name)
     this.committed.keep(kept)

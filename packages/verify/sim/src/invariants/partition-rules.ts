@@ -1,4 +1,4 @@
-import { type ClusterImage, neededInSync, type PartitionImage } from '@millrace/metadata'
+import { type ClusterImage, neededInSync, type PartitionImage, type TierHead } from '@millrace/metadata'
 
 /** Settings and metadata that the checks of all partitions use. */
 export interface PartitionRules {
@@ -11,6 +11,7 @@ export interface PartitionRules {
   nextMinimums(topic: string): readonly number[]
   /** Whether the topic has a retention limit. Then each replica moves its log start by itself, at slightly different times. */
   limited(topic: string): boolean
+  tierHead(partition: PartitionImage): TierHead | null
   /** The epoch of the registered broker. */
   brokerEpoch(id: number): number | undefined
   /** Whether the broker's replica is in a full log directory. */

@@ -33,6 +33,8 @@ export class ReplicaMirror {
   transactions = new LoggedTransactions()
   /** The decisions in a log of `__transaction_state`; null for other topics. */
   coordinated: CoordinatedTransactions | null = null
+  /** Called for each batch that is read. */
+  onBatch: ((batch: Uint8Array) => void) | null = null
   problem: string | null = null
   directoryId: Uuid
   logStart = 0
@@ -183,6 +185,7 @@ export class ReplicaMirror {
       const base = baseOffset(bytes, at)
       this.list.push({ base, next: nextOffset(bytes, at), epoch: leaderEpoch(bytes, at), crc: storedCrc(bytes, at) })
       this.transactions.read(bytes, at)
+      this.onBatch?.(bytes.subarray(at, at + batch))
       // Damaged records cannot be decoded.
       if (this.coordinated !== null && !this.damaged) this.coordinated.read(bytes, at)
       at += batch

@@ -2,6 +2,7 @@ import { isControllerSpared } from './lasting-plan.ts'
 import { lastingKindOf } from './queues-plan.ts'
 import { losesElection } from './real-clients.ts'
 import type { ScenarioName } from './scenarios.ts'
+import { electsUncleanly } from './tiered-plan.ts'
 
 /** How often each kind of cluster is chosen. */
 const SHAPES = { one: 6, three: 70, five: 14, split: 10 }
@@ -18,6 +19,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   'held-back': { one: 100, three: 0, five: 0, split: 0 },
   consumers: { one: 70, three: 30, five: 0, split: 0 },
   queues: { one: 20, three: 80, five: 0, split: 0 },
+  tiered: { one: 10, three: 80, five: 4, split: 6 },
   migration: { one: 5, three: 90, five: 0, split: 5 },
 }
 
@@ -25,6 +27,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
 export function shapesOf(seed: number, scenario?: ScenarioName): typeof SHAPES {
   if (scenario === 'migration' && losesElection(seed)) return ONLY_THREE
   if (scenario === 'queues' && lastingKindOf(seed) !== null) return ONLY_THREE
+  if (scenario === 'tiered' && electsUncleanly(seed)) return ONLY_THREE
   if (scenario === 'lasting-fault' && isControllerSpared(seed)) return { one: 0, three: 0, five: 0, split: 100 }
   return SHAPES_OF[scenario ?? 'random'] ?? SHAPES
 }

@@ -1,5 +1,6 @@
 import type { Random, World } from '@millrace/base'
 import type { Life, Network, Schedule } from '@millrace/sim-world'
+import type { Invariants } from '../invariants/invariants.ts'
 import type { Workload } from '../workload/types.ts'
 import type { Cluster } from './cluster.ts'
 import { ConsumersRun } from './consumers-run.ts'
@@ -10,6 +11,7 @@ import { QueuesRun } from './queues-run.ts'
 import type { RunCounts } from './report.ts'
 import type { SimNode } from './sim-node.ts'
 import type { Story } from './story.ts'
+import { TieredRun } from './tiered-run.ts'
 
 /** Programs that drive a part of a run themselves, with faults and checks of their own. */
 export interface Course {
@@ -32,6 +34,7 @@ export interface CourseParts {
   readonly network: Network
   readonly random: Random
   readonly cluster: Cluster
+  readonly invariants: Invariants
   readonly judge: Judge
   readonly workload: Workload
   readonly story: Story
@@ -42,5 +45,6 @@ export function courseOf(plan: Plan, { schedule, network, random, ...rest }: Cou
   const parts = () => ({ ...rest, bench: { schedule, network, random: random.fork('lasting') } })
   if (plan.lasting !== undefined) return new LastingRun({ ...parts(), plan: plan.lasting })
   if (plan.consumers !== undefined) return new ConsumersRun({ ...parts(), plan: plan.consumers })
+  if (plan.tiered !== undefined) return new TieredRun({ ...parts(), plan: plan.tiered })
   return plan.queues === undefined ? null : new QueuesRun({ ...parts(), plan: plan.queues })
 }

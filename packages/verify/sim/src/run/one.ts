@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describeConsumers } from '../workload/consumers/plan.ts'
 import { describeQueues } from '../workload/queues/plan.ts'
+import { describeTiered } from '../workload/tiered/plan.ts'
 import { describeLasting } from './lasting-plan.ts'
 import { hasCaseTwins } from './names.ts'
 import { describeAct } from './act.ts'
@@ -69,6 +70,7 @@ export function describePlan(plan: Plan): string {
     ...(plan.consumers === undefined ? [] : [describeConsumers(plan.consumers)]),
     ...(plan.queues === undefined ? [] : [describeQueues(plan.queues)]),
     ...(plan.queues?.lasting ? [`lasting ${plan.queues.lasting}`] : []),
+    ...(plan.tiered === undefined ? [] : [describeTiered(plan.tiered)]),
     ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,

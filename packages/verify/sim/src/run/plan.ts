@@ -16,6 +16,7 @@ import { scenarioOfMixed, varied } from './variations.ts'
 import { drawWrongClocks, hasGoodClocks } from './wrong-clocks.ts'
 import type { ConsumersPlan } from '../workload/consumers/plan.ts'
 import type { ProgramPlan } from '../workload/programs/plan.ts'
+import type { TieredPlan } from '../workload/tiered/plan.ts'
 
 export { CALM_DISK, CALM_NETWORK }
 
@@ -86,6 +87,8 @@ export interface Plan {
   readonly killsBetweenParts?: true
   /** A share group. Absent in plans without one. */
   readonly queues?: QueuesRunPlan
+  /** Tiered topics and their bucket. Absent in plans without them. */
+  readonly tiered?: TieredPlan
   /** Absent in plans with the limits of production. */
   readonly limits?: SmallLimits
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */

@@ -8,7 +8,7 @@ import { GroupAdmin } from '../workload/queues/group-admin.ts'
 import { GroupModel } from '../workload/queues/group-model.ts'
 import { acknowledgedEnd, JobWriter } from '../workload/queues/job-writer.ts'
 import { type JobLog, Jobs } from '../workload/queues/jobs.ts'
-import { Machines } from '../workload/queues/machines.ts'
+import { Machines } from '../workload/machines.ts'
 import { GROUP, type JobTopic, type QueueStep, type WorkerPlan } from '../workload/queues/plan.ts'
 import type { QueueStage } from '../workload/queues/stage.ts'
 import { Workers } from '../workload/queues/workers.ts'
@@ -75,7 +75,7 @@ export class QueuesRun {
       count: (what) => void (this.paths[what] = (this.paths[what] ?? 0) + 1),
       broken: (invariant, detail) => judge.broken(new Violation(invariant, detail)),
     }
-    const machines = new Machines(this.stage)
+    const machines = new Machines(this.stage, plan.requestTimeoutMs)
     this.model = new GroupModel(this.stage)
     this.process = machines.process('writer', 'writer')
     this.writer = new JobWriter(this.stage, this.model, this.process)

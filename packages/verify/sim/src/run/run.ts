@@ -28,7 +28,9 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  if ((plan.lasting ?? plan.consumers ?? plan.queues) !== undefined) return new Simulation(plan, async () => undefined)
+  if (plan.tiered !== undefined) await loadInside()
+  if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
+    return new Simulation(plan, async () => undefined)
   if (plan.holdsBack === true) return new Simulation(plan, heldBackWork(plan.seed))
   if (plan.isMoving !== true) return new Simulation(plan)
   await loadInside()

@@ -290,6 +290,7 @@ const SCENARIOS = {
   'held-back': none,
   consumers: none,
   queues: none,
+  tiered: none,
   mixed: none,
 }
 

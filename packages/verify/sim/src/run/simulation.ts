@@ -156,7 +156,7 @@ export class Simulation implements NodeWatcher {
   }
 
   private async phases(): Promise<void> {
-    if (this.plan.queues !== undefined) this.course = this.newCourse()
+    if ((this.plan.queues ?? this.plan.tiered) !== undefined) this.course = this.newCourse()
     this.cluster.startAll()
     this.nemesis.start()
     for (const file of this.plan.foreign ?? [])
@@ -298,8 +298,8 @@ export class Simulation implements NodeWatcher {
   // Setup and report.
 
   private newCourse(): Course | null {
-    const { plan, schedule, network, random, cluster, judge, workload, story } = this
-    return courseOf(plan, { schedule, network, random, cluster, judge, workload, story })
+    const { plan, schedule, network, random, cluster, invariants, judge, workload, story } = this
+    return courseOf(plan, { schedule, network, random, cluster, invariants, judge, workload, story })
   }
 
   private newInvariants(): Invariants {

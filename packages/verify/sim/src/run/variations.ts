@@ -11,6 +11,7 @@ import { withQueues } from './queues-plan.ts'
 import { withConsumers, withMove, withPrograms } from './real-clients.ts'
 import { withRestores, withSlowBackups } from './restore-plans.ts'
 import type { ScenarioName } from './scenarios.ts'
+import { withTiers } from './tiered-plan.ts'
 
 type Variation = (plan: Plan) => Plan
 
@@ -32,6 +33,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   'real-clients': withPrograms,
   consumers: withConsumers,
   queues: withQueues,
+  tiered: withTiers,
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
   'new-topics': withNewTopics,

@@ -1,6 +1,6 @@
 import { Draw } from '@millrace/base'
 import { ClientWorker } from './client-worker.ts'
-import type { Machines } from './machines.ts'
+import type { Machines } from '../machines.ts'
 import type { QueueStep, WorkerPlan } from './plan.ts'
 import type { QueueStage } from './stage.ts'
 import { WireWorker } from './wire-worker.ts'

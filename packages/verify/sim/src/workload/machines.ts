@@ -1,18 +1,22 @@
 import { Draw } from '@millrace/base'
-import { type Crowd, SimClient } from '../client.ts'
-import { ClientProcess } from '../programs/client-process.ts'
-import { drawRates } from '../shape.ts'
-import type { QueueStage } from './stage.ts'
+import { type Crowd, SimClient } from './client.ts'
+import { ClientProcess } from './programs/client-process.ts'
+import { drawRates } from './shape.ts'
+
+/** What the clients of a scenario run on. */
+interface Stage extends Pick<Crowd, 'bench' | 'bootstrap' | 'epochMs'> {
+  readonly tell: (who: string, text: string) => void
+}
 
 /** Creates the processes of clients. */
 export class Machines {
-  private readonly stage: QueueStage
+  private readonly stage: Stage
   private readonly crowd: Crowd
 
-  constructor(stage: QueueStage) {
+  constructor(stage: Stage, requestTimeoutMs: number) {
     const { bench, bootstrap, epochMs } = stage
     // Unlike the real client, a wire client does not add the time for which a broker may hold a fetch.
-    const requestTimeoutUs = (stage.plan.requestTimeoutMs + 1_000) * 1_000
+    const requestTimeoutUs = (requestTimeoutMs + 1_000) * 1_000
     const rates = { ...drawRates(new Draw(bench.random.fork('rates'))), requestTimeoutUs }
     const ignore = (): void => undefined
     this.stage = stage

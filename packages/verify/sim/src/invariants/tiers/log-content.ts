@@ -1,0 +1,113 @@
+import {
+  baseOffset,
+  crcMatches,
+  isControl,
+  isTransactional,
+  leaderEpoch,
+  maxTimestamp,
+  nextOffset,
+  producerId,
+  readControl,
+  storedCrc,
+} from '@millrace/records'
+import { openBatch } from '../../workload/fetched.ts'
+import type { Batch, BatchList } from '../batch-list.ts'
+
+export interface LoggedRecord {
+  readonly offset: number
+  readonly timestamp: number
+  /** The value without its padding. It is unique in a run. */
+  readonly name: string
+}
+
+export interface LoggedBatch extends Batch {
+  readonly bytes: number
+  readonly maxTimestamp: number
+  readonly producer: number
+  readonly kind: 'plain' | 'transactional' | 'commit' | 'abort'
+  /** Empty for a marker. */
+  readonly records: readonly LoggedRecord[]
+}
+
+/** What is in the batches of a partition, as the replicas' files have shown it. Nothing is ever deleted here. */
+export class LogContent {
+  private readonly committed: BatchList
+  private readonly written = new Map<string, LoggedBatch>()
+
+  constructor(committed: BatchList) {
+    this.committed = committed
+  }
+
+  /** A replica has written this batch. */
+  add(bytes: Uint8Array): void {
+    const batch = identify(bytes)
+    if (this.written.has(keyOf(batch)) || !crcMatches(bytes, 0)) return
+    const records: LoggedRecord[] = []
+    const reader = isControl(bytes, 0) ? 'a marker' : openBatch(bytes)
+    if (typeof reader !== 'string')
+      while (reader.next()) {
+        const name = Buffer.from(reader.value ?? [])
+          .toString()
+          .trimEnd()
+        records.push({ offset: reader.offset, timestamp: reader.timestamp, name })
+      }
+    const header = { maxTimestamp: maxTimestamp(bytes, 0), producer: producerId(bytes, 0), kind: kindOf(bytes) }
+    this.written.set(keyOf(batch), { ...batch, ...header, bytes: bytes.length, records })
+  }
+
+  /** The committed batches that have offsets in [from, to). */
+  *between(from: number, to = Infinity): Generator<LoggedBatch> {
+    const { committed } = this
+    for (let at = committed.above(from); from < to && (committed.bases[at] ?? Infinity) < to; at++)
+      yield this.written.get(keyOf(committed.at(at))) as LoggedBatch
+  }
+
+  /** The committed records in [from, to). */
+  *records(from: number, to = Infinity): Generator<LoggedRecord> {
+    for (const { records } of this.between(from, to))
+      yield* records.filter(({ offset }) => offset >= from && offset < to)
+  }
+
+  /** How the transaction of a committed batch has ended. Other batches count as committed. */
+  outcomeOf({ kind, producer, next }: LoggedBatch): 'commit' | 'abort' | 'open' {
+    if (kind !== 'transactional') return 'commit'
+    for (const later of this.between(next))
+      if (later.producer === producer && (later.kind === 'commit' || later.kind === 'abort')) return later.kind
+    return 'open'
+  }
+
+  /** No replica ever had more bytes than this from an offset on. */
+  maxBytesFrom(offset: number): number {
+    return this.written.values().reduce((sum, { next, bytes }) => sum + (next > offset ? bytes : 0), 0)
+  }
+
+  /** Describes how consecutive batches differ from the committed log from `from` on, or returns null. */
+  difference(batches: readonly Uint8Array[], from: number): string | null {
+    const expected = this.between(from)
+    for (const bytes of batches) {
+      const due = expected.next()
+      const [found, wanted] = [keyOf(identify(bytes)), due.done === true ? 'nothing' : keyOf(due.value)]
+      if (found !== wanted) return `${found} where ${wanted} is committed`
+      if (!crcMatches(bytes, 0)) return `${found}, which is damaged`
+    }
+    return null
+  }
+}
+
+function identify(bytes: Uint8Array): Batch {
+  return {
+    base: baseOffset(bytes, 0),
+    next: nextOffset(bytes, 0),
+    epoch: leaderEpoch(bytes, 0),
+    crc: storedCrc(bytes, 0),
+  }
+}
+
+function keyOf({ base, next, epoch, crc }: Batch): string {
+  return `[${base},${next}) of epoch ${epoch} with CRC ${crc}`
+}
+
+function kindOf(bytes: Uint8Array): LoggedBatch['kind'] {
+  if (isControl(bytes, 0)) return readControl(bytes, 0).type === 'abort' ? 'abort' : 'commit'
+  return isTransactional(bytes, 0) ? 'transactional' : 'plain'
+}

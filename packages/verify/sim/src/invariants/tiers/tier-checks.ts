@@ -1,0 +1,92 @@
+import { INTERNAL_TOPICS } from '@millrace/base'
+import type { ClusterImage } from '@millrace/metadata'
+import { TOPICS_FOLDER } from '@millrace/tiering'
+import { demand } from '../demand.ts'
+import type { PartitionObserver } from '../invariants.ts'
+import type { PartitionModel } from '../partition-model.ts'
+import type { ReplicaWatch } from '../replica-watch.ts'
+import { TIER_PATHS, type TierFacts, TierModel, type TierPath } from './tier-model.ts'
+
+/** The invariants of tiered storage. They are checked at each change of the metadata, of a replica and of the bucket. */
+export class TierChecks implements PartitionObserver, TierFacts {
+  readonly objects: ReadonlyMap<string, Uint8Array>
+  readonly writers = new Map<string, number>()
+  readonly requested = new Map<string, number>()
+  readonly paths = Object.fromEntries(TIER_PATHS.map((path) => [path, 0])) as Record<TierPath, number>
+  latestWallMs = 0
+  private readonly models = new Map<PartitionModel, TierModel>()
+  /** The keys that any head has referred to. */
+  private readonly committedKeys = new Set<string>()
+  private readonly wallMs: () => number
+
+  /** `wallMs` returns the time of the clock that is furthest ahead. */
+  constructor(objects: ReadonlyMap<string, Uint8Array>, wallMs: () => number) {
+    this.objects = objects
+    this.wallMs = wallMs
+  }
+
+  /** The partitions of all topics that ever existed, except internal ones. */
+  get all(): readonly TierModel[] {
+    return [...this.models.values()]
+  }
+
+  get living(): readonly TierModel[] {
+    return this.all.filter(({ isDeleted }) => !isDeleted)
+  }
+
+  /** The objects of topics that no head refers to. */
+  get orphans(): readonly string[] {
+    const { living } = this
+    return [...this.objects.keys()].filter(
+      (key) => key.startsWith(TOPICS_FOLDER) && !living.some(({ keys }) => keys.has(key)),
+    )
+  }
+
+  count(path: TierPath): void {
+    this.paths[path]++
+  }
+
+  decided(image: ClusterImage, partitions: Iterable<PartitionModel>): void {
+    this.readClocks()
+    for (const log of partitions)
+      if (!this.models.has(log) && !INTERNAL_TOPICS.has(log.state.topic)) this.models.set(log, new TierModel(log, this))
+    for (const model of this.living) {
+      const { keys, log } = model
+      const { topic, topicId, partition } = log.state
+      model.isDeleted = !image.topics.has(topicId)
+      if (!model.isDeleted)
+        model.decided(image.tierHead(topicId, partition), image.configs({ kind: 'topic', name: topic }))
+      else if (keys.size > 0) this.count('tiered topic deleted')
+      if (model.keys !== keys) for (const key of model.keys) this.committedKeys.add(key)
+    }
+  }
+
+  wrote(log: PartitionModel, batch: Uint8Array): void {
+    this.models.get(log)?.content.add(batch)
+  }
+
+  replicaRan(watch: ReplicaWatch): void {
+    const model = this.models.get(watch.model)
+    this.readClocks()
+    if (model?.isDeleted === false) model.replicaRan(watch)
+  }
+
+  /** A node's write is about to take effect. */
+  writing(key: string, node: number): void {
+    if (!key.startsWith(TOPICS_FOLDER)) return
+    demand(!this.writers.has(key), 'written-once', () => `n${node} writes ${key} again`)
+    this.writers.set(key, node)
+  }
+
+  /** A node's removal is about to take effect. */
+  removing(key: string, node: number): void {
+    const owner = this.living.find(({ keys }) => keys.has(key))
+    demand(owner === undefined, 'head-is-in-bucket', () => `n${node} removes ${key}, but ${owner?.text}`)
+    if (this.writers.has(key) && !this.committedKeys.has(key)) this.count('abandoned object removed')
+  }
+
+  /** Retention trusts the clock of the leader. */
+  readClocks(): void {
+    this.latestWallMs = Math.max(this.latestWallMs, this.wallMs())
+  }
+}

@@ -1,0 +1,200 @@
+import { Draw, type World } from '@millrace/base'
+import { type BucketFault, type Life, SimBucket, SimClock } from '@millrace/sim-world'
+import { demand } from '../invariants/demand.ts'
+import type { Invariants } from '../invariants/invariants.ts'
+import { checkNoDuplicates, unfinishedWork } from '../invariants/tiers/settled-tiers.ts'
+import { TierChecks } from '../invariants/tiers/tier-checks.ts'
+import { Machines } from '../workload/machines.ts'
+import type { ClientProcess } from '../workload/programs/client-process.ts'
+import { TieredAdmin } from '../workload/tiered/admin.ts'
+import type { TieredPlan, TieredStep } from '../workload/tiered/plan.ts'
+import { TieredReader } from '../workload/tiered/reader.ts'
+import type { TieredStage } from '../workload/tiered/stage.ts'
+import { TieredWriter } from '../workload/tiered/writer.ts'
+import type { Bench } from '../workload/types.ts'
+import type { Cluster } from './cluster.ts'
+import { unsettled } from './convergence.ts'
+import { asViolation } from './ends.ts'
+import type { Judge } from './judge.ts'
+import type { SimNode } from './sim-node.ts'
+import type { Story } from './story.ts'
+
+const S = 1_000_000
+const CACHE_LOOK_US = 300_000
+const CACHE_FILE = /remote-cache/
+
+export interface TieredParts {
+  readonly plan: TieredPlan
+  readonly bench: Bench
+  readonly cluster: Cluster
+  readonly invariants: Invariants
+  readonly judge: Judge
+  readonly story: Story
+}
+
+/**
+ * Runs a cluster with a bucket. While both fail, programs write, replay and change tiered topics. Then the uploads and deletions must catch up,
+ * every record must be readable, and sweeps must leave only what the heads refer to.
+ */
+export class TieredRun {
+  readonly hasOperator = true
+  readonly counts = { acked: 0, valuesRead: 0 }
+  private readonly parts: TieredParts
+  private readonly draw: Draw
+  private readonly bucket: SimBucket
+  private readonly checks: TierChecks
+  private readonly stage: TieredStage
+  private readonly admin: TieredAdmin
+  private readonly writers: readonly TieredWriter[]
+  private readonly readers: readonly TieredReader[]
+  private readonly brokers: readonly SimNode[]
+  private readonly nodeOf = new Map<Life, number>()
+  /** The names of the programs that have not ended. */
+  private readonly running: string[] = []
+
+  constructor(parts: TieredParts) {
+    const { plan, bench, cluster, invariants, story } = parts
+    this.parts = parts
+    this.draw = new Draw(bench.random.fork('steps'))
+    this.brokers = cluster.nodes.filter(({ machine }) => machine.config.broker)
+    this.bucket = new SimBucket({
+      schedule: bench.schedule,
+      random: bench.random.fork('bucket'),
+      pageEntries: this.draw.pick([5, 1_000]),
+      changing: (key, bytes, by) => this.changing(key, bytes, by),
+    })
+    this.bucket.faults = plan.bucket
+    this.checks = new TierChecks(this.bucket.objects, () =>
+      Math.max(...this.brokers.map(({ machine }) => machine.clock.wallMs())),
+    )
+    invariants.observer = this.checks
+    const tell = (who: string, text: string): void => story.tell(who, text)
+    const bootstrap = this.brokers.map(({ machine }) => ({ host: machine.host, port: 9092 }))
+    const machines = new Machines({ bench, bootstrap, epochMs: new SimClock({ nowUs: 0 }).wallMs(), tell }, 2_000)
+    const { checks, counts } = this
+    const stage = {
+      plan,
+      bench,
+      machines,
+      brokers: this.brokers.map(({ id }) => id),
+      checks,
+      counts,
+      isCalm: false,
+      tell,
+    }
+    this.stage = stage
+    this.admin = new TieredAdmin(stage)
+    this.writers = plan.topics.flatMap((topic) => [
+      new TieredWriter(stage, topic, 'idempotent'),
+      ...(topic.isTransactional ? [new TieredWriter(stage, topic, 'transactional')] : []),
+    ])
+    this.readers = [new TieredReader(stage, 0), new TieredReader(stage, 1)]
+    this.start()
+  }
+
+  get paths(): Readonly<Record<string, number>> {
+    const faults = Object.entries(this.bucket.counts).map(
+      ([fault, count]) => [`bucket request ${fault}`, count] as const,
+    )
+    return { ...this.checks.paths, ...Object.fromEntries(faults) }
+  }
+
+  /** A process of a node starts. Give it the returned world. */
+  spawned(node: SimNode, life: Life, world: World): World {
+    this.nodeOf.set(life, node.id)
+    return { ...world, openObjectStore: () => this.bucket.store(life) }
+  }
+
+  /** Call it when the faults of the plan have ended. */
+  async run(): Promise<void> {
+    const { judge, cluster, invariants } = this.parts
+    const { checks, readers } = this
+    this.stage.isCalm = true
+    this.bucket.heal()
+    await judge.waitUntil('liveness', () => this.unfinished() ?? unsettled(cluster.nodes, []))
+    await judge.waitUntil('transactions-end', () => invariants.openTransaction())
+    const nowMs = this.admin.process.wallMs()
+    await judge.waitUntil(
+      'tiers-catch-up',
+      () => checks.living.map((model) => unfinishedWork(model, nowMs)).find(Boolean) ?? null,
+    )
+    for (const reader of readers) this.launch('a reader', () => reader.readAll())
+    await judge.waitUntil('acked-is-readable', () => readers.flatMap(({ behind }) => behind)[0] ?? this.unfinished())
+    for (const writer of this.writers) writer.checkAcknowledged()
+    for (const model of checks.all) checkNoDuplicates(model)
+    await this.sweep()
+    judge.after(0, () => this.admin.process.kill())
+  }
+
+  private start(): void {
+    const { plan, judge } = this.parts
+    for (const topic of plan.topics) void this.admin.process.run(() => this.admin.maintain(topic))
+    for (const writer of this.writers) this.launch(writer.process.name, () => writer.run(), writer.process)
+    for (const reader of this.readers) this.launch('a reader', () => reader.roam())
+    for (const step of plan.steps) judge.after(step.atUs, () => this.step(step.do))
+    this.watchCaches()
+  }
+
+  private step(what: TieredStep['do']): void {
+    const { draw, stage } = this
+    if (stage.isCalm) return
+    if (!what.startsWith('bucket-')) return this.launch(what, () => this.admin.step(what))
+    const nodes = draw.chance(50) ? stage.brokers : [draw.pick(stage.brokers)]
+    const forUs = draw.around(1.5 * S)
+    stage.tell('nemesis', `${what} for node ${nodes.join(', ')} for ${forUs / S} s`)
+    this.bucket.outage(what.slice('bucket-'.length) as BucketFault, forUs, (life) =>
+      nodes.includes(this.nodeOf.get(life) ?? -1),
+    )
+  }
+
+  private changing(key: string, bytes: Uint8Array | null, by: Life): void {
+    const node = this.nodeOf.get(by) ?? -1
+    this.stage.tell('bucket', `${by.name} ${bytes === null ? 'removes' : 'writes'} ${key}`)
+    if (bytes === null) this.checks.removing(key, node)
+    else this.checks.writing(key, node)
+  }
+
+  /** Once the last late write has arrived, each broker gets two sweeps for the objects that no head refers to. */
+  private async sweep(): Promise<void> {
+    const { judge, bench } = this.parts
+    await judge.drive(Math.max(bench.schedule.nowUs, this.bucket.settledUs))
+    const orphans = new Set(this.checks.orphans)
+    const left = (): string | undefined => this.checks.orphans.find((key) => orphans.has(key))
+    const rounds = (): number[] =>
+      this.brokers.map(({ running }) => running?.broker?.status().tiering?.sweepRounds ?? 0)
+    const before = rounds()
+    const haveSwept = (): boolean => rounds().every((count, at) => count >= (before[at] ?? 0) + 2)
+    await judge.waitUntil('no-orphans', () => (left() === undefined || haveSwept() ? null : `${left()} is not swept`))
+    demand(left() === undefined, 'no-orphans', () => `after two sweeps no manifest lists ${left()}`)
+  }
+
+  private watchCaches(): void {
+    for (const { machine, id } of this.brokers) {
+      const { storage, config } = machine
+      const files = storage.files.filter((path) => CACHE_FILE.test(path))
+      if (files.length === 0) continue
+      const limit = Number(config.properties.get('remote.log.cache.bytes'))
+      const room = new Uint8Array(limit + 1)
+      const bytes = files.reduce((sum, path) => sum + storage.peek(path, 0, room), 0)
+      demand(
+        bytes <= limit,
+        'cache-is-bounded',
+        () => `n${id} has ${bytes} bytes in its cache of ${limit}: ${files.join(' ')}`,
+      )
+      this.checks.count('chunk cached on disk')
+    }
+    this.parts.judge.after(CACHE_LOOK_US, () => this.watchCaches())
+  }
+
+  private launch(name: string, work: () => Promise<void>, process: ClientProcess = this.admin.process): void {
+    this.running.push(name)
+    process.run(work).then(
+      () => this.running.splice(this.running.indexOf(name), 1),
+      (error: unknown) => this.parts.judge.broken(asViolation(error)),
+    )
+  }
+
+  private unfinished(): string | null {
+    return this.running.length === 0 ? null : `${this.running.join(', ')} does not finish`
+  }
+}

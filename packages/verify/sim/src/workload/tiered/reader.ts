@@ -1,0 +1,163 @@
+import { ErrorCode, errorName } from '@millrace/base'
+import { FetchApi, type FetchRequest, ListOffsetsApi } from '@millrace/protocol'
+import { type FetchedPartition, ReadCheck, SPECIAL_TIMES } from '../../invariants/tiers/read-check.ts'
+import type { TierModel } from '../../invariants/tiers/tier-model.ts'
+import type { SimClient } from '../client.ts'
+import { partitionToFetch, PLAIN_FETCH } from '../fetch-request.ts'
+import { ClientFetchSession } from '../fetch-session.ts'
+import { committedBatches } from '../transactions/committed-reads.ts'
+import { ask, sleep } from '../transactions/transactional-producer.ts'
+import type { TieredStage } from './stage.ts'
+
+const [, FETCH_VERSION] = FetchApi.versions
+const [, LIST_VERSION] = ListOffsetsApi.versions
+
+/**
+ * A consumer that replays all partitions and searches in them. It takes leaders and their epochs from the committed metadata, so that no
+ * stale leader can excuse a response.
+ */
+export class TieredReader {
+  private readonly stage: TieredStage
+  private readonly client: SimClient
+  private readonly isolationLevel: 0 | 1
+  private readonly positions = new Map<TierModel, number>()
+  /** Null for a reader without fetch sessions. */
+  private readonly sessions: ReadonlyMap<number, ClientFetchSession> | null
+  private readonly partitionMaxBytes: number
+
+  constructor(stage: TieredStage, isolationLevel: 0 | 1) {
+    this.stage = stage
+    this.isolationLevel = isolationLevel
+    this.client = stage.machines.wire('reader', `reader-${isolationLevel}`)
+    const { draw } = this.client
+    this.sessions = draw.chance(50) ? new Map(stage.brokers.map((id) => [id, new ClientFetchSession()])) : null
+    this.partitionMaxBytes = draw.pick([300, 2_000, 1_000_000])
+    this.client.begin({ wake: () => undefined })
+  }
+
+  /** Describes the partitions that were not read to their ends. */
+  get behind(): readonly string[] {
+    return this.unread.map(
+      (model) => `${this.client.name} is at ${this.positions.get(model)} of ${model.log.end}; ${model.text}`,
+    )
+  }
+
+  private get unread(): readonly TierModel[] {
+    return this.stage.checks.living.filter((model) => (this.positions.get(model) ?? -1) < model.log.end)
+  }
+
+  /** Reads and jumps around until the faults end. */
+  async roam(): Promise<void> {
+    const { stage, client, positions } = this
+    const { draw } = client
+    while (!stage.isCalm) {
+      await sleep(client, draw.around(80_000))
+      if (stage.checks.living.length === 0) continue
+      const model = draw.pick(stage.checks.living)
+      const { state, end } = model.log
+      if (draw.chance(this.unread.includes(model) ? 10 : 50)) positions.set(model, draw.between(0, end))
+      if (!positions.has(model)) await this.lookUp(model, SPECIAL_TIMES.earliest)
+      else if (draw.chance(25)) await this.lookUp(model, this.drawTime(model))
+      else await this.fetch(draw.chance(10) ? draw.pick(state.replicas) : state.leader)
+    }
+  }
+
+  /** Reads every partition from its log start to its end, after a search in each has succeeded. */
+  async readAll(): Promise<void> {
+    const { client, positions } = this
+    for (const model of this.stage.checks.living) {
+      const time = this.drawTime(model)
+      positions.clear()
+      do await sleep(client, 20_000)
+      while (!(await this.lookUp(model, time)))
+    }
+    positions.clear()
+    for (let [model] = this.unread; model !== undefined; [model] = this.unread) {
+      await (positions.has(model) ? this.fetch(model.log.state.leader) : this.lookUp(model, SPECIAL_TIMES.earliest))
+      await sleep(client, 10_000)
+    }
+  }
+
+  private drawTime({ content, log }: TierModel): number {
+    const { draw } = this.client
+    const [record] = content.records(draw.between(0, log.end))
+    return record === undefined || draw.chance(40)
+      ? draw.pick(Object.values(SPECIAL_TIMES))
+      : record.timestamp + draw.between(-1, 1)
+  }
+
+  /** Continues at the result. The request has no topic ID, so it goes only to a leader that knows this topic. */
+  private async lookUp(model: TierModel, timestamp: number): Promise<boolean> {
+    const { topic, partition, leader } = model.log.state
+    const connection = this.client.connectionTo(leader)
+    if (connection === null || model.leader === undefined) return false
+    const check = new ReadCheck(model, leader, this.stage.checks)
+    const partitions = [{ partitionIndex: partition, currentLeaderEpoch: check.epoch, timestamp }]
+    const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: topic, partitions }], timeoutMs: 2_000 }
+    const answer = (await ask(connection, ListOffsetsApi, [LIST_VERSION, LIST_VERSION], request))?.topics[0]
+      ?.partitions[0]
+    if (answer?.errorCode !== ErrorCode.NONE || !check.applies) return false
+    check.listed(timestamp, answer)
+    if (answer.offset >= 0) this.positions.set(model, answer.offset)
+    return true
+  }
+
+  /** Fetches the partitions that a broker leads, and during the faults sometimes those that it follows. */
+  private async fetch(broker: number): Promise<void> {
+    const { stage, client, positions } = this
+    const connection = client.connectionTo(broker)
+    if (connection === null) return client.view.doubt()
+    const mayFollow = !stage.isCalm && client.draw.chance(20)
+    const checks = stage.checks.living
+      .filter((model) => positions.has(model) && (mayFollow || model.log.state.leader === broker))
+      .map((model) => new ReadCheck(model, broker, stage.checks))
+    const session = this.sessions?.get(broker)
+    const request = this.request(checks)
+    const response = await ask(
+      connection,
+      FetchApi,
+      [FETCH_VERSION, FETCH_VERSION],
+      session?.narrow(request, FETCH_VERSION) ?? request,
+    )
+    session?.answered(response)
+    for (const { topicId, partitions } of response?.responses ?? [])
+      for (const answer of partitions) {
+        const check = checks.find(
+          ({ model: { log } }) => log.state.topicId === topicId && log.state.partition === answer.partitionIndex,
+        )
+        if (check?.applies === true) this.take(check, answer)
+      }
+  }
+
+  private request(checks: readonly ReadCheck[]): FetchRequest {
+    const { isolationLevel, partitionMaxBytes, positions } = this
+    const { draw } = this.client
+    const topics = [...Map.groupBy(checks, ({ model }) => model.log.state.topicId)].map(([topicId, own]) => ({
+      topic: own[0]?.model.log.state.topic ?? '',
+      topicId,
+      partitions: own.map(({ model, epoch }) =>
+        partitionToFetch({
+          partition: model.log.state.partition,
+          fetchOffset: positions.get(model) ?? 0,
+          currentLeaderEpoch: epoch,
+          partitionMaxBytes,
+        }),
+      ),
+    }))
+    const sizes = { minBytes: draw.pick([1, 1, 3_000]), maxBytes: draw.pick([1_000, 1_000_000, 1_000_000]) }
+    return { ...PLAIN_FETCH, ...sizes, maxWaitMs: draw.pick([0, 50, 300]), isolationLevel, topics }
+  }
+
+  private take(check: ReadCheck, answer: FetchedPartition): void {
+    const { stage, positions, client } = this
+    const { model } = check
+    const from = positions.get(model) ?? 0
+    check.fetched(answer, from, this.isolationLevel)
+    const { next, records } = committedBatches(answer, from)
+    stage.counts.valuesRead += records
+    positions.set(model, next)
+    if (answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) positions.delete(model)
+    else if (answer.errorCode !== ErrorCode.NONE && stage.isCalm)
+      stage.tell(client.name, `${errorName(answer.errorCode)} at ${from} of ${model.log.name}`)
+  }
+}
