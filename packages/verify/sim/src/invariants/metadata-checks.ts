@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { EntryKind, Uuid } from '@millrace/base'
 import {
   type BrokerImage,
@@ -90,6 +91,8 @@ export class MetadataChecks {
   private takePartition(index: number, now: PartitionImage): void {
     const key = partitionKey(now.topicId, now.partition)
     const old = this.partitions.asOf(key, index) ?? null
+    // Only the head of its remote tier has changed.
+    if (this.image.tierHead(now.topicId, now.partition) !== null && isDeepStrictEqual(now, old)) return
     this.partitions.set(key, index, now)
     const name = (): string => nameOf(now)
     this.isrIsActive(now)

@@ -58,7 +58,8 @@ export class LogContent {
   /** The committed batches that have offsets in [from, to). */
   *between(from: number, to = Infinity): Generator<LoggedBatch> {
     const { committed } = this
-    for (let at = committed.above(from); from < to && (committed.bases[at] ?? Infinity) < to; at++)
+    if (from >= to) return
+    for (let at = committed.above(from); (committed.bases[at] ?? Infinity) < to; at++)
       yield this.written.get(keyOf(committed.at(at))) as LoggedBatch
   }
 
@@ -78,7 +79,7 @@ export class LogContent {
 
   /** No replica ever had more bytes than this from an offset on. */
   maxBytesFrom(offset: number): number {
-    return this.written.values().reduce((sum, { next, bytes }) => sum + (next > offset ? bytes : 0), 0)
+    return [...this.written.values()].reduce((sum, { next, bytes }) => sum + (next > offset ? bytes : 0), 0)
   }
 
   /** Describes how consecutive batches differ from the committed log from `from` on, or returns null. */

@@ -95,14 +95,14 @@ export class ReadCheck {
       case SPECIAL_TIMES.maxTimestamp:
         return (
           this.isRecord(offset, timestamp) &&
-          content.records(deletedBelow, this.end).every((one) => one.timestamp <= timestamp)
+          [...content.records(deletedBelow, this.end)].every((one) => one.timestamp <= timestamp)
         )
       default:
         if (offset >= 0 && offset < this.localStart) this.facts.count('time found in the bucket')
         return (
           this.isRecord(offset, timestamp) &&
           (offset < 0 || timestamp >= time) &&
-          content.records(deletedBelow, offset < 0 ? this.end : offset).every((one) => one.timestamp < time)
+          [...content.records(deletedBelow, offset < 0 ? this.end : offset)].every((one) => one.timestamp < time)
         )
     }
   }

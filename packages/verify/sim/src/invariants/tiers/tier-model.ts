@@ -1,20 +1,10 @@
-import type { PartitionImage, TierHead } from '@millrace/metadata'
+import { NO_TIER_HEAD, type PartitionImage, type TierHead } from '@millrace/metadata'
 import { splitBatches } from '@millrace/records'
 import { decodeManifest, decodePage, objectKey, parseObjectName, type RemoteSegment } from '@millrace/tiering'
 import { demand } from '../demand.ts'
 import type { PartitionModel } from '../partition-model.ts'
 import type { ReplicaWatch } from '../replica-watch.ts'
 import { LogContent } from './log-content.ts'
-
-const NO_HEAD: TierHead = {
-  manifest: null,
-  endOffset: 0,
-  lastEpoch: -1,
-  bytes: 0,
-  segments: 0,
-  version: 0,
-  startOffset: 0,
-}
 
 /** What the models of all partitions share. */
 export interface TierFacts {
@@ -52,7 +42,7 @@ export type TierPath = (typeof TIER_PATHS)[number]
 export class TierModel {
   readonly log: PartitionModel
   readonly content: LogContent
-  head: TierHead = NO_HEAD
+  head: TierHead = NO_TIER_HEAD
   segments: readonly RemoteSegment[] = []
   /** The keys of all objects that the head refers to. */
   keys: ReadonlySet<string> = new Set()
@@ -85,7 +75,7 @@ export class TierModel {
 
   /** The replica of the current leader, if it knows that it leads. */
   get leader(): ReplicaWatch | undefined {
-    return this.log.watches.values().find(({ leads }) => leads === this.log.state.leaderEpoch)
+    return [...this.log.watches].find(({ leads }) => leads === this.log.state.leaderEpoch)
   }
 
   /** A retention setting of the topic; Infinity if it has none. */
@@ -100,7 +90,7 @@ export class TierModel {
     this.settings = new Map(settings)
     this.retentionMs = Math.min(this.retentionMs, this.limit('retention.ms'))
     this.retentionBytes = Math.min(this.retentionBytes, this.limit('retention.bytes'))
-    if ((head ?? NO_HEAD) !== this.head) this.moveHead(head ?? NO_HEAD)
+    if ((head ?? NO_TIER_HEAD) !== this.head) this.moveHead(head ?? NO_TIER_HEAD)
     if (uncleanEpoch > this.before.leaderEpoch) {
       // A log start that only the replicas knew can be lost with them.
       this.goneBelow = Math.min(this.goneBelow, this.head.startOffset)
@@ -124,12 +114,10 @@ export class TierModel {
     if (start <= this.deletedBelow) return
     const { content, facts, log } = this
     const from = Math.max(this.deletedBelow, facts.requested.get(log.name) ?? 0)
-    const needed = content
-      .between(from, start)
-      .find(
-        ({ maxTimestamp, next }) =>
-          facts.latestWallMs - maxTimestamp < this.retentionMs && content.maxBytesFrom(next) < this.retentionBytes,
-      )
+    const needed = [...content.between(from, start)].find(
+      ({ maxTimestamp, next }) =>
+        facts.latestWallMs - maxTimestamp < this.retentionMs && content.maxBytesFrom(next) < this.retentionBytes,
+    )
     demand(
       needed === undefined,
       invariant,

@@ -53,7 +53,8 @@ export class TieredWriter {
       const end = offset < 0 ? Infinity : offset + 1
       demand(
         lives.some(
-          ({ log, content }) => log.uncleanEpoch >= 0 || content.records(offset, end).some((one) => one.name === name),
+          ({ log, content }) =>
+            log.uncleanEpoch >= 0 || [...content.records(offset, end)].some((one) => one.name === name),
         ),
         'acked-is-readable',
         () => `${name} was acknowledged at offset ${offset} of ${topic}-${partition}, but is not there`,
