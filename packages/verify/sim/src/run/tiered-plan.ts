@@ -85,6 +85,8 @@ function drawProperties(draw: Draw): Plan['properties'] {
 
 function drawLimits(draw: Draw): SmallLimits {
   return {
+    manifestSegments: draw.pick([2, 3, 8]),
+    uploadPieceBytes: draw.pick([512, 4_096]),
     remoteBlockBytes: draw.pick([1, 400, 2_000]),
     remoteChunkBytes: draw.pick([512, 2_048]),
     remoteChunkMemoryBytes: draw.pick([4_096, 16_384]),

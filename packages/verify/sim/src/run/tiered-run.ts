@@ -21,7 +21,7 @@ import type { Story } from './story.ts'
 
 const S = 1_000_000
 const CACHE_LOOK_US = 300_000
-const CACHE_FILE = /remote-cache/
+const CACHE_FILE = /\/remote-log-cache\//
 
 export interface TieredParts {
   readonly plan: TieredPlan

@@ -77,9 +77,14 @@ export class LogContent {
     return 'open'
   }
 
+  /** All batches from an offset on that any replica ever had, committed or not. */
+  writtenFrom(offset: number): readonly LoggedBatch[] {
+    return [...this.written.values()].filter(({ next }) => next > offset)
+  }
+
   /** No replica ever had more bytes than this from an offset on. */
   maxBytesFrom(offset: number): number {
-    return [...this.written.values()].reduce((sum, { next, bytes }) => sum + (next > offset ? bytes : 0), 0)
+    return this.writtenFrom(offset).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   /** Describes how consecutive batches differ from the committed log from `from` on, or returns null. */

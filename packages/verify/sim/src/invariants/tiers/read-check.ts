@@ -92,11 +92,11 @@ export class ReadCheck {
         return ends.has(offset + 1) && (!hasRemote || offset + 1 >= this.localStart)
       case SPECIAL_TIMES.earliestPending:
         return (ends.has(offset) || offset <= deletedBelow) && (!hasRemote || offset >= this.localStart)
-      case SPECIAL_TIMES.maxTimestamp:
-        return (
-          this.isRecord(offset, timestamp) &&
-          [...content.records(deletedBelow, this.end)].every((one) => one.timestamp <= timestamp)
-        )
+      case SPECIAL_TIMES.maxTimestamp: {
+        // As in Kafka, there is no result while the newest record is not committed.
+        const max = offset < 0 ? Math.max(...content.writtenFrom(this.end).map((one) => one.maxTimestamp)) : timestamp
+        return this.isRecord(offset, timestamp) && [...content.records(deletedBelow, this.end)].every((one) => one.timestamp <= max)
+      }
       default:
         if (offset >= 0 && offset < this.localStart) this.facts.count('time found in the bucket')
         return (
