@@ -3,6 +3,7 @@ import { demand } from './demand.ts'
 import { partitionText } from './metadata-checks.ts'
 import type { PartitionModel } from './partition-model.ts'
 import type { PartitionRules } from './partition-rules.ts'
+import type { ReplicaMirror } from './replica-mirror.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
 /** A leader has everything that was committed before its epoch. So its followers may truncate only batches that were committed later. */
@@ -28,6 +29,21 @@ export function lostToCrash({ mirror, name }: ReplicaWatch, before: BatchList, a
     () =>
       `${name} restarts without ${batchText(before, at)}, although its log was durable up to ${durableBefore}; now the log is [${logStart},${list.end})`,
   )
+}
+
+/** Whether a new leader whose log ends at `end` lacks the committed batch `at`. A damaged batch in the middle is not lost, because other replicas still have it. */
+export function isLost(
+  { committed, written }: PartitionModel,
+  at: number,
+  survivor: ReplicaMirror,
+  end: number,
+): boolean {
+  const { list, logStart, damaged } = survivor
+  const base = committed.bases[at] as number
+  const held = list.find(base)
+  if (base < logStart || (held !== -1 && committed.same(at, list, held))) return false
+  if (!damaged || base >= end) return true
+  return held !== -1 && written.has(base, list.crcs[held])
 }
 
 /**

@@ -3,7 +3,7 @@ import { BatchList, batchText } from './batch-list.ts'
 import type { EndedTransaction } from './coordinated-transactions.ts'
 import { demand } from './demand.ts'
 import { Denials } from './denials.ts'
-import { checkNoBetterCopy, lostToCrash, lostToLeader } from './lost-batches.ts'
+import { checkNoBetterCopy, isLost, lostToCrash, lostToLeader } from './lost-batches.ts'
 import { partitionText } from './metadata-checks.ts'
 import { Promises } from './promises.ts'
 import { countChange, type PartitionRules } from './partition-rules.ts'
@@ -41,15 +41,17 @@ export class PartitionModel {
   readonly mirrors = new Map<number, ReplicaMirror>()
   readonly watches = new Set<ReplicaWatch>()
   readonly promises: Promises
+  readonly written = new WrittenBatches()
   readonly denials = new Denials(this)
   /** The epoch after the last unclean election; -1 if there was none. */
   uncleanEpoch = -1
   private readonly leaderships = new Map<number, Leadership>()
   private readonly elected = new Map<number, number>()
-  private readonly written = new WrittenBatches()
   private readonly rules: PartitionRules
   /** Nodes that were removed from the replicas and have not been in sync since. They may have deleted their log. */
   private readonly left = new Set<number>()
+  /** The end of the remote tier at the last unclean election. The records below it stay committed, even if no replica has them. */
+  private uploadedAtLoss = 0
   private lastComplete: readonly number[] = []
 
   constructor(state: PartitionImage, rules: PartitionRules) {
@@ -145,23 +147,14 @@ export class PartitionModel {
   /** `end` is the log end of the new leader, even if a part of its log is unreadable. */
   private acceptLoss(survivor: ReplicaMirror | undefined, end: number): void {
     let kept = 0
-    if (survivor !== undefined) while (kept < this.committed.length && !this.lost(kept, survivor, end)) kept++
-    // No election can lose what was uploaded.
-    kept = Math.max(kept, this.committed.above(this.rules.tierHead(this.state)?.endOffset ?? 0))
+    if (survivor !== undefined) while (kept < this.committed.length && !isLost(this, kept, survivor, end)) kept++
+    this.uploadedAtLoss = this.rules.tierHead(this.state)?.endOffset ?? 0
+    kept = Math.max(kept, this.committed.above(this.uploadedAtLoss))
     if (kept < this.committed.length) checkNoBetterCopy(this, kept, this.rules)
     if (kept < this.committed.length && survivor?.damaged === true) this.rules.damageCost(this.name)
     this.committed.keep(kept)
     this.by.length = kept
     this.end = this.committed.end
-  }
-
-  /** Whether a batch in the middle of the log is damaged. It is not lost, because other replicas still have it. */
-  private lost(at: number, { list, logStart, damaged }: ReplicaMirror, end: number): boolean {
-    const base = this.committed.bases[at] as number
-    const held = list.find(base)
-    if (base < logStart || (held !== -1 && this.committed.same(at, list, held))) return false
-    if (!damaged || base >= end) return true
-    return held !== -1 && this.written.has(base, list.crcs[held])
   }
 
   // Log content.
@@ -375,7 +368,7 @@ export class PartitionModel {
   /** StrongIsr: every replica that may be elected cleanly has all committed records of [from, to), on disk if brokers sync. */
   mustHold(id: number, { from, to }: Part, why: () => string): void {
     const { committed } = this
-    if (committed.length === 0 || committed.end <= from) return
+    if (committed.length === 0 || committed.end <= Math.max(from, this.uploadedAtLoss)) return
     const mirror = this.mirrors.get(id)
     demand(
       mirror !== undefined,
@@ -383,7 +376,7 @@ export class PartitionModel {
       () => `${this.name}: n${id} has no log, but [0,${this.end}) is committed; ${why()}`,
     )
     if (!mirror.counts) return
-    let at = committed.above(Math.max(from, mirror.logStart))
+    let at = committed.above(Math.max(from, mirror.logStart, this.uploadedAtLoss))
     for (; at < committed.length && (committed.bases[at] as number) < to; at++) {
       const missing = mirror.missing(this.committed, at)
       demand(

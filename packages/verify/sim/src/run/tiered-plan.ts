@@ -1,12 +1,13 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { drawTiered } from '../workload/tiered/plan.ts'
+import type { Act } from './act.ts'
 import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
 import type { Plan } from './plan.ts'
 import type { SmallLimits } from './small-limits.ts'
 
 const S = 1_000_000
-const HORIZON_US = 24 * S
+const HORIZON_US = 18 * S
 
 /** Every fifth seed causes unclean elections. */
 export function electsUncleanly(seed: number): boolean {
@@ -49,7 +50,7 @@ function drawActs(draw: Draw, { seed, nodes }: Plan): Plan['acts'] {
   const options: FaultSequenceOptions = {
     nodes: nodes.map(({ id }) => id),
     clients: ['writer', 'reader'],
-    fromUs: 4 * S,
+    fromUs: 3 * S,
     toUs: HORIZON_US - 2 * S,
     // The model learns the content of the committed log from the files of the replicas.
     without: ['damage'],
@@ -57,14 +58,19 @@ function drawActs(draw: Draw, { seed, nodes }: Plan): Plan['acts'] {
   }
   const wipes = draw.chance(30) ? [drawAct(draw, options, 'wipe', draw.between(8 * S, options.toUs))] : []
   return [...drawFaultSequence(draw, options), ...wipes]
-    .filter(({ atUs }) => atUs < HORIZON_US)
+    .filter((act) => act.atUs < HORIZON_US && !delaysRetention(act))
     .toSorted((a, b) => a.atUs - b.atUs)
+}
+
+/** After a large jump of its clock a broker holds retention back for longer than a run takes. */
+function delaysRetention(act: Act): boolean {
+  return act.kind === 'clock-jump' && Math.abs(act.byMs) > 2_000
 }
 
 function drawProperties(draw: Draw): Plan['properties'] {
   return {
     'flush.mode': 'fsync',
-    'controller.quorum.election.timeout.ms': String(draw.pick([500, 1_000])),
+    'controller.quorum.election.timeout.ms': String(draw.pick([1_000, 2_000])),
     'log.retention.ms': '-1',
     'log.retention.check.interval.ms': String(draw.pick([300, 1_000])),
     'log.roll.ms': String(draw.pick([2_000, 604_800_000])),

@@ -12,6 +12,7 @@ import { TieredReader } from '../workload/tiered/reader.ts'
 import type { TieredStage } from '../workload/tiered/stage.ts'
 import { TieredWriter } from '../workload/tiered/writer.ts'
 import type { Bench } from '../workload/types.ts'
+import { CacheSizes } from './cache-sizes.ts'
 import type { Cluster } from './cluster.ts'
 import { unsettled } from './convergence.ts'
 import { asViolation } from './ends.ts'
@@ -21,7 +22,6 @@ import type { Story } from './story.ts'
 
 const S = 1_000_000
 const CACHE_LOOK_US = 300_000
-const CACHE_FILE = /\/remote-log-cache\//
 
 export interface TieredParts {
   readonly plan: TieredPlan
@@ -48,6 +48,7 @@ export class TieredRun {
   private readonly writers: readonly TieredWriter[]
   private readonly readers: readonly TieredReader[]
   private readonly brokers: readonly SimNode[]
+  private readonly caches = new CacheSizes(() => this.checks.count('chunk cached on disk'))
   private readonly nodeOf = new Map<Life, number>()
   /** The names of the programs that have not ended. */
   private readonly running: string[] = []
@@ -102,6 +103,7 @@ export class TieredRun {
   /** A process of a node starts. Give it the returned world. */
   spawned(node: SimNode, life: Life, world: World): World {
     this.nodeOf.set(life, node.id)
+    this.caches.spawned(node)
     return { ...world, openObjectStore: () => this.bucket.store(life) }
   }
 
@@ -169,20 +171,7 @@ export class TieredRun {
   }
 
   private watchCaches(): void {
-    for (const { machine, id } of this.brokers) {
-      const { storage, config } = machine
-      const files = storage.files.filter((path) => CACHE_FILE.test(path))
-      if (files.length === 0) continue
-      const limit = Number(config.properties.get('remote.log.cache.bytes'))
-      const room = new Uint8Array(limit + 1)
-      const bytes = files.reduce((sum, path) => sum + storage.peek(path, 0, room), 0)
-      demand(
-        bytes <= limit,
-        'cache-is-bounded',
-        () => `n${id} has ${bytes} bytes in its cache of ${limit}: ${files.join(' ')}`,
-      )
-      this.checks.count('chunk cached on disk')
-    }
+    for (const node of this.brokers) this.caches.check(node)
     this.parts.judge.after(CACHE_LOOK_US, () => this.watchCaches())
   }
 

@@ -95,7 +95,10 @@ export class ReadCheck {
       case SPECIAL_TIMES.maxTimestamp: {
         // As in Kafka, there is no result while the newest record is not committed.
         const max = offset < 0 ? Math.max(...content.writtenFrom(this.end).map((one) => one.maxTimestamp)) : timestamp
-        return this.isRecord(offset, timestamp) && [...content.records(deletedBelow, this.end)].every((one) => one.timestamp <= max)
+        return (
+          this.isRecord(offset, timestamp) &&
+          [...content.records(deletedBelow, this.end)].every((one) => one.timestamp <= max)
+        )
       }
       default:
         if (offset >= 0 && offset < this.localStart) this.facts.count('time found in the bucket')

@@ -51,7 +51,7 @@ export class TieredReader {
     const { stage, client, positions } = this
     const { draw } = client
     while (!stage.isCalm) {
-      await sleep(client, draw.around(80_000))
+      await sleep(client, draw.around(120_000))
       if (stage.checks.living.length === 0) continue
       const model = draw.pick(stage.checks.living)
       const { state, end } = model.log

@@ -34,7 +34,7 @@ export class TieredWriter {
       ...(kind === 'transactional' ? { transactionalId: process.name } : {}),
     })
     for (let isDone = false; !isDone;) {
-      await process.sleep(draw.between(20, 400))
+      await process.sleep(draw.between(20, 600))
       const { isCalm } = stage
       try {
         await (kind === 'transactional' ? this.transact(producer) : this.send(producer))
