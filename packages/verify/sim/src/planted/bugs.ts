@@ -13,6 +13,7 @@ import { RAFT_BUGS } from './raft-bugs.ts'
 import { REPLICATION_BUGS } from './replication-bugs.ts'
 import { RESILIENCE_BUGS } from './resilience-bugs.ts'
 import { STORAGE_BUGS } from './storage-bugs.ts'
+import { TIERED_BUGS } from './tiered-bugs.ts'
 import { TRANSACTION_BUGS } from './transaction-bugs.ts'
 
 /** The planted bugs by what they break. */
@@ -29,6 +30,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['client', CLIENT_BUGS],
   ['consumers', CONSUMER_BUGS],
   ['queues', QUEUE_BUGS],
+  ['tiered', TIERED_BUGS],
   ['migration', MIGRATION_BUGS],
   ['resilience', RESILIENCE_BUGS],
   ['limits', LIMIT_BUGS],
