@@ -234,6 +234,21 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     expect(await valuesOf(next, '_schemas')).toEqual(schemas)
   })
 
+  it('gives its offsets to a group whose consumer joined the empty cluster', async () => {
+    const site = new Site()
+    const lost = await site.withOrders()
+    await lost.client.admin.groups.alterOffsets('early', [{ topic: 'orders', partition: 0, offset: 1 }])
+    await site.snapshot()
+    lost.kill(1)
+    const next = await site.cluster({ properties: { 'group.min.session.timeout.ms': '100' } })
+    const group = { group: 'early', topics: [/^orders$/], protocol: 'classic', sessionTimeoutMs: 4000 } as const
+    await using consumer = next.client.consumer({ ...group, from: 'earliest' })
+    const first = consumer[Symbol.asyncIterator]().next()
+    await until(async () => (await next.client.admin.groups.describe(['early']))[0]?.members.length === 1)
+    await site.report(next)
+    expect((await first).value).toMatchObject({ offset: 1 })
+  })
+
   it('names corrupt objects, and never sweeps the segments that have lost their manifest', async () => {
     const site = new Site()
     const lost = await site.withOrders()

@@ -1,4 +1,4 @@
-import { countOf, IoError, MillraceError, sizeText, timeText } from '@millrace/base'
+import { countOf, IoError, MillraceError, isoTime, sizeText } from '@millrace/base'
 import type { Client, RestoredTopic, RestoreOptions, RestoreReport } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
@@ -166,6 +166,10 @@ function topicRow({
 
 function earliest(times: readonly (number | null)[]): string {
   return times.includes(null) ? 'unknown' : timeText(Math.min(...(times as number[])))
+}
+
+function timeText(ms: number): string {
+  return isoTime(ms)?.replace(/\.\d+Z$/, 'Z') ?? 'unknown'
 }
 
 function savedText(atMs: number | null): string {

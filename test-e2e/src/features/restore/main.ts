@@ -1,5 +1,5 @@
 // Kills and wipes all nodes of a cluster with tiered storage, restores it from S3, and compares it and the report with what was there.
-// Takes a minute, and needs the S3 server.
+// Takes a few minutes, and needs the S3 server.
 import { exitWith, program } from '../../harness/program.ts'
 import { loseAndRestore } from './story.ts'
 

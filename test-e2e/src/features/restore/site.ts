@@ -17,7 +17,7 @@ const SETTINGS = [
   'remote.log.sweep.interval.ms=1000',
   'remote.log.owner.lease.ms=4000',
   'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-  'super.users=User:ANONYMOUS',
+  'super.users=User:ANONYMOUS;User:admin',
   'sasl.enabled.mechanisms=SCRAM-SHA-256',
   'inter.broker.listener.name=PLAINTEXT',
   'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
@@ -64,10 +64,12 @@ export class Site {
     })
   }
 
+  /** Calls the schema registry as the SCRAM user `admin`. */
   async registry(path: string, body?: object): Promise<unknown> {
-    const post = body && { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+    const post = body && { method: 'POST', body: JSON.stringify(body) }
     const response = await fetch(`http://127.0.0.1:${this.ports[0]}${path}`, {
       ...post,
+      headers: { 'content-type': 'application/json', authorization: `Basic ${btoa('admin:secret')}` },
       signal: AbortSignal.timeout(30_000),
     })
     if (!response.ok) throw new Error(`${path}: ${await response.text()}`)

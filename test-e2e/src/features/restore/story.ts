@@ -68,7 +68,7 @@ async function furnish(site: Site): Promise<void> {
     { name: 'prices', partitions: 1, configs: { 'cleanup.policy': 'compact' } },
   ])
   await admin.configs.alter([{ type: 'broker', name: '', changes: { 'message.max.bytes': '900000' } }])
-  await admin.scram.set([{ user: 'ann', mechanism: 'SCRAM-SHA-256', password: 'secret' }])
+  await admin.scram.set(['ann', 'admin'].map((user) => ({ user, mechanism: 'SCRAM-SHA-256', password: 'secret' })))
   await admin.quotas.alter([{ entity: { user: 'ann' }, quotas: { producer_byte_rate: 1_000_000 } }])
   const reads = { principal: 'User:ann', operation: 'read' } as const
   await admin.acls.create([
@@ -76,7 +76,7 @@ async function furnish(site: Site): Promise<void> {
     { ...reads, resourceType: 'group', resourceName: '*' },
   ])
   for (const type of ['int', 'long'])
-    await waitFor('the registry', WAIT_MS, () =>
+    await waitFor('the registry', 40_000, () =>
       site.registry('/subjects/orders-value/versions', { schema: `"${type}"` }),
     )
 }

@@ -14,7 +14,7 @@ import {
   UnregisterBrokerApi,
 } from '@millrace/protocol'
 import { DecodeError } from '@millrace/codec'
-import { Operation } from '@millrace/security'
+import { Operation, principalText } from '@millrace/security'
 import { type Access, CLUSTER_DENIED } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Handler, Services } from '../services.ts'
@@ -48,6 +48,11 @@ export const restoreClusterAccess: Access<RestoreClusterRequest, RestoreClusterR
 export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterResponse> = (exchange, request, services) => {
   const restores = services.restores()
   if (restores === null) throw new DecodeError('RestoreCluster is not supported without remote.log.storage.url')
+  const { restoreId, dryRun, force, allowMissing } = request
+  if (!restores.knows(restoreId)) {
+    const principal = principalText(exchange.connection.caller.principal)
+    services.broker.world.log.info({ principal, dryRun, force, allowMissing }, 'a restore was requested')
+  }
   exchange.respond(restores.follow(request))
 }
 

@@ -116,8 +116,8 @@ function* decodeFrames(bytes: Uint8Array, key: string): Steps<ClusterSnapshot> {
     if (kind === 'header') header = headerIn(payload, key)
     else if (kind === 'image') loader.push(payload)
     else rows[kind].push(...(parsed(payload) as never[]))
-    do yield
-    while (kind === 'image' && loader.step())
+    if (kind === 'image') while (loader.step()) yield
+    yield
   }
 }
 
