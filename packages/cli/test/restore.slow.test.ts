@@ -242,7 +242,8 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     lost.kill(1)
     const next = await site.cluster({ properties: { 'group.min.session.timeout.ms': '100' } })
     const group = { group: 'early', topics: [/^orders$/], protocol: 'classic', sessionTimeoutMs: 4000 } as const
-    await using consumer = next.client.consumer({ ...group, from: 'earliest' })
+    await using client = createClient({ bootstrap: next.bootstrap, metadataMaxAgeMs: 300 })
+    await using consumer = client.consumer({ ...group, from: 'earliest' })
     const first = consumer[Symbol.asyncIterator]().next()
     await until(async () => (await next.client.admin.groups.describe(['early']))[0]?.members.length === 1)
     await site.report(next)
