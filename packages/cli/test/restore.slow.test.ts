@@ -244,10 +244,12 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     const group = { group: 'early', topics: [/^orders$/], protocol: 'classic', sessionTimeoutMs: 4000 } as const
     await using client = createClient({ bootstrap: next.bootstrap, metadataMaxAgeMs: 300 })
     await using consumer = client.consumer({ ...group, from: 'earliest' })
-    const first = consumer[Symbol.asyncIterator]().next()
+    const records = consumer[Symbol.asyncIterator]()
+    const first = records.next()
     await until(async () => (await next.client.admin.groups.describe(['early']))[0]?.members.length === 1)
     await site.report(next)
     expect((await first).value).toMatchObject({ offset: 1 })
+    await records.return?.()
   })
 
   it('names corrupt objects, and never sweeps the segments that have lost their manifest', async () => {
