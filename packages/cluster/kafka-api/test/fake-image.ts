@@ -27,6 +27,7 @@ export class FakeImage implements ClusterImage {
   quotas = new Map<string, ClientQuota>()
   readonly tierOwner = null
   readonly tierLocation = null
+  readonly purgedTieredTopics = new Set<Uuid>()
   readonly deletedTieredTopics = new Map<Uuid, string>()
   tierHead = (_topicId: Uuid, _partition: number): TierHead | null => null
   private readonly settings = new Map<string, Map<string, string>>()

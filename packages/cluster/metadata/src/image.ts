@@ -171,6 +171,8 @@ export interface ClusterImage extends ScramCredentials {
   readonly tierLocation: string | null
   /** The names of the deleted topics that may still have objects in remote storage, by id. Loading a snapshot replaces the map. */
   readonly deletedTieredTopics: ReadonlyMap<Uuid, string>
+  /** The last 1,000 deleted topics whose folders were found empty. A very late write can still add an object. */
+  readonly purgedTieredTopics: ReadonlySet<Uuid>
   /** Null until the first commit. A topic keeps its heads when tiered storage is disabled. Each change replaces the object. */
   tierHead(topicId: Uuid, partition: number): TierHead | null
   topicByName(name: string): TopicImage | null

@@ -85,6 +85,10 @@ export class ImageState implements FollowedImage {
     return this.tiers.deleted
   }
 
+  get purgedTieredTopics(): ReadonlySet<Uuid> {
+    return this.tiers.purged
+  }
+
   tierHead(topicId: Uuid, partition: number): TierHead | null {
     return this.tiers.head(topicId, partition)
   }

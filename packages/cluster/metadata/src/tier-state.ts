@@ -2,17 +2,22 @@ import type { Uuid } from '@millrace/base'
 import type { MetadataRecord, RecordValue } from './records.ts'
 import { NO_TIER_HEAD, type TierHead } from './tier-head.ts'
 
+/** All nodes must forget the same topics, so this is not a setting. */
+const MAX_PURGED = 1000
+
 /** The part of the image that describes remote storage. A topic without heads takes no memory here. */
 export class TierState {
   claim: RecordValue<'tierOwner'> | null = null
   /** Names by topic id. */
   deleted = new Map<Uuid, string>()
+  /** Oldest first. */
+  purged = new Set<Uuid>()
   /** By topic id and partition number. */
   private heads = new Map<Uuid, (TierHead | undefined)[]>()
   private headCount = 0
 
   get recordCount(): number {
-    return (this.claim === null ? 0 : 1) + this.headCount + this.deleted.size
+    return (this.claim === null ? 0 : 1) + this.headCount + this.deleted.size + this.purged.size
   }
 
   head(topicId: Uuid, partition: number): TierHead | null {
@@ -44,8 +49,10 @@ export class TierState {
   }
 
   changeDeleted({ topicId, name, purged }: RecordValue<'deletedTieredTopic'>): void {
-    if (purged) this.deleted.delete(topicId)
-    else this.deleted.set(topicId, name)
+    if (!purged) return void this.deleted.set(topicId, name)
+    this.deleted.delete(topicId)
+    const [oldest = topicId] = this.purged.add(topicId)
+    if (this.purged.size > MAX_PURGED) this.purged.delete(oldest)
   }
 
   /** The copy shares the heads, which are never modified. */
@@ -53,6 +60,7 @@ export class TierState {
     const copy = new TierState()
     copy.claim = this.claim
     copy.deleted = new Map(this.deleted)
+    copy.purged = new Set(this.purged)
     copy.headCount = this.headCount
     for (const [topicId, heads] of this.heads) copy.heads.set(topicId, heads.slice())
     return copy
@@ -64,6 +72,7 @@ export class TierState {
     for (const [topicId, heads] of this.heads)
       for (const [partition, head] of heads.entries())
         if (head !== undefined) yield { name: 'tierHead', value: { topicId, partition, ...head } }
+    for (const topicId of this.purged) yield { name: 'deletedTieredTopic', value: { topicId, name: '', purged: true } }
     for (const [topicId, name] of this.deleted)
       yield { name: 'deletedTieredTopic', value: { topicId, name, purged: false } }
   }

@@ -118,6 +118,8 @@ describe('tiered storage', () => {
     expect(loaded.tierHead(topicId, 0)).toBeNull()
     expect(send(cluster, [], 2, { purged: [topicId] })).toEqual([ErrorCode.NONE])
     expect(cluster.committed.deletedTieredTopics.size).toBe(0)
+    loaded.load(2, cluster.committed.snapshot())
+    expect([...loaded.purgedTieredTopics]).toEqual([topicId])
   })
 })
 

@@ -65,11 +65,15 @@ export class DeletedTopics {
   }
 
   private addSurvey(): RunningDuty {
-    const { world, io } = this.services
+    const { world, io, counters } = this.services
     const duty = surveyDuty(
       { clock: world.clock, intervalUs: io.setting('remote.log.sweep.interval.ms') * 1000 },
-      (topicId) => this.image.topics.has(topicId) || this.image.deletedTieredTopics.has(topicId),
-      (folders) => world.log.warn({ count: folders.length, folders: folders.slice(0, LISTED_FOLDERS) }, UNKNOWN),
+      this.image,
+      {
+        counters,
+        report: (folders) =>
+          world.log.warn({ count: folders.length, folders: folders.slice(0, LISTED_FOLDERS) }, UNKNOWN),
+      },
     )
     return this.add(duty, {})
   }

@@ -179,5 +179,8 @@ describe('the objects of a topic', () => {
     await cluster.reaches(() => cluster.controller.image.deletedTieredTopics.size === 0)
     expect(cluster.keys).toEqual([foreign])
     expect(cluster.logged('that this cluster does not know')).toBeGreaterThan(0)
+    cluster.bucket.objects.set(late, new Uint8Array(1))
+    await cluster.pass(5000)
+    expect(cluster.keys).toEqual([foreign])
   })
 })

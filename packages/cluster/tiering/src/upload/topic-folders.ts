@@ -1,4 +1,5 @@
-import type { Clock, ObjectPage, Uuid } from '@millrace/base'
+import type { Clock, ObjectPage } from '@millrace/base'
+import type { ClusterImage } from '@millrace/metadata'
 import { parseTopicFolder, type TieredTopic, topicFolder, TOPICS_FOLDER } from '../format/keys.ts'
 import { removeListed, type SweepCounters } from './sweeper.ts'
 import { ask, type Duty, type Task } from './task.ts'
@@ -22,17 +23,23 @@ export function purgeDuty(topic: TieredTopic, repetition: Repetition, counters: 
   })
 }
 
-/** Reports the folders of topics that the metadata does not know. They are kept. */
+/** Removes what was written for a topic after its purge, and reports the folders of topics that the metadata does not know. Those are kept. */
 export function surveyDuty(
   repetition: Repetition,
-  isKnown: (topicId: Uuid) => boolean,
-  report: (folders: readonly string[]) => void,
+  image: Pick<ClusterImage, 'topics' | 'deletedTieredTopics' | 'purgedTieredTopics'>,
+  { counters, report }: { counters: SweepCounters; report: (folders: readonly string[]) => void },
 ): Duty {
   return repeated('list the topics in remote storage', repetition, function* () {
     let cursor: string | null = null
     do {
       const page: ObjectPage = yield* ask({ kind: 'list', query: { prefix: TOPICS_FOLDER, folders: true, cursor } })
-      const unknown = page.folders.filter((folder) => !isKnown(parseTopicFolder(folder)?.topicId ?? ''))
+      const unknown: string[] = []
+      for (const folder of page.folders) {
+        const topicId = parseTopicFolder(folder)?.topicId ?? ''
+        if (image.topics.has(topicId) || image.deletedTieredTopics.has(topicId)) continue
+        if (image.purgedTieredTopics.has(topicId)) yield* removeListed(folder, () => true, counters)
+        else unknown.push(folder)
+      }
       if (unknown.length > 0) report(unknown)
       cursor = page.cursor
     } while (cursor !== null)
