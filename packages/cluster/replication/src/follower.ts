@@ -118,7 +118,8 @@ export class Follower {
   }
 
   private accepted(message: FromLeader & { readonly kind: 'accepted' }): void {
-    if (this.beginsTooLate(message.logStart)) return this.restartLog(message.logStart)
+    if (this.beginsTooLate(message.logStart) || this.endsTooEarly(message.logStart))
+      return this.restartLog(message.logStart)
     this.phase = 'accepted'
     this.replica.out.adoptPurge = message.purgedEnd ?? null
     // After an unclean election the new leader determines which records are committed.
@@ -135,6 +136,17 @@ export class Follower {
     const { uncleanlyElected, doubtEpoch = 0 } = this.state
     if (!(uncleanlyElected || doubtEpoch > 0) || this.mayBeElected || this.acknowledged !== -1) return false
     return this.lastEpoch === -1 && this.replica.log.logStart > leadersStart
+  }
+
+  /**
+   * A log that ends at the leader's log start cannot be compared. Its last batches may differ from the uploaded ones, and their producer state
+   * would outlive them. After a restart it gets the leader's state.
+   */
+  private endsTooEarly(leadersStart: number): boolean {
+    const { uploaded = null } = this.state
+    if (uploaded === null || this.mayBeElected || this.acknowledged !== -1) return false
+    const { logStart, endOffset } = this.replica.log
+    return logStart < endOffset && endOffset === leadersStart
   }
 
   /** Truncates the log by leader epochs, never to the high watermark (KIP-101). */

@@ -1,6 +1,7 @@
 import { overrideLimits } from '@millrace/base'
 import { describe, expect, inject, it } from 'vitest'
 import type { SendSession } from '../../src/replication/send-session.ts'
+import { batchOf } from '../cluster.ts'
 import { TIERED, UploadingCluster } from './uploading-cluster.ts'
 
 const first = Number(process.env['MILLRACE_SEED'] ?? 1)
@@ -44,4 +45,36 @@ describe('a follower that local retention overtakes', () => {
     )
     expect(cluster.logged('records that the follower needs are deleted')).toBeGreaterThan(0)
   })
+
+  it.each([1, 2])(
+    'replaces the producer state of %i divergent batches that reach the local log start',
+    async (count) => {
+      const topic = { ...TIERED, 'local.retention.ms': '1', 'min.insync.replicas': '1' }
+      const cluster = await UploadingCluster.with(topic, { replicas: [1, 2] })
+      const append = (producerId: number): Promise<unknown> => {
+        const batch = batchOf(['a'], cluster.wallMs, { producerId, producerEpoch: 0, baseSequence: 0 })
+        return cluster.answer((done) => cluster.leader.append(batch, 1, done))
+      }
+      await cluster.write(1)
+      cluster.links('cut', 'b1', ['b2'])
+      for (let at = 0; at < count; at++) await append(10 + at)
+      await cluster.pass(50)
+      cluster.kill(1)
+      await cluster.pass(100)
+      await append(20)
+      await cluster.reaches(() => cluster.leader.log.logStart === 3)
+      cluster.links('heal', 'b1', ['b2'])
+      cluster.start(1)
+      await cluster.reaches(() => cluster.controller.partition('t').isr.includes(1))
+      cluster.kill(2)
+      await cluster.pass(100)
+      const written: number[] = []
+      for (const producerId of [10, 20]) {
+        const { endOffset } = cluster.leader.log
+        await append(producerId)
+        if (cluster.leader.log.endOffset > endOffset) written.push(producerId)
+      }
+      expect(written).toEqual([10])
+    },
+  )
 })
