@@ -10,6 +10,7 @@ import type { ByteRange, ObjectContent, ObjectPage, ObjectQuery } from '@millrac
 import { invalidResponse, isMissing } from './errors.ts'
 import { abortUpload, incompleteUploads, MAX_PARTS, MultipartUpload, type Sending } from './multipart-upload.ts'
 import { joined, partsOf } from './parts.ts'
+import { nameBelow } from './responses.ts'
 
 const PART_BYTES = 8 * 2 ** 20
 const PARTS_IN_FLIGHT = 2
@@ -91,8 +92,8 @@ export class S3Bucket {
     // Consoles and file gateways represent a folder by an empty object with a trailing slash.
     const objects = Contents.filter(({ Key = '' }) => !Key.endsWith('/'))
     return {
-      objects: objects.map(({ Key = '', Size = 0 }) => ({ key: Key.slice(this.prefix.length), bytes: Size })),
-      folders: CommonPrefixes.map(({ Prefix = '' }) => Prefix.slice(this.prefix.length)),
+      objects: objects.map(({ Key = '', Size = 0 }) => ({ key: nameBelow(this.prefix, Key) as string, bytes: Size })),
+      folders: CommonPrefixes.map(({ Prefix = '' }) => nameBelow(this.prefix, Prefix) as string),
       cursor: IsTruncated === true ? (NextContinuationToken as string) : null,
     }
   }

@@ -5,7 +5,7 @@ type Provider = S3Client['config']['credentials']
 
 /** All requests of a client wait for the same call of its provider, so one that hangs would block the client forever. */
 export function withDeadline(provider: Provider, timeoutMs: number): Provider {
-  return (options) =>
+  const timed: Provider = (options) =>
     new Promise((resolve, reject) => {
       const message = `the AWS credential provider did not respond within ${timeoutMs} ms`
       const timer = setTimeout(() => reject(Object.assign(new Error(message), { name: 'TimeoutError' })), timeoutMs)
@@ -14,12 +14,32 @@ export function withDeadline(provider: Provider, timeoutMs: number): Provider {
         .then(resolve, reject)
         .finally(() => clearTimeout(timer))
     })
+  return Object.assign(
+    forwardInvalidation(timed, () => provider),
+    { memoized: Reflect.get(provider, 'memoized') === true },
+  )
+}
+
+/** The SDK retries a request whose token was rejected only if its provider has `invalidate`, which a chain gets after its first call. */
+function forwardInvalidation(wrapper: Provider, inner: () => object | null): Provider {
+  return Object.defineProperty(wrapper, 'invalidate', {
+    get: () => {
+      const provider: { invalidate?(rejected: object): void } | null = inner()
+      return provider?.invalidate?.bind(provider)
+    },
+  })
 }
 
 /** AWS's default credential chain. It caches credentials, files and pending calls, so it is replaced after any failure. */
 export class DefaultChain {
   /** `memoized` keeps the SDK from adding a cache that cannot be reset. */
-  readonly provider: Provider = Object.assign<Provider, object>((options) => this.load(options), { memoized: true })
+  readonly provider: Provider = Object.assign(
+    forwardInvalidation(
+      (options) => this.load(options),
+      () => this.chain,
+    ),
+    { memoized: true },
+  )
   private readonly config: () => S3Client['config']
   private readonly timeoutMs: number
   private chain: Provider | null = null

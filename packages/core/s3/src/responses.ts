@@ -38,7 +38,8 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   ListObjectsV2: { root: 'ListBucket(?:V2)?Result', output: listingProblem },
   CreateMultipartUpload: { root: '\\w+MultipartUploadRes\\w+', output: needs('UploadId') },
   UploadPart: { output: needs('ETag') },
-  CompleteMultipartUpload: { root: 'CompleteMultipartUploadRes\\w+', output: needs('ETag') },
+  // Some versions of Ceph leave the ETag empty.
+  CompleteMultipartUpload: { root: 'CompleteMultipartUploadRes\\w+', output: needs('ETag', 'Key') },
   AbortMultipartUpload: { head: deletionProblem },
   ListMultipartUploads: { root: 'ListMultipartUploadsResult', output: uploadsProblem },
 }
@@ -100,8 +101,9 @@ async function collect(operation: string, { body }: Response): Promise<Buffer> {
   return Buffer.concat(chunks)
 }
 
-function needs(field: string): (output: object) => string | null {
-  return (output) => (Reflect.get(output, field) ? null : `has no ${field}`)
+/** Any one of the fields is enough. */
+function needs(...fields: readonly string[]): (output: object) => string | null {
+  return (output) => (fields.some((field) => Reflect.get(output, field)) ? null : `has no ${fields.join(' or ')}`)
 }
 
 function deletionProblem({ statusCode, headers }: Response): string | null {
@@ -110,9 +112,11 @@ function deletionProblem({ statusCode, headers }: Response): string | null {
 
 function objectProblem({ headers }: Response, { IfMatch }: GetObjectRequest): string | null {
   const { etag, 'content-type': type = '' } = headers
-  if (!etag) return 'has no ETag'
+  if ('x-amz-request-id' in headers || (etag && etag === IfMatch)) return null
   // A web server gives its static pages an ETag, too.
-  return type.startsWith('text/html') && etag !== IfMatch && !('x-amz-request-id' in headers) ? 'is a web page' : null
+  if (type.startsWith('text/html')) return 'is a web page'
+  // A gateway lists and serves a file without an ETag if another program has written it.
+  return etag || IfMatch === '' ? null : 'has no ETag'
 }
 
 function rangeProblem({ statusCode, headers }: Response, { Range = 'bytes=0-' }: GetObjectRequest): string | null {
@@ -153,5 +157,13 @@ function uploadsProblem(page: ListMultipartUploadsOutput, input: ListMultipartUp
 }
 
 function prefixProblem(keys: readonly (string | undefined)[], prefix: string): string | null {
-  return keys.every((key) => key?.startsWith(prefix)) ? null : `has keys outside of the prefix ${prefix}`
+  return keys.every((key) => key !== undefined && nameBelow(prefix, key) !== null)
+    ? null
+    : `has keys outside of the prefix ${prefix}`
+}
+
+/** A listed key without the prefix, or null if it is outside of it. Some versions of MinIO drop a leading slash. */
+export function nameBelow(prefix: string, key: string): string | null {
+  const start = [prefix, prefix.replace(/^\/+/, '')].find((one) => key.startsWith(one))
+  return start === undefined ? null : key.slice(start.length)
 }

@@ -221,6 +221,19 @@ test.for(['given', 'default'])('a %s credential provider is asked again after it
   expect([await bucket.get('a'), await bucket.get('a'), next.mock.calls.length]).toEqual([null, null, 3])
 })
 
+test.for(['given', 'default'])('an expired token of a %s provider is replaced within the request', async (kind) => {
+  let accessKeyId = 'old'
+  // The SDK's providers for roles have this form.
+  const provider = Object.assign(async () => ({ ...KEYS, accessKeyId }), {
+    memoized: true,
+    invalidate: () => (accessKeyId = 'new'),
+  })
+  const source = kind === 'given' ? { credentials: provider } : { credentialDefaultProvider: () => provider }
+  server.replace = () => (server.accessKeys.has('new') ? null : failure(400, 'ExpiredToken'))
+  await bucketWith({ ...source, maxAttempts: 2 }).put('a', Buffer.from('a'))
+  expect([...server.accessKeys]).toEqual(['old', 'new'])
+})
+
 test('a credentials file is read again after S3 rejects its key', async () => {
   const directory = temporaryDirectory()
   onTestFinished(() => directory.remove())
