@@ -66,6 +66,11 @@ export const TIERED_BUGS: readonly PlantedBug[] = [
       ['cluster/tiering/src/read/search.ts', 'hit === null || hit.offset >= log.bounds().logStart', 'true'],
       ['cluster/broker/src/replicas/replica-reads.ts', 'hit !== null && hit.offset < replica.logStart', 'false'],
     ),
+    bug('a duty gives up after a failed request', [
+      'cluster/tiering/src/upload/duty-runner.ts',
+      '() => this.resume()',
+      '() => {}',
+    ]),
     bug('evicted chunks stay on disk', [
       'cluster/tiering/src/read/chunk-files.ts',
       'this.bytes -= file.bytes',

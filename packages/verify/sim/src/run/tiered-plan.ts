@@ -4,10 +4,13 @@ import { drawTiered } from '../workload/tiered/plan.ts'
 import type { Act } from './act.ts'
 import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
 import type { Plan } from './plan.ts'
+import { drawScenario } from './scenarios.ts'
 import type { SmallLimits } from './small-limits.ts'
 
 const S = 1_000_000
 const HORIZON_US = 18 * S
+/** Most seeds have one of these besides their random faults, so that leaders change during uploads. */
+const FAILOVERS = ['rapid-failovers', 'isolated-leaders', 'power-cut-of-all', 'restored-replica'] as const
 
 /** Every fifth seed causes unclean elections. */
 export function electsUncleanly(seed: number): boolean {
@@ -57,7 +60,11 @@ function drawActs(draw: Draw, { seed, nodes }: Plan): Plan['acts'] {
     scenario: electsUncleanly(seed) ? 'unclean-elections' : undefined,
   }
   const wipes = draw.chance(30) ? [drawAct(draw, options, 'wipe', draw.between(8 * S, options.toUs))] : []
-  return [...drawFaultSequence(draw, options), ...wipes]
+  const isLayered = !electsUncleanly(seed) && draw.chance(60)
+  const failovers = isLayered
+    ? drawScenario(draw, options.nodes, draw.between(5 * S, 10 * S), draw.pick(FAILOVERS))
+    : []
+  return [...drawFaultSequence(draw, options), ...wipes, ...failovers]
     .filter((act) => act.atUs < HORIZON_US && !delaysRetention(act))
     .toSorted((a, b) => a.atUs - b.atUs)
 }
