@@ -47,7 +47,7 @@ export class ReplicaReads {
     const error = readError(replica, limits.currentLeaderEpoch, limits.leaderOnly)
     if (error !== ErrorCode.NONE) return unreadable(error)
     const { highWatermark } = machine
-    const { logStart } = replica
+    const logStart = reportedStart(replica)
     const first = machine.role === 'leader' ? logStart : localStart(replica)
     const lastStableOffset = readableEnd(replica, 1)
     const end = limits.isolation === 1 ? lastStableOffset : highWatermark
@@ -89,7 +89,7 @@ export class ReplicaReads {
     const error = this.outOfRangeCheck.errorFor(replica)
     if (error !== ErrorCode.NONE) return unreadable(error)
     const { highWatermark } = replica.machine
-    const { logStart } = replica
+    const logStart = reportedStart(replica)
     return { error, highWatermark, lastStableOffset: readableEnd(replica, 1), logStart, ...NOTHING_TO_READ }
   }
 
@@ -291,6 +291,11 @@ function readError(replica: ReplicaState, currentLeaderEpoch: number, leaderOnly
  */
 function followsInSync({ image, machine, unfit }: ReplicaState): boolean {
   return image.leader !== -1 && image.isr.includes(machine.brokerId) && !unfit
+}
+
+/** A follower can adopt the leader's local log start before it has the head that covers those records, so only its head tells what is deleted. */
+function reportedStart({ machine, settings, tierHead, logStart }: ReplicaState): number {
+  return machine.role !== 'leader' && settings.config.remoteStorageEnable ? (tierHead?.startOffset ?? 0) : logStart
 }
 
 /** The offset is below the start of this log. Each replica applies retention by itself, so only the leader knows whether the records are gone, and only it reads the remote tier. */

@@ -23,6 +23,16 @@ describe('uploads', () => {
     expect(cluster.status).toMatchObject({ uploadedSegments: 3, uploadedBytes: cluster.head.bytes, pendingBytes: 0 })
   })
 
+  it('do not look like deletions on a follower whose head is behind its local log', async () => {
+    const cluster = await UploadingCluster.with(TIERED, { replicas: [1, 2] })
+    const follower = cluster.named(2, 't')
+    await cluster.write(3)
+    await cluster.reaches(() => follower.machine.logStart === 4)
+    follower.tierHead = null
+    const limits = { maxBytes: 1, currentLeaderEpoch: -1, isolation: 0, leaderOnly: false } as const
+    expect(follower.fetchState(4, limits).logStart).toBe(0)
+  })
+
   it('keep all local segments while the bucket hangs, and report the backlog', async () => {
     const cluster = await UploadingCluster.with(TIERED, { replicas: [1, 2] })
     cluster.bucket.outage('hangs', HOUR_US)
