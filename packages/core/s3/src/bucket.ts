@@ -7,7 +7,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3'
 import type { ByteRange, ObjectContent, ObjectPage, ObjectQuery } from '@millrace/base'
-import { invalidResponse, isMissing } from './errors.ts'
+import { invalidResponse, isMissing, isUnsupported } from './errors.ts'
 import { abortUpload, incompleteUploads, MAX_PARTS, MultipartUpload, type Sending } from './multipart-upload.ts'
 import { joined, partsOf } from './parts.ts'
 import { nameBelow } from './responses.ts'
@@ -103,13 +103,18 @@ export class S3Bucket {
     await this.client.send(new DeleteObjectCommand(this.place(key)), sending).catch(nullIfMissing)
   }
 
-  /** Aborts the uploads below the prefix that began more than `ageMs` ago. */
+  /** Aborts the uploads below the prefix that began more than `ageMs` ago, or all for 0. Does nothing if the service cannot list them. */
   async abortUploads(prefix: string, ageMs: number, sending: Sending = {}): Promise<void> {
     const { client, name: Bucket } = this
     const uploads = incompleteUploads(client, { Bucket, Prefix: this.prefix + prefix }, sending)
-    for await (const { Key, UploadId, Initiated } of uploads)
-      if (Initiated !== undefined && Initiated.getTime() <= Date.now() - ageMs)
-        await abortUpload(client, { Bucket, Key, UploadId }, sending)
+    // The SDK takes the offset of the service's clock from each response.
+    const isOld = (began?: Date): boolean => Number(began) <= Date.now() + client.config.systemClockOffset - ageMs
+    try {
+      for await (const { Key, UploadId, Initiated } of uploads)
+        if (ageMs === 0 || isOld(Initiated)) await abortUpload(client, { Bucket, Key, UploadId }, sending)
+    } catch (error) {
+      if (!isUnsupported(error)) throw error
+    }
   }
 
   close(): void {

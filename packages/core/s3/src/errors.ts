@@ -10,8 +10,6 @@ const TRANSIENT = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|
 /** Errors without a response that are not retriable: invalid settings, and untrusted certificates. */
 const LASTING =
   /^(?:CredentialsProviderError|AbortError|TypeError|RangeError|ERR_INVALID_URL|ERR_TLS_CERT.*|CERT_.*|.*SELF_SIGNED.*|UNABLE_TO_.*)$/
-/** Operations that the service does not implement. */
-const UNSUPPORTED = [501, 505]
 const UNAUTHENTICATED =
   /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|RequestTimeTooSkewed|ExpiredToken|InvalidToken|TokenRefreshRequired)$/
 const NO_REGION = 'Region is missing'
@@ -24,7 +22,7 @@ export function isRetriable(error: unknown): boolean {
   if (message === NO_REGION) return false
   // With a status of success, the response was cut off or is not from S3.
   if (status === undefined || status < 300) return !LASTING.test(name) && !LASTING.test(code)
-  return (status >= 500 && !UNSUPPORTED.includes(status)) || status === 408 || status === 429
+  return (status >= 500 && status !== 501 && status !== 505) || status === 408 || status === 429
 }
 
 /** Describes a failed request: the SDK's message alone is sometimes only `UnknownError`. */
@@ -39,6 +37,11 @@ export function reasonOf(error: unknown): string {
 /** Whether S3 says that the object does not exist. A status of 404 alone can also come from a missing bucket or a proxy. */
 export function isMissing(error: unknown): boolean {
   return (error as S3Error).name === 'NoSuchKey'
+}
+
+/** Whether the service does not implement the operation. */
+export function isUnsupported(error: unknown): boolean {
+  return [405, 501].includes((error as S3Error).$metadata?.httpStatusCode ?? 0)
 }
 
 /** Whether the credentials were rejected. The status does not distinguish this from a missing permission. */

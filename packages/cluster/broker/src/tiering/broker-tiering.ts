@@ -31,8 +31,9 @@ export class BrokerTiering {
   private readonly requests = bucketCounts()
 
   constructor(parts: TieringParts, bucket: ObjectStore) {
-    const timeoutUs = parseWhole(brokerConfigValue(parts.config.properties, 'remote.log.request.timeout.ms')) * 1000
-    this.unguardedStore = countedStore(withDeadlines(bucket, parts.world.timers, timeoutUs), this.requests)
+    const setting = 'remote.log.request.timeout.ms'
+    const timeoutUs = parseWhole(brokerConfigValue(parts.config.properties, setting)) * 1000
+    this.unguardedStore = countedStore(withDeadlines(bucket, parts.world.timers, timeoutUs, setting), this.requests)
     const leaseMs = parseWhole(brokerConfigValue(parts.config.properties, 'remote.log.owner.lease.ms'))
     const owned = { world: parts.world, image: parts.membership.image, store: this.unguardedStore, leaseMs }
     this.ownership = new BucketOwnership(owned)

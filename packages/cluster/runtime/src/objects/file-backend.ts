@@ -76,9 +76,10 @@ export class FileBackend implements ObjectBackend {
   }
 
   async abortUploads(prefix: string, ageMs: number, signal: AbortSignal): Promise<void> {
+    const latestMs = ageMs === 0 ? Infinity : Date.now() - ageMs
     for (const name of await this.inRoot(() => this.namesIn(prefix), signal)) {
       if (name.endsWith('/')) await this.abortUploads(prefix + name, ageMs, signal)
-      else if (Number(TEMPORARY.exec(name)?.[1]) <= Date.now() - ageMs) await this.remove(prefix + name, signal)
+      else if (Number(TEMPORARY.exec(name)?.[1]) <= latestMs) await this.remove(prefix + name, signal)
     }
   }
 
@@ -150,10 +151,10 @@ export class FileBackend implements ObjectBackend {
     }
   }
 
-  /** Null if the object is gone, or the folder has no objects. */
+  /** Null for a folder without objects. A file that was just removed stays listed, because the listing may lack its replacement. */
   private async sizeOf(key: string, signal: AbortSignal): Promise<number | null> {
     if (key.endsWith('/')) return (await this.entries({ prefix: key }, signal).next()).done === true ? null : 0
-    return (await unlessMissing(fs.promises.stat(join(this.root, key))))?.size ?? null
+    return (await unlessMissing(fs.promises.stat(join(this.root, key))))?.size ?? 0
   }
 
   /** Directories get a slash, which sorts them like the keys in them. */

@@ -69,6 +69,19 @@ test('a write succeeds if a removal takes its empty folder away, and no folder r
   expect(fs.readdirSync(root)).toEqual(['.millrace'])
 })
 
+test.for([
+  [{ prefix: 'a/' }, { objects: [{ key: 'a/old' }] }],
+  [{ prefix: '', folders: true }, { folders: ['a/'] }],
+] as const)('a folder does not seem empty to %o while one object replaces another', async ([query, page]) => {
+  await put('a/old')
+  const { stat } = fs.promises
+  vi.spyOn(fs.promises, 'stat').mockImplementation(async (path) => {
+    if (path === join(root, 'a/old')) await put('a/new').then(() => remove('a/old'))
+    return stat(path)
+  })
+  expect(await called((done) => store.list(query, done))).toMatchObject(page)
+})
+
 test('only an old upload is aborted, and it cannot succeed after that', async () => {
   const waiting: ObjectDone<null>[] = []
   const uploaded = outcome((done) =>
@@ -81,6 +94,8 @@ test('only an old upload is aborted, and it cannot succeed after that', async ()
   await untilReal(() => waiting.length > 0, 'the first piece')
   await called((done) => store.abortUploads('', 3_600_000, done))
   expect(fs.readdirSync(join(root, 'a'))).toHaveLength(1)
+  // The broker that aborts all uploads has an earlier time.
+  vi.spyOn(Date, 'now').mockReturnValue(Date.now() - 60_000)
   await called((done) => store.abortUploads('', 0, done))
   waiting[0]?.(null, null)
   expect([await uploaded, fs.readdirSync(root)]).toEqual(['EOTHER', ['.millrace']])

@@ -165,15 +165,26 @@ test('a stalled upload holds three parts, and cancelling it frees them', async (
   await untilReal(() => server.uploads.size === 0, 'the abort')
 })
 
-test('only old uploads below the prefix are aborted', async () => {
+test.for([0, 2, -2])('only old uploads below the prefix are aborted, with a clock skew of %i hours', async (hours) => {
   for (const [key, began] of [
-    ['p/a/old', 0],
+    ['p/a/old', Date.now() - 5_400_000],
     ['p/a/new', Date.now()],
     ['p/b/old', 0],
   ] as const)
     server.uploads.set(key, { key, began: new Date(began), parts: new Map(), metadata: {}, checksum: undefined })
+  const { now } = Date
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + hours * 3_600_000)
+  onTestFinished(() => clock.mockRestore())
   await called((done) => store.abortUploads('a/', 3_600_000, done))
   expect([...server.uploads.keys()]).toEqual(['p/a/new', 'p/b/old'])
+  await called((done) => store.abortUploads('a/', 0, done))
+  expect([...server.uploads.keys()]).toEqual(['p/b/old'])
+})
+
+test('aborting uploads succeeds if the service cannot list them, but not without the permission', async () => {
+  expect(await answered('uploads', failure(501, 'NotImplemented'))).toBe('ok')
+  expect(await answered('uploads', failure(405, 'MethodNotAllowed'))).toBe('ok')
+  expect(await answered('uploads', failure(403, 'AccessDenied'))).toBe('EACCES')
 })
 
 test('cancelled and rejected downloads close their sockets', async () => {

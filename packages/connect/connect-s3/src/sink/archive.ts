@@ -1,6 +1,6 @@
 import { HeadObjectCommand, paginateListObjectsV2, type S3Client } from '@aws-sdk/client-s3'
 import type { Logger, SinkRecord } from '@millrace/connect'
-import { isRetriable, isUnauthenticated, reasonOf, type S3Error } from '@millrace/s3'
+import { isRetriable, isUnauthenticated, isUnsupported, reasonOf, type S3Error } from '@millrace/s3'
 import { markOf, nameIn, nameStart, TOPIC_ID } from '../object-names.ts'
 import type { SinkConfig } from './sink-config.ts'
 
@@ -42,7 +42,7 @@ export async function findArchive(
 
 /** Whether the request is denied or unsupported. After any other error a later upload can succeed, and must not replace objects that were not seen. */
 function isDeniedOrUnsupported(error: S3Error): boolean {
-  return [403, 405, 501].includes(error.$metadata?.httpStatusCode ?? 0) && !isUnauthenticated(error)
+  return isUnsupported(error) || (error.$metadata?.httpStatusCode === 403 && !isUnauthenticated(error))
 }
 
 async function findMark(

@@ -13,11 +13,15 @@ import type { Timer, Timers } from './world.ts'
 /** Wraps a source, so that the deadline of its call is suspended while the source is asked. */
 type Untimed = (source: ObjectSource) => ObjectSource
 
+/** After the last piece, a store still sends what it has buffered and joins the parts. It gets one more timeout for each `bytes` of the object. */
+const COMPLETION = { bytes: 8 * 2 ** 20, maxTimeouts: 10 }
+
 /**
  * Cancels every call that takes longer than `timeoutUs`, and fails it with EAGAIN. The deadline of an `upload` restarts with each piece,
- * and does not run while the source is asked.
+ * and does not run while the source is asked. The error names the `setting` of the timeout.
  */
-export function withDeadlines(store: ObjectStore, timers: Timers, timeoutUs: number): ObjectStore {
+export function withDeadlines(store: ObjectStore, timers: Timers, timeoutUs: number, setting?: string): ObjectStore {
+  const advice = setting === undefined ? '' : `; if it is only slow, raise ${setting}`
   const calls = new Set<ObjectCall>()
 
   function timed<T>(
@@ -26,26 +30,30 @@ export function withDeadlines(store: ObjectStore, timers: Timers, timeoutUs: num
     start: (done: ObjectDone<T>, untimed: Untimed) => ObjectCall,
   ): ObjectCall {
     let timer: Timer | undefined
+    let suppliedBytes = 0
     const end = (): boolean => {
       timer?.cancel()
       return calls.delete(call)
     }
     const call: ObjectCall = { cancel: () => (end() ? inner.cancel() : undefined) }
-    const expire = (): void => {
-      call.cancel()
-      const message = `the object store did not respond within ${timeoutUs / 1000} ms`
-      done(new IoError('EAGAIN', `${store.url}/${key}`, message), undefined as T)
-    }
+    const deadline = (delayUs: number): Timer =>
+      timers.after(delayUs, () => {
+        call.cancel()
+        const message = `the object store did not respond within ${delayUs / 1000} ms${advice}`
+        done(new IoError('EAGAIN', `${store.url}/${key}`, message), undefined as T)
+      })
     const untimed: Untimed = (source) => (supply) => {
       timer?.cancel()
       source((error, piece) => {
         if (!calls.has(call)) return
-        timer = timers.after(timeoutUs, expire)
+        for (const { length } of piece ?? []) suppliedBytes += length
+        const timeouts = piece === null ? 1 + Math.floor(suppliedBytes / COMPLETION.bytes) : 1
+        timer = deadline(timeoutUs * Math.min(timeouts, COMPLETION.maxTimeouts))
         supply(error, piece)
       })
     }
     calls.add(call)
-    timer = timers.after(timeoutUs, expire)
+    timer = deadline(timeoutUs)
     const inner = start((error, value) => (end() ? done(error, value) : undefined), untimed)
     return call
   }

@@ -8,7 +8,7 @@ export interface ObjectCall {
   cancel(): void
 }
 
-/** An object in a listing. */
+/** An object in a listing. If it was removed during the listing, its size may be 0. */
 export interface ObjectEntry {
   readonly key: string
   readonly bytes: number
@@ -60,7 +60,7 @@ export interface ObjectStore {
   list(query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall
   /** Succeeds if the object does not exist. */
   remove(key: string, done: ObjectDone<void>): ObjectCall
-  /** Frees the space of unfinished uploads below the prefix that began more than `ageMs` ago. */
+  /** Frees the space of unfinished uploads below the prefix that began more than `ageMs` ago. 0 means all, whatever the clocks say. */
   abortUploads(prefix: string, ageMs: number, done: ObjectDone<void>): ObjectCall
   /** Cancels all calls. */
   close(): void
