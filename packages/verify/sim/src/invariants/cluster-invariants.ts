@@ -66,7 +66,7 @@ export class ClusterInvariants implements Invariants {
       entryCommitted: (index, kind, payload) => {
         if (kind === 'data') this.topics.entryCommitted(payload)
         this.metadata.entryCommitted(index, kind, payload)
-        this.observer?.decided(this.metadata.image, this.partitions.values())
+        if (kind === 'data') this.observer?.decided(payload, this.metadata.image, this.partitions.values())
       },
       mayForget: (node) => this.mayForget(node),
     })

@@ -30,7 +30,7 @@ export interface InvariantsOptions extends Files {
 /** Further checks that build on the models of the partitions. */
 export interface PartitionObserver {
   /** An entry of the metadata log was committed. */
-  decided(image: ClusterImage, partitions: Iterable<PartitionModel>): void
+  decided(entry: Uint8Array, image: ClusterImage, partitions: Iterable<PartitionModel>): void
   /** A batch was read from a replica's files. The bytes are valid only during the call. */
   wrote(partition: PartitionModel, batch: Uint8Array): void
   /** A replica has made a step. The watch still has the state before it. */

@@ -273,8 +273,10 @@ export class PartitionModel {
   private advanced(watch: ReplicaWatch, from: number): void {
     const { mirror, replica, name } = watch
     const { highWatermark: to, leaderEpoch: epoch, inspection } = replica.machine
+    // The high watermark follows the start of the remote tier, which commits nothing new.
+    const isDeleted = to <= Math.min(this.end, this.rules.tierHead(this.state)?.startOffset ?? 0)
     demand(
-      watch.hadMinInSync || watch.hasMinInSync,
+      watch.hadMinInSync || watch.hasMinInSync || isDeleted,
       'MinIsr',
       () =>
         `${name} commits up to ${to} although only ${inspection.confirmedIsr.join()} are in sync and min.insync.replicas is ${inspection.minInsyncReplicas}`,

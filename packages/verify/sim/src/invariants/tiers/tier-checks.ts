@@ -1,5 +1,5 @@
 import { INTERNAL_TOPICS } from '@millrace/base'
-import type { ClusterImage } from '@millrace/metadata'
+import { type ClusterImage, decodeBatch } from '@millrace/metadata'
 import { TOPICS_FOLDER } from '@millrace/tiering'
 import { demand } from '../demand.ts'
 import type { PartitionObserver } from '../invariants.ts'
@@ -46,13 +46,18 @@ export class TierChecks implements PartitionObserver, TierFacts {
     this.paths[path]++
   }
 
-  decided(image: ClusterImage, partitions: Iterable<PartitionModel>): void {
+  decided(entry: Uint8Array, image: ClusterImage, partitions: Iterable<PartitionModel>): void {
+    // The same entry may switch tiering on again.
+    const switchedOff = decodeBatch(entry).flatMap(({ name, value }) =>
+      name === 'config' && value.name === 'remote.storage.enable' && value.value !== 'true' ? [value.resourceName] : [],
+    )
     this.readClocks()
     for (const log of partitions)
       if (!this.models.has(log) && !INTERNAL_TOPICS.has(log.state.topic)) this.models.set(log, new TierModel(log, this))
     for (const model of this.living) {
       const { keys, log } = model
       const { topic, topicId, partition } = log.state
+      if (switchedOff.includes(topic)) model.switchedOff()
       model.isDeleted = !image.topics.has(topicId)
       if (!model.isDeleted)
         model.decided(image.tierHead(topicId, partition), image.configs({ kind: 'topic', name: topic }))

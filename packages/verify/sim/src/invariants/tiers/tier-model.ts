@@ -84,6 +84,18 @@ export class TierModel {
     return value < 0 ? Infinity : value
   }
 
+  /** Switching tiering off deletes the remote records. Call it before `decided`. */
+  switchedOff(): void {
+    const { manifest, version, startOffset, endOffset } = this.head
+    if (manifest === null) return
+    this.facts.count('remote tier dropped')
+    this.wasDropped = true
+    this.deletedBelow = Math.max(this.deletedBelow, endOffset)
+    this.head = { ...NO_TIER_HEAD, version: version + 1, startOffset }
+    this.keys = new Set()
+    this.segments = []
+  }
+
   /** Call it after each committed entry of the metadata log. */
   decided(head: TierHead | null, settings: ReadonlyMap<string, string>): void {
     const { state, uncleanEpoch, mirrors } = this.log
@@ -133,24 +145,14 @@ export class TierModel {
 
   private moveHead(head: TierHead): void {
     const old = this.head
-    const isDropped = head.manifest === null && !this.isTiered
     const minVersion = old.version + (head.manifest === old.manifest ? 0 : 1)
     this.head = head
     this.ends.add(head.endOffset)
     demand(
-      head.version >= minVersion &&
-        head.startOffset >= old.startOffset &&
-        (head.endOffset >= old.endOffset || isDropped),
+      head.version >= minVersion && head.startOffset >= old.startOffset && head.endOffset >= old.endOffset,
       'head-advances',
       () => `${this.text} after ${JSON.stringify(old)}`,
     )
-    if (isDropped && old.manifest !== null) {
-      this.facts.count('remote tier dropped')
-      this.wasDropped = true
-      this.deletedBelow = Math.max(this.deletedBelow, old.endOffset)
-      this.keys = new Set()
-      this.segments = []
-    }
     this.deleted(head.startOffset, 'start-has-cause', 'the head')
     if (head.manifest === null || head.manifest === old.manifest) return
     this.checkWriter(head.manifest)
