@@ -139,12 +139,11 @@ export class Follower {
   }
 
   /**
-   * A log that ends at the leader's log start cannot be compared. Its last batches may differ from the uploaded ones, and their producer state
-   * would outlive them. After a restart it gets the leader's state.
+   * A log that ends at the leader's log start cannot be compared. Its last batches may differ from the leader's, and their producer state
+   * would outlive them, such as a transaction that no marker ever ends.
    */
   private endsTooEarly(leadersStart: number): boolean {
-    const { uploaded = null } = this.state
-    if (uploaded === null || this.mayBeElected || this.acknowledged !== -1) return false
+    if (this.mayBeElected || this.acknowledged !== -1) return false
     const { logStart, endOffset } = this.replica.log
     return logStart < endOffset && endOffset === leadersStart
   }
