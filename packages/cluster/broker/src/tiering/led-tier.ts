@@ -19,7 +19,7 @@ import type { UploadBacklog, UploadCounters } from './status.ts'
 import type { TierIo } from './tier-io.ts'
 
 const IN_DOUBT =
-  'the leader may have an outdated copy of the log; uploads continue when it has been compared with the other replicas'
+  'the leader may have an outdated copy of the log; uploads continue when it has been compared with the other replicas; start their brokers, or reassign the partition'
 const HOLE = 'the remote tier lacks these offsets, because local retention deleted them before they were uploaded'
 
 export const NO_BACKLOG: UploadBacklog = { pendingBytes: 0, pendingSegments: 0, oldestPendingMs: 0 }
