@@ -52,7 +52,7 @@ measure('load', new ProducerStates().loadInSteps({ bytes, endOffset: END, isIncr
 const operations = {
   'aborted transactions of a fetch': () => states.abortedWithin(1, 10_000),
   truncation: () => states.truncate(END - 5),
-  retention: () => states.logStartMoved(END - 100),
+  retention: () => states.logStartMoved(END - 100, END - 100),
 }
 for (const [name, run] of Object.entries(operations)) measure(name, once(run))
 measure('expiry of none', states.expireInSteps(0, DAY_MS))

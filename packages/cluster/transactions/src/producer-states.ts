@@ -152,9 +152,12 @@ export class ProducerStates {
     return this.aborted.within(from, below)
   }
 
-  /** The log begins at `offset` now, so earlier aborted transactions are not needed. Nor is a mirrored transaction without records: no coordinator here ends it, and its source may have deleted the marker. */
-  logStartMoved(offset: number): void {
-    this.aborted.forgetBelow(offset)
+  /**
+   * The log begins at `offset` now. Aborted transactions are kept from `storedStart` on, because a crash may bring their records back. A
+   * mirrored transaction without records is dropped: no coordinator here ends it, and its source may have deleted the marker.
+   */
+  logStartMoved(offset: number, storedStart: number): void {
+    this.aborted.forgetBelow(storedStart)
     if (this.firstOpenOffset >= offset) return
     for (const producerId of this.open.producerIds()) {
       const isDeleted = producerId >= COPIED_IDS && (this.lastOffset(producerId) ?? offset) < offset

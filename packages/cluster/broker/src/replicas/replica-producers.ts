@@ -97,10 +97,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     this.states.dropStaged()
   }
 
-  /** The high watermark has reached `offset`, and the log begins at `logStart`. */
-  settled(offset: number, logStart: number): void {
+  /** The high watermark has reached `offset`, the log begins at `logStart`, and its files at `storedStart`. */
+  settled(offset: number, logStart: number, storedStart: number): void {
     this.states.committedUpTo(offset)
-    this.states.logStartMoved(logStart)
+    this.states.logStartMoved(logStart, storedStart)
     this.undecided.committedUpTo(offset)
   }
 

@@ -440,7 +440,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const { machine } = this
     this.knownWatermark = machine.highWatermark
     this.knownLogStart = machine.logStart
-    this.producers.settled(machine.highWatermark, machine.logStart)
+    this.producers.settled(machine.highWatermark, machine.logStart, this.log.retention.storedStart)
     if (machine.role === 'leader') this.produced.committed()
     if (this.watchers.size > 0 || !this.logStartWaiters.empty) this.touch()
   }
@@ -450,7 +450,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.knownEpoch = epoch
     const { role, highWatermark } = this.machine
     if (epoch < 0) this.logStartWaiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    else this.producers.settled(highWatermark, this.machine.logStart)
+    else this.producers.settled(highWatermark, this.machine.logStart, this.log.retention.storedStart)
     const fields = { ...this.fields(), role, leader: this.image.leader, endOffset: this.log.endOffset, highWatermark }
     this.services.partitionLogger.info(fields, epoch >= 0 ? 'leading partition' : 'no longer leading partition')
     this.touch()

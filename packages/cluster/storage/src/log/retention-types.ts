@@ -28,6 +28,8 @@ export interface RetentionOptions {
 
 /** Evaluates retention without deleting anything. */
 export interface RetentionQuery {
+  /** Where the oldest segment file begins. A crash can lower the log start, but not below this offset. */
+  readonly storedStart: number
   /** Where the log would start if these limits applied to its sealed segments. It returns quickly, so a later call may find more. */
   expiredEnd(limits: RetentionLimits, highWatermark: number, nowMs: number): number
 }

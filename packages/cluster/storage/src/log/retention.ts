@@ -56,6 +56,13 @@ export class LogRetention implements RetentionQuery {
     this.foundBase = log.active.size > 0 ? log.active.baseOffset : -1
   }
 
+  get storedStart(): number {
+    const { segments, truncation } = this.log
+    let start = (segments[0] as Segment).baseOffset
+    for (const { baseOffset } of truncation.dropped) start = Math.min(start, baseOffset)
+    return start
+  }
+
   /** Returns the log's start afterwards. Throws `IoError`. */
   apply(
     highWatermark: number,
