@@ -16,7 +16,11 @@ export function* committedManifest(partition: TieredPartition, head: TierHead): 
   try {
     const manifest = yield* ask({ kind: 'readManifest', partition, name })
     if (manifest.endOffset === head.endOffset) return manifest
-    throw new IoError('EIO', objectKey(partition, name), `it ends at offset ${manifest.endOffset}, not ${head.endOffset}`)
+    throw new IoError(
+      'EIO',
+      objectKey(partition, name),
+      `it ends at offset ${manifest.endOffset}, not ${head.endOffset}`,
+    )
   } catch (error) {
     if (!isLost(error)) throw error
     if (head.startOffset >= head.endOffset) return NOTHING

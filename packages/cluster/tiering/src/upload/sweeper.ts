@@ -139,7 +139,11 @@ function isPast(name: string, current: ObjectOrigin): boolean {
 }
 
 /** Returns how many objects it has removed. Manifests are listed before pages and segments, so none outlasts what it refers to. */
-export function* removeListed(prefix: string, isGarbage: (name: string) => boolean, counters: SweepCounters): Task<number> {
+export function* removeListed(
+  prefix: string,
+  isGarbage: (name: string) => boolean,
+  counters: SweepCounters,
+): Task<number> {
   let removed = 0
   let cursor: string | null = null
   do {

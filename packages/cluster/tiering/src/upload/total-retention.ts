@@ -128,6 +128,9 @@ function timeOf({ maxTimestamp, uploadedMs }: RemoteSegment): number {
 /** A page has no upload times, but its segments were uploaded before those of the manifest. */
 function newestOf({ pages, segments }: Listed): number {
   const pagedMs = segments[0]?.uploadedMs ?? Infinity
-  const times = [...pages.map(({ maxTimestamp }) => (maxTimestamp >= 0 ? maxTimestamp : pagedMs)), ...segments.map(timeOf)]
+  const times = [
+    ...pages.map(({ maxTimestamp }) => (maxTimestamp >= 0 ? maxTimestamp : pagedMs)),
+    ...segments.map(timeOf),
+  ]
   return times.reduce((newest, time) => Math.max(newest, time), -1)
 }
