@@ -142,6 +142,19 @@ test('the random numbers of worlds in memory depend on name and seed', () => {
 
 test('productionWorld has every part', () => {
   const world = productionWorld({ logger: { level: 'silent' } })
-  const parts = ['clock', 'compute', 'disk', 'fatal', 'log', 'peers', 'raftStore', 'random', 'streams', 'timers', 'tls']
+  const parts = [
+    'clock',
+    'compute',
+    'disk',
+    'fatal',
+    'log',
+    'openObjectStore',
+    'peers',
+    'raftStore',
+    'random',
+    'streams',
+    'timers',
+    'tls',
+  ]
   expect(Object.keys(world).sort()).toEqual(parts)
 })

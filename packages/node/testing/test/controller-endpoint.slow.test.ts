@@ -16,6 +16,7 @@ const network = new DirectNetwork()
 const nodes = ROLES.map((roles, at) => {
   const properties = { 'process.roles': roles, 'http.listener': `127.0.0.1:${http[at]}` }
   return new ClusterNode(configOf(at + 1, reserved.ports.slice(0, ROLES.length), properties), new MemoryLogger(), {
+    objects: new Map(),
     network,
     clock,
   })
@@ -65,6 +66,7 @@ it('a controller also runs if another program has the port of its HTTP endpoint'
   const log = new MemoryLogger()
   const properties = { 'process.roles': 'controller', 'http.listener': `127.0.0.1:${http[0]}` }
   const alone = new ClusterNode(configOf(1, reserved.ports.slice(0, 1), properties), log, {
+    objects: new Map(),
     network: new DirectNetwork(),
     clock,
   })

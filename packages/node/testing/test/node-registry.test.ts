@@ -124,7 +124,11 @@ test('the registries of all nodes give the same answers, also after nodes were k
       'controlled.shutdown.timeout.ms': '200',
       ...FEW_PARTITIONS,
     }
-    return new ClusterNode(configOf(id, reserved.ports.slice(0, 3), properties), new MemoryLogger(), { network, clock })
+    return new ClusterNode(configOf(id, reserved.ports.slice(0, 3), properties), new MemoryLogger(), {
+      network,
+      clock,
+      objects: new Map(),
+    })
   })
   onTestFinished(() => {
     for (const node of nodes) node.kill()

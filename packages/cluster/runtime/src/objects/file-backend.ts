@@ -46,7 +46,11 @@ export class FileBackend implements ObjectBackend {
     try {
       const file = await threads.run(() => this.create(key, temporary), signal)
       try {
-        await fill(file, content, signal).finally(() => threads.run(() => file.close()))
+        try {
+          await fill(file, content, signal)
+        } finally {
+          await threads.run(() => file.close())
+        }
         await this.inRoot(() => this.publish(key, temporary), signal)
       } catch (error) {
         // `abortUploads` removes the file if this fails too.
@@ -87,7 +91,11 @@ export class FileBackend implements ObjectBackend {
   private inRoot<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     return threads.run(async () => {
       await this.checkRoot()
-      return work().finally(() => this.checkRoot())
+      try {
+        return await work()
+      } finally {
+        await this.checkRoot()
+      }
     }, signal)
   }
 

@@ -90,7 +90,10 @@ export class Sweeper implements Duty {
 
   private *removeFirst(): Task {
     const { name, withSegments = false } = this.queue[0] as Garbage
-    if (withSegments) return void this.queue.splice(0, 1, { name }, ...(yield* this.segmentsOf(name)))
+    if (withSegments) {
+      this.queue.splice(0, 1, { name }, ...(yield* this.segmentsOf(name)))
+      return
+    }
     yield* ask({ kind: 'remove', key: objectKey(this.led.id, name) })
     this.queue.shift()
   }
