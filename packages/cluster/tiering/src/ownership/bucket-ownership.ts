@@ -113,12 +113,14 @@ export class BucketOwnership {
       store,
       { prefix: '', folders: true },
       this.step(({ folders }) => {
-        if (!folders.includes(TOPICS_FOLDER) && !folders.includes(SNAPSHOTS_FOLDER))
-          return void store.put(
+        if (!folders.includes(TOPICS_FOLDER) && !folders.includes(SNAPSHOTS_FOLDER)) {
+          store.put(
             claimKey({ counter: 1, token }),
             EMPTY,
             this.step(() => this.checkAfter(0)),
           )
+          return
+        }
         // Another broker of this cluster may have claimed the bucket and written to it since the first listing.
         listAll(
           store,

@@ -98,7 +98,10 @@ function search({ draw, reader }: Rig, log: ModelLog, searches: { open: number; 
     <T>(model: (records: TimestampHit[]) => T, seen = (value: T): T => value): Done<T> =>
     (error, value) => {
       searches.open--
-      if (error !== null) return void searches.failed++
+      if (error !== null) {
+        searches.failed++
+        return
+      }
       for (let start = before.start; start <= log.head.startOffset; start++)
         for (let count = before.count; count <= log.records.length; count++) {
           const expected = model(log.records.slice(0, count).filter(({ offset }) => offset >= start))

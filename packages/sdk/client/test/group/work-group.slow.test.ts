@@ -163,7 +163,8 @@ describe('a member of a work group', () => {
     cluster.forgetScripts()
     const loading = { throttleTimeMs: 0, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, members: [] }
     cluster.script(LeaveGroupApi, () => loading, ALWAYS)
-    cluster.coordinateGroups()
+    // A heartbeat may be in flight, and LeaveGroup waits behind it.
+    coordinate()
     const closed = group.close()
     await expect.poll(() => cluster.count(LeaveGroupApi)).toBeGreaterThan(0)
     cluster.time.hurry()
