@@ -118,8 +118,11 @@ export class Follower {
   }
 
   private accepted(message: FromLeader & { readonly kind: 'accepted' }): void {
-    if (this.beginsTooLate(message.logStart) || this.endsTooEarly(message.logStart))
-      return this.restartLog(message.logStart)
+    if (this.beginsTooLate(message.logStart) || this.endsTooEarly(message.logStart)) {
+      this.phase = 'truncating'
+      this.replica.out.restartAt = message.logStart
+      return
+    }
     this.phase = 'accepted'
     this.replica.out.adoptPurge = message.purgedEnd ?? null
     // After an unclean election the new leader determines which records are committed.
@@ -140,12 +143,14 @@ export class Follower {
 
   /**
    * A log that ends at the leader's log start cannot be compared. Its last batches may differ from the leader's, and their producer state
-   * would outlive them, such as a transaction that no marker ever ends.
+   * would outlive them, such as a transaction that no marker ever ends. A replica that may be elected keeps its log. Its metadata may be
+   * stale, however, so a tiered one does that only if it knows that the batches are committed.
    */
   private endsTooEarly(leadersStart: number): boolean {
-    if (this.mayBeElected || this.acknowledged !== -1) return false
-    const { logStart, endOffset } = this.replica.log
-    return logStart < endOffset && endOffset === leadersStart
+    const { logStart, endOffset, highWatermark } = this.replica.log
+    if (this.acknowledged !== -1 || logStart === endOffset || endOffset !== leadersStart) return false
+    const isTiered = (this.state.uploaded?.endOffset ?? 0) > 0
+    return !this.mayBeElected || (isTiered && highWatermark < endOffset)
   }
 
   /** Truncates the log by leader epochs, never to the high watermark (KIP-101). */

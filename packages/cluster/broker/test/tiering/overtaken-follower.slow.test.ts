@@ -1,4 +1,4 @@
-import { overrideLimits } from '@millrace/base'
+import { ErrorCode, overrideLimits } from '@millrace/base'
 import { describe, expect, inject, it } from 'vitest'
 import type { SendSession } from '../../src/replication/send-session.ts'
 import { batchOf } from '../cluster.ts'
@@ -46,9 +46,14 @@ describe('a follower that local retention overtakes', () => {
     expect(cluster.logged('records that the follower needs are deleted')).toBeGreaterThan(0)
   })
 
-  it.each([1, 2])(
-    'replaces the producer state of %i divergent batches that reach the local log start',
-    async (count) => {
+  it.each([
+    [1, 'current'],
+    [2, 'current'],
+    [1, 'stale'],
+    [2, 'stale'],
+  ])(
+    'replaces the producer state of %i divergent batches that reach the local log start, with %s metadata',
+    async (count, metadata) => {
       const topic = { ...TIERED, 'local.retention.ms': '1', 'min.insync.replicas': '1' }
       const cluster = await UploadingCluster.with(topic, { replicas: [1, 2] })
       const append = (producerId: number): Promise<unknown> => {
@@ -56,18 +61,26 @@ describe('a follower that local retention overtakes', () => {
         return cluster.answer((done) => cluster.leader.append(batch, 1, done))
       }
       await cluster.write(1)
+      await cluster.reaches(() => cluster.head.endOffset === 2)
       cluster.links('cut', 'b1', ['b2'])
       for (let at = 0; at < count; at++) await append(10 + at)
       await cluster.pass(50)
-      cluster.kill(1)
+      if (metadata === 'stale') {
+        cluster.controller.force('t', { leader: 2 })
+        await cluster.pass(50)
+        cluster.links('cut', 'b1', ['c0'])
+      } else cluster.kill(1)
       await cluster.pass(100)
       await append(20)
       await cluster.reaches(() => cluster.leader.log.logStart === 3)
       cluster.links('heal', 'b1', ['b2'])
-      cluster.start(1)
+      if (metadata === 'stale') {
+        await cluster.reaches(() => cluster.named(1, 't').log.logStart === 3)
+        cluster.links('heal', 'b1', ['c0'])
+      } else cluster.start(1)
       await cluster.reaches(() => cluster.controller.partition('t').isr.includes(1))
       cluster.kill(2)
-      await cluster.pass(100)
+      await cluster.reaches(() => cluster.named(1, 't').leaderError() === ErrorCode.NONE)
       const written: number[] = []
       for (const producerId of [10, 20]) {
         const { endOffset } = cluster.leader.log
