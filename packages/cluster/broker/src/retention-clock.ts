@@ -19,6 +19,7 @@ interface LatePeriod {
  */
 export class RetentionClock {
   private readonly clock: Clock
+  private readonly startUs: number
   private lastUs: number
   private lastMs: number
   /** When the wall clock jumped forward; null if it did not. */
@@ -31,9 +32,15 @@ export class RetentionClock {
 
   constructor(clock: Clock) {
     this.clock = clock
-    this.lastUs = clock.monotonicUs()
+    this.startUs = clock.monotonicUs()
+    this.lastUs = this.startUs
     this.lastMs = clock.wallMs()
     this.evenSinceMs = this.lastMs
+  }
+
+  /** Whether a jump just before startup, which this clock cannot see, would still be ignored. */
+  get isNew(): boolean {
+    return this.clock.monotonicUs() - this.startUs < TRUST_DELAY_US
   }
 
   /** Milliseconds since 1970. */

@@ -141,6 +141,10 @@ export class VirtualCluster {
     this.machine(id).hardware.storage.setPersistentFault(persistentFault)
   }
 
+  hardware(id: number): VirtualMachine {
+    return this.machine(id).hardware
+  }
+
   broker(id: number): Broker {
     const { broker } = this.machine(id)
     if (broker === null) throw new Error(`broker ${id} does not run`)

@@ -143,6 +143,7 @@ function ledPartition(replica: BrokerReplica, mode: LedPartition['mode'], servic
     retention: () => totalRetention(replica.settings.config),
     expiredEnd: (limits) => log.retention.expiredEnd(limits, machine.highWatermark, clock.nowMs()),
     ageMs: (timestamp) => clock.nowMs() - clock.correctTimestamp(timestamp),
+    isClockNew: () => clock.isNew,
     nowUs: () => world.clock.monotonicUs(),
   }
 }

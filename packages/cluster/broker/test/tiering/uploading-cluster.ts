@@ -87,6 +87,15 @@ export class UploadingCluster extends VirtualCluster {
       assert.equal(await this.answer((done) => this.leader.append(this.batch(), -1, done)), ErrorCode.NONE)
   }
 
+  /** The broker's disk is full while its replica is larger than this. */
+  limitDisk(id: number, bytes: number): void {
+    const { disk, timers } = this.broker(id).context.world
+    disk.volume = (_, done) => {
+      const freeBytes = this.named(id, 't').sizeBytes > bytes ? 0 : 2 ** 30
+      timers.after(0, () => done(null, { freeBytes, totalBytes: 2 ** 30 }))
+    }
+  }
+
   async reaches(condition: () => boolean): Promise<void> {
     assert.ok(await this.until(condition), condition.toString())
   }

@@ -5,6 +5,7 @@ import { batchOf } from '../cluster.ts'
 import { TIERED, UploadingCluster } from './uploading-cluster.ts'
 
 const HOUR_US = 3_600_000_000
+const DAY_MS = 86_400_000
 const ALL_BROKERS = { resourceKind: 4, resourceName: '' }
 
 describe('uploads', () => {
@@ -135,6 +136,27 @@ describe('uploads', () => {
   })
 })
 
+describe.each([[[1]], [[2]], [[1, 2]]])(
+  'the disks of the brokers %j that an outage of the bucket has filled',
+  (ids) => {
+    it.each(['the bucket is back', 'retention is lowered'])('get room when %s', async (remedy) => {
+      const cluster = await UploadingCluster.with(TIERED, { replicas: [1, 2] })
+      cluster.bucket.outage('refused', HOUR_US)
+      await cluster.write(11)
+      for (const id of ids) cluster.limitDisk(id, 8000)
+      await cluster.reaches(() => ids.every((id) => cluster.named(id, 't').unfit))
+      await cluster.pass(2000)
+      expect([1, 2].map((id) => cluster.named(id, 't').log.logStart)).toEqual([0, 0])
+      if (remedy === 'the bucket is back') cluster.bucket.heal()
+      else await cluster.configure({ ...TIERED, 'retention.bytes': '3000' })
+      await cluster.reaches(() => ids.every((id) => !cluster.named(id, 't').unfit))
+      await cluster.reaches(() => cluster.controller.partition('t').isr.length === 2)
+      await cluster.write(1)
+      expect(cluster.leader.logStart).toBe(remedy === 'the bucket is back' ? 0 : 16)
+    })
+  },
+)
+
 describe('total retention', () => {
   it('counts a segment that is in both tiers once', async () => {
     const cluster = await UploadingCluster.with({ 'remote.storage.enable': 'true', 'retention.bytes': '5000' })
@@ -155,6 +177,21 @@ describe('total retention', () => {
     await cluster.write(8)
     await cluster.reaches(() => cluster.leader.log.logStart === start)
     expect(cluster.head).toMatchObject({ startOffset: start, endOffset: 4 })
+  })
+
+  it('waits an hour after a startup with a clock that is far ahead', async () => {
+    const cluster = await UploadingCluster.with({ ...TIERED, 'retention.ms': String(365 * DAY_MS) })
+    const { clock } = cluster.hardware(1)
+    await cluster.write(5)
+    await cluster.reaches(() => cluster.leader.log.logStart === 8)
+    await cluster.stop(1)
+    clock.jump(1000 * DAY_MS)
+    cluster.start(1)
+    await cluster.pass(5000)
+    expect(cluster.head).toMatchObject({ startOffset: 0, endOffset: 10 })
+    await cluster.starve(1, HOUR_US / 1000)
+    await cluster.reaches(() => cluster.keys.length === 1)
+    expect(cluster.head.startOffset).toBe(10)
   })
 
   it('applies to a topic whose uploads are disabled', async () => {

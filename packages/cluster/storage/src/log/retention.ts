@@ -37,7 +37,8 @@ const UNLIMITED: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
  * The rest has at least `retention.bytes`, with one exception. On a full disk nothing can be appended that would replace a large segment, so
  * lowering the setting would free nothing. Then a leader also deletes segments while the log is more than twice as large as it should be.
  *
- * A tiered log uses its local limits, and only as a leader and below `deletableEnd`. Followers adopt the leader's log start.
+ * A tiered log uses its local limits, and only below `deletableEnd`. Followers adopt the leader's log start instead, except on a full
+ * disk, where they have stopped following.
  *
  * The age of a segment is in its files. If reading them takes more than a turn, a *survey* does it in the background, and the next check
  * finds the results in memory.
@@ -83,7 +84,7 @@ export class LogRetention implements RetentionQuery {
     // Continue on a full disk, because deleting segments frees space.
     if (rejected !== null && rejected.code !== 'ENOSPC') throw rejected
     const { local } = log.config
-    const { retentionMs, retentionBytes } = local === undefined ? log.config : isLeader ? local : UNLIMITED
+    const { retentionMs, retentionBytes } = local === undefined ? log.config : isLeader || full ? local : UNLIMITED
     const check = { retentionMs, retentionBytes, makesRoom: log.mustShrink && isLeader, isBrief: again !== undefined }
     const committed = Math.min(highWatermark, log.writer.writtenEnd)
     const below = local === undefined ? committed : Math.min(committed, Math.max(deletableEnd, log.logStart))
