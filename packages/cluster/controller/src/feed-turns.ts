@@ -13,6 +13,8 @@ export class FeedTurns {
   private readonly timers: Timers
   private readonly ready = new Set<Sender>()
   private readonly full = new Set<Sender>()
+  /** Those that need a snapshot, in the order in which they asked. The first ones are sending it. */
+  private readonly transfers: Sender[] = []
   private check: Timer | null = null
 
   constructor(timers: Timers) {
@@ -36,7 +38,25 @@ export class FeedTurns {
     })
   }
 
+  /**
+   * Whether it is this sender's turn to send a snapshot; otherwise it is resumed when it is. Hundreds of transfers at once would delay Raft's
+   * messages until the controller fails over, which restarts them all.
+   */
+  mayTransfer(sender: Sender): boolean {
+    if (!this.transfers.includes(sender)) this.transfers.push(sender)
+    return this.transfers.indexOf(sender) < LIMITS.metadataTransfers
+  }
+
+  endTransfer(sender: Sender): void {
+    const at = this.transfers.indexOf(sender)
+    if (at === -1) return
+    this.transfers.splice(at, 1)
+    const next = this.transfers[LIMITS.metadataTransfers - 1]
+    if (next !== undefined) this.awaitRoom(next)
+  }
+
   forget(sender: Sender): void {
+    this.endTransfer(sender)
     this.ready.delete(sender)
     this.full.delete(sender)
   }

@@ -44,9 +44,14 @@ export class Feed {
     const { turns, history } = this.committed
     while (this.sent !== null && !this.isCurrent) {
       if (turns.budget.isSpent) return turns.awaitTurn(this)
-      if (this.stream.queuedBytes >= this.windowBytes) return turns.awaitRoom(this)
-      if (this.sent !== -1 && history.continues(this.sent)) this.sendEntries(this.sent)
-      else this.sendChunk()
+      if (this.stream.queuedBytes >= LIMITS.metadataQueuedBytes) return turns.awaitRoom(this)
+      if (this.sent !== -1 && !history.continues(this.sent)) {
+        this.leaveSnapshot()
+        this.sent = -1
+      }
+      if (this.sent !== -1) this.sendEntries(this.sent)
+      else if (turns.mayTransfer(this)) this.sendChunk()
+      else return
     }
     this.leaveSnapshot()
   }
@@ -64,13 +69,7 @@ export class Feed {
     return this.sent === index && this.sentCommitted === index
   }
 
-  private get windowBytes(): number {
-    return Math.min(LIMITS.metadataQueuedBytes, LIMITS.metadataTransferBytes / (this.snapshot?.readers ?? 1))
-  }
-
   private sendChunk(): void {
-    if (this.sent !== -1) this.leaveSnapshot()
-    this.sent = -1
     const snapshot = (this.snapshot ??= this.committed.joinSnapshot())
     const frame = snapshot.frame(this.sentChunks)
     if (frame === null) {
@@ -82,6 +81,7 @@ export class Feed {
     if (!snapshot.endsAt(++this.sentChunks)) return
     this.sent = snapshot.index
     this.sentCommitted = snapshot.index
+    this.committed.turns.endTransfer(this)
   }
 
   private leaveSnapshot(): void {

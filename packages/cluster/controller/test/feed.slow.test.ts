@@ -159,6 +159,18 @@ describe('brokers that start together', () => {
     expect(late.map(({ image }) => image.index === one.image.index)).toEqual([false, true, true, true, true])
   })
 
+  test('get it a few at a time, and the next one starts when a transfer ends or breaks', () => {
+    using _ = overrideLimits({ ...SMALL, metadataTransfers: 2 })
+    const { cluster, one, late } = coldStart()
+    for (const broker of late.slice(2)) broker.flow()
+    cluster.time.pass(1000)
+    expect(late.slice(2).flatMap(snapshotsOf)).toEqual([])
+    expect(late[4]?.heartbeat()?.error).toBe(0)
+    late[0]?.break()
+    cluster.time.pass(1000)
+    expect(late.map(({ image }) => image.index === one.image.index)).toEqual([false, false, true, true, true])
+  })
+
   test('get a newer snapshot if the entries after the shared one were removed', () => {
     using _ = overrideLimits({ ...SMALL, metadataHistoryBytes: 1, metadataHistoryPartitionBytes: 0 })
     const { cluster, one, late } = coldStart()

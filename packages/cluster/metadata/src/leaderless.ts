@@ -7,6 +7,9 @@ const ACCEPT_LOSS = 'to accept the loss of records run millrace topic elect TOPI
 
 /** The log message names this many partitions and counts the others. */
 const MAX_NAMES = 3
+/** In a large cluster, partitions can wait for thousands of different sets of brokers. Those beyond this many share one message. */
+const MAX_CAUSES = 50
+const OTHER_CAUSES = 'other nodes, log directories or an operator'
 
 /** A log message; `event` is its text. */
 export interface LeaderlessLine {
@@ -36,7 +39,8 @@ export class LeaderlessReport {
     for (const partition of leaderless) {
       if (now.add(partitionKey(partition)).size % LIMITS.decisionPartitions === 0) yield
       if (!this.before.has(partitionKey(partition))) continue
-      const awaited = awaitedBy(partition, image)
+      const cause = awaitedBy(partition, image)
+      const awaited = groups.has(cause) || groups.size < MAX_CAUSES ? cause : OTHER_CAUSES
       const group = groups.get(awaited) ?? { count: 0, names: [] }
       groups.set(awaited, group)
       if (group.count++ < MAX_NAMES) group.names.push(nameOf(partition))
@@ -44,7 +48,7 @@ export class LeaderlessReport {
     this.before = now
     const lines: LeaderlessLine[] = []
     for (const [awaited, partitions] of this.reported)
-      if (!groups.has(awaited))
+      if (!groups.has(awaited) && !groups.has(OTHER_CAUSES))
         lines.push({ level: 'info', event: `partitions no longer wait for ${awaited}`, partitions })
     for (const [awaited, group] of groups) {
       const grew = group.count > (this.reported.get(awaited) ?? 0)

@@ -32,6 +32,19 @@ describe('partitions without a leader', () => {
     expect(checkTwice(report, cluster)).toEqual(['info: partitions no longer wait for node 2'])
   })
 
+  test('are reported in a bounded number of messages', () => {
+    const ids = Array.from({ length: 60 }, (_, at) => at + 1)
+    const cluster = new Harness().start(...ids)
+    cluster.topic(
+      't',
+      ids.map((id) => [id]),
+    )
+    for (const id of ids) cluster.fence(id)
+    const lines = checkTwice(new LeaderlessReport(), cluster)
+    expect(lines).toHaveLength(51)
+    expect(lines.at(-1)).toContain('10 partitions have no leader: they are waiting for other nodes')
+  })
+
   test('are not reported during an election', () => {
     const cluster = new Harness().start(1)
     cluster.topic('t', [[1]])

@@ -226,8 +226,8 @@ export const LIMIT_TABLE = {
   metadataHistoryPartitionBytes: limit(128, 0),
   /** The metadata in one message to a broker. Heartbeats use the same connection and must not wait long. */
   metadataFrameBytes: limit(64 * KIB, 256),
-  /** The metadata that may wait in the connections to all brokers that get a snapshot. Raft's messages use the same network. */
-  metadataTransferBytes: limit(8 * MIB, 256),
+  /** The brokers that get a snapshot of the metadata at the same time. Raft's messages use the same network. */
+  metadataTransfers: limit(8, 1),
   /** The metadata that one turn sends to all brokers. */
   metadataSendBytes: limit(2 * MIB, 1),
   /** The metadata that a broker has received and not applied. Beyond that it applies as much as it receives, which slows the sender down. */
