@@ -41,15 +41,26 @@ export interface PageToWrite {
   readonly encoding?: number
 }
 
+type Claims = Partial<Record<'rows' | 'codec' | 'type' | 'columnAt' | 'columnBytes', number>>
+
 /** A Parquet file with one optional column, whose metadata say what they are told. */
 export function parquetFile(
   page: PageToWrite,
-  { rows = page.values, codec = CODEC.none, type = TYPE.int32 }: { rows?: number; codec?: number; type?: number } = {},
+  { rows = page.values, codec = CODEC.none, type = TYPE.int32, columnAt = 4, columnBytes }: Claims = {},
 ): Buffer {
   const { values, content, bytes = content.length, encoding = ENCODING.plain } = page
   const header = bytesOf({ 1: 0, 2: bytes, 3: content.length, 5: { 1: values, 2: encoding, 3: 3, 4: 3 } })
-  const size = BigInt(header.length + content.length)
-  const column = { 1: type, 2: [encoding], 3: ['n'], 4: codec, 5: BigInt(values), 6: size, 7: size, 9: 4n }
+  const size = BigInt(columnBytes ?? header.length + content.length)
+  const column = {
+    1: type,
+    2: [encoding],
+    3: ['n'],
+    4: codec,
+    5: BigInt(values),
+    6: size,
+    7: size,
+    9: BigInt(columnAt),
+  }
   const footer = bytesOf({
     1: 1,
     2: [

@@ -8,6 +8,7 @@ import { parquetWriteBuffer } from 'hyparquet-writer'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'
 import { S3Server, type StoredObject } from '../../../core/s3/test/s3-server.ts'
+import { levels, parquetFile } from './hostile-parquet.ts'
 import { SAMPLE, SAMPLE_VALUES } from './sample.ts'
 
 let server: S3Server
@@ -510,6 +511,13 @@ describe('the S3 source', () => {
     await using run = await runSource(s3Source, own)
     expect(values(await run.take(20_000))).toEqual(ids.map((id) => ({ id })))
     expect(cuts).toEqual([])
+  })
+
+  it.each([{ columnAt: 9999 }, { columnBytes: 0 }])('skips a Parquet file whose metadata have %j', async (claims) => {
+    server.put('in/a.parquet', parquetFile({ values: 9, content: levels(9, 0) }, claims))
+    server.put('in/b.json', '{"id":1}\n')
+    await using run = await runSource(s3Source, generic('.*', { 'behavior.on.error': 'log' }))
+    expect(values(await run.take(1))).toEqual([{ id: 1 }])
   })
 
   it('fails on a damaged record and names it, or leaves it out', async () => {

@@ -204,7 +204,8 @@ function read({ headers }: IncomingMessage, { body, etag, modified, metadata }: 
   if (expected !== undefined && expected !== etag) return failure(412, 'PreconditionFailed')
   const own = { ...metadata, etag, 'last-modified': modified.toUTCString() }
   const [, from, to = ''] = /^bytes=(\d+)-(\d*)$/.exec(headers.range ?? '') ?? []
-  if (from === undefined) return { headers: own, body }
+  // S3 ignores a malformed range.
+  if (from === undefined || (to !== '' && Number(to) < Number(from))) return { headers: own, body }
   if (Number(from) >= body.length) return failure(416, 'InvalidRange')
   const part = body.subarray(Number(from), to === '' ? undefined : Number(to) + 1)
   const range = `bytes ${from}-${Number(from) + part.length - 1}/${body.length}`

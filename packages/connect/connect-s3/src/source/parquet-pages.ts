@@ -4,6 +4,7 @@ import { deltaBinaryUnpack } from 'hyparquet/src/delta.js'
 import { getMaxDefinitionLevel, getMaxRepetitionLevel, getTreePath, isFlatColumn } from 'hyparquet/src/schema.js'
 import { checkLimit, type Limits } from './limits.ts'
 import { checkRuns } from './parquet-runs.ts'
+import type { ObjectFile } from './reader.ts'
 import { type Fields, ThriftReader } from './thrift.ts'
 
 type Decompress = (bytes: Uint8Array, options: { readonly maxOutputLength: number }) => Uint8Array
@@ -71,11 +72,14 @@ export class CheckedGroup {
   private readonly limits: Limits
   private memory = 0
 
-  constructor(group: RowGroup, schema: SchemaTree, limits: Limits) {
+  constructor(group: RowGroup, schema: SchemaTree, { size, limits }: Pick<ObjectFile, 'size' | 'limits'>) {
     this.limits = limits
     this.rows = Number(group.num_rows)
     this.need(this.rows * ROW_BYTES)
     this.columns = group.columns.map(({ meta_data: meta }) => columnOf(meta, schema))
+    // S3 rejects or ignores such a range, which would count as a failed request instead of a corrupt file.
+    if (this.rows > 0 && !this.columns.every(({ start, end }) => start >= 0 && start < Math.min(end, size)))
+      throw new Error('a column is empty or begins outside of the file')
     const columns = group.columns.map((column, at) => ({
       ...column,
       meta_data: { ...(column.meta_data as ColumnMetaData), codec: String(at) as ColumnMetaData['codec'] },

@@ -41,7 +41,7 @@ export const readParquet: Reader = async function* (object) {
   if (offsets !== undefined) object.reportOffsets(offsets)
   const tree = parquetSchema(metadata)
   for (const group of metadata.row_groups) {
-    const checked = new CheckedGroup(group, tree, object.limits)
+    const checked = new CheckedGroup(group, tree, object)
     const file: AsyncBuffer = {
       byteLength: object.size,
       async slice(start, end) {
