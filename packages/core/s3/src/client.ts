@@ -6,18 +6,26 @@ import { isUnauthenticated, type S3Error } from './errors.ts'
 import { inSteps } from './parts.ts'
 import { checkResponses } from './responses.ts'
 
-const CONNECT_MS = 10_000
-const SILENCE_MS = 30_000
+const TIMEOUTS = { connectionTimeout: 10_000, socketTimeout: 30_000 }
 const CREDENTIALS_MS = 20_000
 /** The fields in which S3's errors repeat the session token or the signature. */
 const SECRET_FIELD = /^(?:CanonicalRequest|StringToSign|SignatureProvided|Token-|Error$)/
+
+/**
+ * Settings for a caller that gives each request a deadline: some services are silent for minutes while they join the parts of an object.
+ * The requests of the credential chain cannot be cancelled, so `clientConfig` keeps their timeouts.
+ */
+export const CALLER_DEADLINES: S3ClientConfig & { readonly clientConfig: S3ClientConfig } = {
+  requestHandler: { ...TIMEOUTS, socketTimeout: 0 },
+  clientConfig: { requestHandler: TIMEOUTS },
+}
 
 /** A client whose waits are bounded, and whose requests succeed only with a complete response from S3. `given` overrides its defaults. */
 export function createClient(given: S3ClientConfig, credentialsTimeoutMs: number = CREDENTIALS_MS): S3Client {
   const chain = new DefaultChain(() => client.config, credentialsTimeoutMs)
   const { credentials } = given
   const client: S3Client = new S3Client({
-    requestHandler: { connectionTimeout: CONNECT_MS, socketTimeout: SILENCE_MS },
+    requestHandler: TIMEOUTS,
     // Not all S3-compatible services support the newer checksums, or virtual-hosted-style URLs.
     ...(given.endpoint !== undefined && {
       forcePathStyle: true,

@@ -82,12 +82,19 @@ async function checkRaw(operation: string, response: Response, input: object): P
   }
   if (operation === 'GetObject' && evidence !== undefined) return
   const text = (await collect(operation, response)).toString().trim()
-  response.body = Buffer.from(text)
+  const isErrorPage = response.statusCode >= 300 && text !== '' && !text.includes('<Code>')
+  response.body = Buffer.from(isErrorPage ? errorDocument(operation) : text)
   if (evidence === undefined) return
   // S3 detects some errors only after it has sent the status.
   if (text.endsWith('</Error>')) Object.assign(response, { statusCode: 503 })
   else if (evidence.root === undefined ? text !== '' : !new RegExp(`</${evidence.root}>$`).test(text))
     throw invalidResponse(operation, 'is incomplete or does not come from S3')
+}
+
+/** Replaces the error page of a proxy, which the SDK would report as a syntax error. */
+function errorDocument(operation: string): string {
+  const { name, message } = invalidResponse(operation, 'does not come from S3')
+  return `<Error><Code>${name}</Code><Message>${message}</Message></Error>`
 }
 
 async function collect(operation: string, { body }: Response): Promise<Buffer> {

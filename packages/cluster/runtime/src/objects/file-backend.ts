@@ -1,8 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-import { promisify } from 'node:util'
+import { dirname, join, sep } from 'node:path'
 import { IoError } from '@millrace/base'
 import type { ByteRange, Done, ObjectContent, ObjectEntry, ObjectPage, ObjectQuery } from '@millrace/base'
 import { NameChanges } from '../disk/name-changes.ts'
@@ -26,8 +25,8 @@ const CREATE_ATTEMPTS = 20
 /** Shared by all stores of the process, so that a network file system that hangs leaves threads for the logs. Node's default pool has four. */
 const threads = new ThreadShare(Number(process.env['UV_THREADPOOL_SIZE']) >= 16 ? 4 : 2)
 const names = new NameChanges(fs, thisSystem())
-const rename = promisify((from: string, to: string, done: Done<void>) => names.rename(from, to, done))
-const syncDir = promisify((path: string, done: Done<void>) => names.sync(path, done))
+const rename = (from: string, to: string): Promise<void> => changed((done) => names.rename(from, to, done))
+const syncDir = (path: string): Promise<void> => changed((done) => names.sync(path, done))
 
 /** Objects as files below a directory, which several processes may share. Like a bucket, the directory must exist. */
 export class FileBackend implements ObjectBackend {
@@ -58,7 +57,7 @@ export class FileBackend implements ObjectBackend {
         throw error
       }
     } catch (error) {
-      if (!isMissing(error) || !ioError(path, error).path.startsWith(this.root)) throw error
+      if (!isMissing(error) || !ioError(path, error).path.startsWith(join(this.root, sep))) throw error
       throw new IoError('EOTHER', path, 'the upload or its directory was removed before it was complete', error)
     }
   }
@@ -173,6 +172,11 @@ export class FileBackend implements ObjectBackend {
       .map((entry) => (entry.isDirectory() ? `${entry.name}/` : entry.name))
       .toSorted()
   }
+}
+
+/** Rejects with the error of the system call, because a store has other error codes than a disk. */
+function changed(change: (done: Done<void>) => void): Promise<void> {
+  return new Promise((resolve, reject) => change((error) => (error === null ? resolve() : reject(error.cause))))
 }
 
 async function fill(file: FileHandle, content: ObjectContent, signal: AbortSignal): Promise<void> {

@@ -56,7 +56,8 @@ export class S3Backend implements ObjectBackend {
       throw new IoError('EOTHER', url, message, cause)
     }))
     try {
-      return await send((this.bucket ??= new s3.S3Bucket(s3.createClient(client), bucket, prefix)))
+      this.bucket ??= new s3.S3Bucket(s3.createClient({ ...client, ...s3.CALLER_DEADLINES }), bucket, prefix)
+      return await send(this.bucket)
     } catch (error) {
       if (error instanceof IoError) throw error
       const reason = s3.reasonOf(error)
@@ -70,5 +71,7 @@ export class S3Backend implements ObjectBackend {
 const ADVICE: readonly (readonly [reason: RegExp, advice: string])[] = [
   [/Region is missing|status 301|AuthorizationHeaderMalformed/, "give the bucket's region with ?region= or AWS_REGION"],
   [/NoSuchBucket/, 'create the bucket, or correct the URL'],
+  [/status 413/, 'allow request bodies of at least 8 MiB'],
+  [/AccessDenied/, 'compare the permissions with the IAM policy in the tiered storage reference'],
   [/Could not load credentials/, 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the machine a role'],
 ]

@@ -72,12 +72,17 @@ function clientOf(parameters: URLSearchParams, environment: Environment): S3Loca
   const region =
     parameters.get('region') ?? (environment['AWS_REGION'] || environment['AWS_DEFAULT_REGION'] || fallback)
   const pathStyle = parameters.get('forcePathStyle')
+  const origin = (name: string, variables: string): string => (parameters.has(name) ? '' : `, taken from ${variables}`)
   if (endpoint && !(/^https?:\/\/[^@?#]+$/.test(endpoint) && URL.canParse(endpoint)))
     throw invalid(
-      'has an invalid endpoint',
+      `has an invalid endpoint${origin('endpoint', 'AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL')}`,
       'Use a URL such as http://127.0.0.1:9000, without credentials or parameters.',
     )
-  if (region && !/^[a-z\d-]+$/i.test(region)) throw invalid('has an invalid region', 'Use a name such as eu-west-1.')
+  if (region && !/^[a-z\d-]+$/i.test(region))
+    throw invalid(
+      `has an invalid region${origin('region', 'AWS_REGION or AWS_DEFAULT_REGION')}`,
+      'Use a name such as eu-west-1.',
+    )
   if (pathStyle !== null && !/^(?:true|false)$/.test(pathStyle))
     throw invalid('has an invalid forcePathStyle', 'Use true or false.')
   return {

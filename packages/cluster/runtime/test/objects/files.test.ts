@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { ObjectDone, ObjectStore } from '@millrace/base'
+import { IoError, type ObjectDone, type ObjectStore } from '@millrace/base'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { openObjectStore, untilReal } from '../../src/index.ts'
 import { NameChanges } from '../../src/disk/name-changes.ts'
@@ -118,4 +118,14 @@ test('a file system that hangs gets two threads, however many calls are cancelle
 
 test.for(['../a', 'a//b', '/a', 'a\\..\\b', 'C:a', ''])('the key "%s" is refused', async (key) => {
   await expect(called((done) => store.put(key, BYTES, done))).rejects.toThrow('not a valid object key')
+})
+
+test('a failed sync of a folder is not reported as a damaged object', async () => {
+  vi.spyOn(fs, 'fsync').mockImplementation((_, done) => done(Object.assign(new Error('timed out'), { code: 'EIO' })))
+  expect([await put('a'), await remove('a')]).toEqual(['EAGAIN', 'EAGAIN'])
+})
+
+test("a source's error is kept, also if its path begins like that of the store", async () => {
+  const error = new IoError('ENOENT', join(`${root}-logs`, 'segment'), 'no such file')
+  await expect(called((done) => store.upload('a', (supply) => supply(error, null), done))).rejects.toBe(error)
 })

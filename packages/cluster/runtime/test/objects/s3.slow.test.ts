@@ -277,3 +277,18 @@ test('errors do not have the session token', async () => {
   expect(text).toContain('SignatureDoesNotMatch')
   expect(text).not.toContain('hunter2')
 })
+
+test("only the caller's deadline limits the wait for a silent service", async () => {
+  const createClient = vi.fn<typeof s3.createClient>(s3.createClient)
+  store = new BackedStore('s3://test', new S3Backend(s3Location(url, {}), async () => ({ ...s3, createClient })))
+  await called(REQUESTS.put[1])
+  expect(createClient.mock.results[0]?.value.config.requestHandler.httpHandlerConfigs().socketTimeout).toBe(0)
+})
+
+test.for<[string, Respond, RegExp]>([
+  ['a size limit', reply(413, '<html><body><hr></body></html>'), /PutObject does not come from S3.*status 413.*8 MiB/],
+  ['a gateway', reply(502, 'Bad Gateway'), /PutObject does not come from S3.*proxy.*status 502/],
+])('the error page of %s is explained', async ([, respond, message]) => {
+  server.replace = () => respond
+  await expect(called(REQUESTS.put[1])).rejects.toThrow(message)
+})

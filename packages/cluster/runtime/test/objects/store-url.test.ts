@@ -34,3 +34,10 @@ test.for([
   expect(text).toContain(problem)
   expect(text).not.toContain('hunter2')
 })
+
+test.for(['AWS_ENDPOINT_URL', 'AWS_ENDPOINT_URL_S3', 'AWS_REGION', 'AWS_DEFAULT_REGION'])(
+  'an invalid %s is named',
+  (name) => {
+    expect(() => s3Location('s3://b', { [name]: 'localhost:9000' })).toThrow(name)
+  },
+)
