@@ -1,4 +1,4 @@
-import { overrideLimits } from '@millrace/base'
+import { IoError, type ObjectStore, overrideLimits } from '@millrace/base'
 import { objectKey } from '@millrace/tiering'
 import { describe, expect, it } from 'vitest'
 import { batchOf } from '../cluster.ts'
@@ -211,6 +211,22 @@ describe('the objects of a topic', () => {
     await cluster.configure({ 'remote.log.delete.on.disable': 'true' })
     await cluster.pass(500)
     expect([cluster.keys, cluster.leader.logStart]).toEqual([[], 8])
+  })
+
+  it('are not listed more often if the bucket denies aborting uploads', async () => {
+    const cluster = await UploadingCluster.with(TIERED)
+    const { context, tiering } = cluster.broker(1)
+    const store = tiering?.store as ObjectStore
+    store.abortUploads = (prefix, _, done) =>
+      context.world.timers.after(0, () => done(new IoError('EACCES', prefix, 'denied')))
+    await cluster.write(5)
+    await cluster.reaches(() => cluster.head.endOffset === 8)
+    await cluster.configure({ 'remote.log.delete.on.disable': 'true' })
+    await cluster.pass(5000)
+    expect([cluster.keys, cluster.status.failures]).toEqual([[], 1])
+    cluster.controller.deleteTopic('t')
+    await cluster.pass(5000)
+    expect(tiering?.status().failures).toBe(2)
   })
 
   it('are removed with it, including a late one, and unknown folders stay', async () => {

@@ -1,4 +1,4 @@
-import type { ObjectPage } from '@millrace/base'
+import { IoError, type ObjectPage } from '@millrace/base'
 import { objectKey, type ObjectOrigin, parseObjectName, partitionFolder } from '../format/keys.ts'
 import { committedManifest, isLost } from './committed-manifest.ts'
 import type { LedPartition } from './led-partition.ts'
@@ -112,14 +112,15 @@ export class Sweeper implements Duty {
     const { led, requests } = this
     const beganUs = led.nowUs()
     // No leader has uploaded from a partition without records.
-    if (led.head().version > 0 || led.stableEnd() > 0) yield* this.sweepFolder()
+    const denial = led.head().version > 0 || led.stableEnd() > 0 ? yield* this.sweepFolder() : null
     this.requests -= requests
     this.sweptUs = beganUs
     if (beganUs >= this.sweepAtUs) this.sweepAtUs = led.nowUs() + this.intervalUs
     this.counters.sweeps++
+    if (denial !== null) throw denial
   }
 
-  private *sweepFolder(): Task {
+  private *sweepFolder(): Task<IoError | null> {
     const { id: partition, leaderEpoch } = this.led
     const head = this.led.head()
     const { pages, segments } = yield* committedManifest(partition, head)
@@ -131,7 +132,18 @@ export class Sweeper implements Duty {
     yield* removeListed(prefix, isGarbage, this.counters)
     const nowUs = this.led.nowUs()
     const ageUs = nowUs - (this.writingSinceUs ?? nowUs) + Math.min(this.intervalUs, UNFINISHED_US)
-    yield* ask({ kind: 'abortUploads', prefix, ageMs: Math.ceil(ageUs / 1000) })
+    return yield* abortUploads(prefix, Math.ceil(ageUs / 1000))
+  }
+}
+
+/** This needs permissions of its own. A denial is returned, so that the caller reports it without repeating its listing at once. */
+export function* abortUploads(prefix: string, ageMs: number): Task<IoError | null> {
+  try {
+    yield* ask({ kind: 'abortUploads', prefix, ageMs })
+    return null
+  } catch (error) {
+    if (error instanceof IoError && error.code === 'EACCES') return error
+    throw error
   }
 }
 

@@ -1,7 +1,7 @@
-import type { Clock, ObjectPage } from '@millrace/base'
+import type { Clock, IoError, ObjectPage } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
 import { parseTopicFolder, type TieredTopic, topicFolder, TOPICS_FOLDER } from '../format/keys.ts'
-import { removeListed, type SweepCounters } from './sweeper.ts'
+import { abortUploads, removeListed, type SweepCounters } from './sweeper.ts'
 import { ask, type Duty, type Task } from './task.ts'
 
 /** When a duty for the folders of topics repeats. */
@@ -16,10 +16,12 @@ export function purgeDuty(topic: TieredTopic, repetition: Repetition, counters: 
   let isFirst = true
   return repeated('remove a deleted topic from remote storage', repetition, function* () {
     const removed = yield* removeListed(prefix, () => true, counters)
-    yield* ask({ kind: 'abortUploads', prefix, ageMs: 0 })
+    const denial = yield* abortUploads(prefix, 0)
+    if (denial !== null) return denial
     counters.sweeps++
     if (removed === 0 && !isFirst) yield* ask({ kind: 'purged', topicId: topic.topicId })
     isFirst = false
+    return null
   })
 }
 
@@ -43,17 +45,20 @@ export function surveyDuty(
       if (unknown.length > 0) report(unknown)
       cursor = page.cursor
     } while (cursor !== null)
+    return null
   })
 }
 
-function repeated(action: string, { clock, intervalUs }: Repetition, task: () => Task): Duty {
+/** An error that the task returns is reported, and not retried before the next interval. */
+function repeated(action: string, { clock, intervalUs }: Repetition, task: () => Task<IoError | null>): Duty {
   let atUs = clock.monotonicUs()
   return {
     action,
     due: () => (clock.monotonicUs() >= atUs ? 'topicCleanup' : null),
     *run() {
-      yield* task()
+      const error = yield* task()
       atUs = clock.monotonicUs() + intervalUs
+      if (error !== null) throw error
     },
   }
 }
