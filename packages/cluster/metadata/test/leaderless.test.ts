@@ -33,16 +33,17 @@ describe('partitions without a leader', () => {
   })
 
   test('are reported in a bounded number of messages', () => {
-    const ids = Array.from({ length: 60 }, (_, at) => at + 1)
+    const ids = Array.from({ length: 12 }, (_, at) => at + 1)
     const cluster = new Harness().start(...ids)
     cluster.topic(
       't',
-      ids.map((id) => [id]),
+      ids.flatMap((id) => ids.slice(id).map((other) => [id, other])),
+      { 'min.insync.replicas': '2' },
     )
     for (const id of ids) cluster.fence(id)
     const lines = checkTwice(new LeaderlessReport(), cluster)
     expect(lines).toHaveLength(51)
-    expect(lines.at(-1)).toContain('10 partitions have no leader: they are waiting for other nodes')
+    expect(lines.at(-1)).toContain('16 partitions have no leader: they are waiting for other nodes')
   })
 
   test('are not reported during an election', () => {

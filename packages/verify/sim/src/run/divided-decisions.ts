@@ -5,7 +5,9 @@ import type { Plan } from './plan.ts'
 import { LOG_MESSAGES } from './rare-paths.ts'
 
 const KILL_PERCENT = 30
-/** Each kill causes more divided decisions, so their number is limited. */
+/** A heartbeat unfences a broker, and only the next controller can complete the elections that follow. So these kills are certain. */
+const UNFENCING = 'heartbeat'
+/** Each kill causes more divided decisions, so their number is limited for unfencings, and for all other decisions. */
 const MAX_KILLS = 5
 
 /** The controller divides every decision about more than a few partitions, and is killed between the parts of some. */
@@ -18,19 +20,22 @@ export function withDividedDecisions(plan: Plan): Plan {
 /** Chooses when to kill a controller that has begun a divided decision. */
 export class KillsBetweenParts {
   private readonly draw: Draw
-  private left: number
+  private readonly isOn: boolean
+  private readonly kills = new Map<boolean, number>()
 
   constructor({ seed, killsBetweenParts }: Plan) {
     this.draw = new Draw(new SeededRandom(`kills-between-parts/${seed}`))
-    this.left = killsBetweenParts === true ? MAX_KILLS : 0
+    this.isOn = killsBetweenParts === true
   }
 
   /** The kill that follows this line of a node's log, with `atUs` counted from now; null for none. */
   after(node: number, line: string): Act | null {
-    if (this.left === 0 || LOG_MESSAGES['decision divided']?.test(line) !== true) return null
+    if (!this.isOn || LOG_MESSAGES['decision divided']?.test(line) !== true) return null
     const { draw } = this
-    if (!draw.chance(KILL_PERCENT)) return null
-    this.left--
+    const isUnfencing = line.includes(UNFENCING)
+    const kills = this.kills.get(isUnfencing) ?? 0
+    if (kills === MAX_KILLS || !(isUnfencing || draw.chance(KILL_PERCENT))) return null
+    this.kills.set(isUnfencing, kills + 1)
     const atUs = draw.between(0, draw.pick([3_000, 10_000, 40_000]))
     return { kind: 'kill', atUs, forUs: draw.around(1_000_000), nodes: [node] }
   }
