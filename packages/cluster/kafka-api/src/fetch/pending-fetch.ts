@@ -59,6 +59,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   private skippedBatches = false
   /** Whether a read has failed since the shares of the response were given out. */
   private hasFailedRead = false
+  /** The partitions whose read from the remote tier has failed. */
+  private unavailable: FetchPartition[] | null = null
 
   constructor(services: Services, parts: PendingFetchParts) {
     super()
@@ -217,6 +219,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     if (error !== null) {
       partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
       this.hasFailedRead = true
+      // A failed local read has no slice.
+      if ((slice as ReplicaSlice | undefined)?.isPending === true) (this.unavailable ??= []).push(partition)
       return true
     }
     if (partition.skipIfEmpty(slice)) {
@@ -241,12 +245,22 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     const foundNothing = partitions.every(({ bytes }) => bytes === 0)
     if (foundNothing && oversized !== null) oversized.partition.addRecords(oversized.slice)
     else if (foundNothing && (this.continueBehindFailed() || this.continueBehindSkipped())) return
+    if (!foundNothing || oversized !== null) this.withholdRemoteErrors()
     this.state = 'ended'
     for (const partition of partitions) {
       partition.addSkippedBatch()
       partition.error = knownError(partition.error, version)
     }
     this.parts.done()
+  }
+
+  /** kafkajs discards a whole response if one partition has an error, so an outage of the bucket would stop its local partitions, too. */
+  private withholdRemoteErrors(): void {
+    if (this.unavailable === null) return
+    for (const partition of this.unavailable) {
+      partition.error = ErrorCode.NONE
+      partition.refresh()
+    }
   }
 
   /**

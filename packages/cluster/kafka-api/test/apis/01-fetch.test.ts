@@ -209,6 +209,27 @@ describe('Fetch', () => {
     ])
   })
 
+  test('reports a failed remote read only in a response without records, which kafkajs would discard', () => {
+    const { broker, world, connect } = harness()
+    const [replica] = broker.topic('remote')
+    broker.topic('healthy')
+    const client = connect()
+    const places = [{ topic: 'remote' }, { topic: 'healthy' }]
+    fill(client, 'remote', 1, 100)
+    Object.assign(replica ?? {}, {
+      read: (nextOffset: number, _: ReadLimits, done: (error: IoError, slice: object) => void) => {
+        const pending = { parts: [], bytes: 0, nextOffset, isPending: true }
+        world.timers.after(0, () => done(new IoError('EIO', 's3://bucket', 'no response'), pending))
+        return null
+      },
+    })
+    expect(fetch(client, places)).toMatchObject([{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }, { errorCode: 0 }])
+    fill(client, 'healthy', 1, 100)
+    const [remote, healthy] = fetch(client, places)
+    expect(remote).toMatchObject({ errorCode: 0, highWatermark: 1 })
+    expect(healthy?.records?.length).toBeGreaterThan(100)
+  })
+
   test('does not reuse the memory of a read that was given up, because the disk may still fill it', () => {
     const { broker, world, connect } = harness()
     const [replica] = broker.topic('t')

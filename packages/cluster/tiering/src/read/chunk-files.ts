@@ -48,7 +48,7 @@ export class ChunkFiles {
   constructor(world: World, events: ChunkFileEvents) {
     this.world = world
     this.events = events
-    this.reads = new TaskQueue(world.timers, PARALLEL_READS, 'disk cache')
+    this.reads = new TaskQueue(world.timers, { parallel: PARALLEL_READS, source: 'disk cache', isPatient: true })
   }
 
   get isWritable(): boolean {

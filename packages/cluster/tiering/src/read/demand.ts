@@ -4,7 +4,7 @@ const BACKOFF_US = { first: 100_000, max: 5_000_000 }
 /** Throttling and timeouts are common, so readers learn of them only from this failure in a row on. */
 const REPORTED_FAILURE = 3
 /** No reader protects a chunk for longer than this many times `LIMITS.remotePinUs`, so that a slow one does not block the others. */
-const PERIODS = 15
+export const PIN_PERIODS = 15
 
 /** How much would be lost by evicting a chunk. */
 export const Worth = { USED: 0, EXPECTED: 1, PINNED: 2 } as const
@@ -33,11 +33,11 @@ export class Demand {
   }
 
   isAbandoned(nowUs: number): boolean {
-    return nowUs - Math.max(this.askedUs, this.sinceUs ?? this.askedUs) >= PERIODS * LIMITS.remotePinUs
+    return nowUs - Math.max(this.askedUs, this.sinceUs ?? this.askedUs) >= PIN_PERIODS * LIMITS.remotePinUs
   }
 
   worth(nowUs: number): number {
-    if (this.sinceUs === null || nowUs - this.sinceUs >= PERIODS * LIMITS.remotePinUs) return Worth.USED
+    if (this.sinceUs === null || nowUs - this.sinceUs >= PIN_PERIODS * LIMITS.remotePinUs) return Worth.USED
     return this.isAsked(nowUs) ? Worth.PINNED : Worth.EXPECTED
   }
 
@@ -45,6 +45,7 @@ export class Demand {
     if (this.isAsked(nowUs)) this.askedUs = nowUs
     this.sinceUs = nowUs
     this.error = null
+    this.failures = 0
   }
 
   satisfied(): void {

@@ -2,7 +2,7 @@ import { type IoError, LIMITS, type Timer, type World } from '@millrace/base'
 import type { Catalog } from './catalog.ts'
 import { type Chunk, type ChunkCache, isReadable } from './chunk-cache.ts'
 import type { ChunkFiles } from './chunk-files.ts'
-import { Demand, Worth } from './demand.ts'
+import { Demand, PIN_PERIODS, Worth } from './demand.ts'
 import { runTask, TaskQueue } from './tasks.ts'
 import type { ReadCounters, RemoteLog } from './types.ts'
 
@@ -10,6 +10,8 @@ import type { ReadCounters, RemoteLog } from './types.ts'
 const LOOKUP_TIMEOUT_US = 120_000_000
 /** The other downloads are kept for readers that wait. */
 const READ_AHEAD_SHARE = 0.75
+/** A reader also occupies its current chunk, and the previous one until that is the least recently used. */
+const CHUNKS_IN_USE = 2
 
 export interface DownloadParts {
   readonly world: World
@@ -38,6 +40,8 @@ export class Downloads {
   private readonly lookups = new Map<string, Lookup>()
   /** The logs whose readers are woken at the next sweep. Those that still wait then ask again, which keeps their chunks pinned. */
   private readonly asking = new Set<RemoteLog>()
+  /** The logs with sequential readers, and when one last asked. */
+  private readonly competing = new Map<RemoteLog, number>()
   private last = { startUs: Number.NEGATIVE_INFINITY, bytes: 0 }
   private sweepTimer: Timer | null = null
   private alarm: { readonly timer: Timer; readonly atUs: number } | null = null
@@ -45,13 +49,14 @@ export class Downloads {
 
   constructor(parts: DownloadParts) {
     this.parts = parts
-    this.tasks = new TaskQueue(parts.world.timers, LIMITS.remoteDownloads, parts.url)
+    this.tasks = new TaskQueue(parts.world.timers, { parallel: LIMITS.remoteDownloads, source: parts.url })
   }
 
   /** Returns the chunk of the offset if it can be read. Otherwise it has it downloaded, and returns the state of that; null if the queue is full. */
   ask(log: RemoteLog, offset: number): Chunk | Demand | null {
     const { nowUs } = this
     this.asking.add(log)
+    if (this.competing.has(log)) this.competing.set(log, nowUs)
     this.sweepLater()
     const chunk = this.parts.cache.find(log, offset)
     const demand = chunk?.demand ?? this.lookUp(log, offset, 0)
@@ -64,12 +69,21 @@ export class Downloads {
     return demand
   }
 
+  /** Keeps within the log's share of the cache, because further chunks would be evicted before they are read. */
+  readAhead(log: RemoteLog, from: number): void {
+    this.competing.set(log, this.nowUs)
+    const bytes = Math.max(LIMITS.remoteChunkMemoryBytes, this.parts.files.capacityBytes)
+    const share = Math.floor(bytes / LIMITS.remoteChunkBytes / this.competing.size)
+    this.queue(log, from, Math.min(LIMITS.remoteReadAheadChunks, share - CHUNKS_IN_USE))
+  }
+
   /** Queues `count` chunks from the offset on, also across segments. */
-  readAhead(log: RemoteLog, from: number, count: number): void {
+  private queue(log: RemoteLog, from: number, count: number): void {
     const { head, localStart } = log.bounds()
     for (let offset = from, left = count; left > 0 && offset < Math.min(localStart, head?.endOffset ?? 0); left--) {
       const chunk = this.parts.cache.find(log, offset)
       if (chunk === null) return void this.lookUp(log, offset, left)
+      this.parts.cache.used(chunk)
       offset = chunk.endOffset
     }
   }
@@ -116,7 +130,7 @@ export class Downloads {
       if (this.lookups.get(key) === lookup) this.lookups.delete(key)
       demand.arrived(this.nowUs)
       cache.add({ ...part, log, demand }, offset)
-      this.readAhead(log, offset, ahead)
+      this.queue(log, offset, ahead)
       this.sweepLater()
       this.update()
     })
@@ -182,11 +196,13 @@ export class Downloads {
     this.sweepTimer = null
     for (const log of this.asking) log.wake()
     this.asking.clear()
+    for (const [log, askedUs] of this.competing)
+      if (this.nowUs - askedUs >= PIN_PERIODS * LIMITS.remotePinUs) this.competing.delete(log)
     for (const [key, { demand, isRunning }] of this.lookups)
       if (!isRunning && demand.isAbandoned(this.nowUs)) this.lookups.delete(key)
     cache.sweep()
     files.maintain()
     this.update()
-    if (!cache.isEmpty || files.hasDiscarded || this.lookups.size > 0) this.sweepLater()
+    if (!cache.isEmpty || files.hasDiscarded || this.lookups.size + this.competing.size > 0) this.sweepLater()
   }
 }

@@ -1,4 +1,4 @@
-import { type Done, IoError, LIMITS, type ObjectStore, RateLimitedLog, type World } from '@millrace/base'
+import { type Done, Draw, IoError, LIMITS, type ObjectStore, RateLimitedLog, type World } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
 import { Catalog } from './catalog.ts'
 import { type Chunk, ChunkCache } from './chunk-cache.ts'
@@ -18,9 +18,15 @@ const OPTIONAL_TIMEOUT_US = 2_000_000
 const UNAVAILABLE =
   'cannot read from remote storage: consumers of these records wait; check the bucket and its credentials'
 const DAMAGED =
-  'an object in remote storage is missing or corrupt: its records cannot be read; restore the object, or delete the records up to its end'
+  'an object in remote storage is missing or unreadable: consumers of its records wait; check remote.log.storage.url, upgrade this broker if the object has a newer format, or else restore the object'
 const CACHE_FAILED =
   'cannot use the disk cache for remote reads: reading through memory meanwhile; check remote.log.cache.dir'
+
+interface TimeSearch {
+  readonly timestamp: number
+  readonly localStart: number
+  readonly hit: TimestampHit | null
+}
 
 /** What a `RemoteReader` needs. */
 export interface RemoteReaderParts {
@@ -44,7 +50,10 @@ export class RemoteReader {
   private readonly cache: ChunkCache
   private readonly downloads: Downloads
   private readonly searches: TaskQueue
+  private readonly epochSearches: TaskQueue
   private readonly estimates: TaskQueue
+  /** Some clients repeat a whole request if the search of one partition times out. With these results, each attempt gets further. */
+  private readonly lastSearches = new WeakMap<RemoteLog, TimeSearch>()
   private readonly counters: ReadCounters = {
     servedBytes: 0,
     downloadedBytes: 0,
@@ -71,8 +80,10 @@ export class RemoteReader {
     const cache = (this.cache = new ChunkCache(world.clock, files))
     const failed = (log: RemoteLog, error: IoError): void => this.failed(log, error)
     this.downloads = new Downloads({ world, url: store.url, catalog, cache, files, counters, bytesPerSecond, failed })
-    this.searches = new TaskQueue(world.timers, LIMITS.remoteDownloads, store.url)
-    this.estimates = new TaskQueue(world.timers, 1, store.url)
+    const rules = { parallel: LIMITS.remoteDownloads, source: store.url }
+    this.searches = new TaskQueue(world.timers, rules)
+    this.epochSearches = new TaskQueue(world.timers, rules)
+    this.estimates = new TaskQueue(world.timers, { ...rules, parallel: 1, draw: new Draw(world.random) })
   }
 
   /** Removes the files that an earlier process has left there, and begins to cache on disk. */
@@ -81,7 +92,7 @@ export class RemoteReader {
   }
 
   stop(): void {
-    for (const part of [this.files, this.downloads, this.searches, this.estimates]) part.stop()
+    for (const part of [this.files, this.downloads, this.searches, this.epochSearches, this.estimates]) part.stop()
   }
 
   status(): ReadStatus {
@@ -120,7 +131,20 @@ export class RemoteReader {
 
   /** Finds the first record with this timestamp or a later one. Null if there is none below the local start. */
   offsetForTimestamp(log: RemoteLog, timestamp: number, done: Done<TimestampHit | null>): void {
-    this.search(log, (search) => search.firstAt(timestamp), done)
+    const { logStart, localStart } = log.bounds()
+    const last = this.lastSearches.get(log)
+    if (
+      last?.timestamp === timestamp &&
+      (last.hit === null ? last.localStart === localStart : last.hit.offset >= logStart)
+    ) {
+      this.world.timers.after(0, () => done(null, last.hit))
+      return
+    }
+    const found: Done<TimestampHit | null> = (error, hit) => {
+      if (error === null) this.lastSearches.set(log, { timestamp, localStart, hit })
+      done(error, hit)
+    }
+    this.search(log, (search) => search.firstAt(timestamp), found)
   }
 
   /** Finds the first record with the max timestamp. Null if no record below the local start reaches `atLeast`. */
@@ -130,7 +154,7 @@ export class RemoteReader {
 
   /** Finds the first offset that a later leader epoch has written. Null if it is not in the bucket. */
   epochEnd(log: RemoteLog, epoch: number, done: Done<number | null>): void {
-    this.searches.run(this.searchOf(log).epochEnd(epoch), OPTIONAL_TIMEOUT_US, done)
+    this.epochSearches.run(this.searchOf(log).epochEnd(epoch), OPTIONAL_TIMEOUT_US, done)
   }
 
   /** Estimates the timestamp of a record from the index, in the background; -1 if it has none. */
@@ -184,7 +208,7 @@ export class RemoteReader {
     const isAtEnd = slice.nextOffset >= Math.min(below, chunk.endOffset)
     if (!chunk.hasReadAhead && (isAtEnd || offset === chunk.readEnd)) {
       chunk.hasReadAhead = true
-      this.downloads.readAhead(chunk.log, chunk.endOffset, LIMITS.remoteReadAheadChunks)
+      this.downloads.readAhead(chunk.log, chunk.endOffset)
     }
     chunk.isAwaited = false
     chunk.readEnd = slice.nextOffset

@@ -1,4 +1,4 @@
-import { type Done, IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
+import { type Done, type Draw, IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
 
 /** A sequence of asynchronous calls, written without promises so that the simulator can schedule it. A failed call throws its `IoError`. */
 export type Task<T> = Generator<(done: Done<unknown>) => void, T, unknown>
@@ -37,21 +37,29 @@ function advance<T>(task: Task<T>, error: IoError | null, value: unknown): Retur
   }
 }
 
+export interface QueueRules {
+  readonly parallel: number
+  /** Errors name it. */
+  readonly source: string
+  /** A deadline is renewed if its task has moved up or begun meanwhile, so a timeout means that the source hangs. */
+  readonly isPatient?: boolean
+  /** Makes the order random. Otherwise a caller that always adds more tasks than fit into their deadline would never get the last results. */
+  readonly draw?: Draw
+}
+
 /** Runs tasks in their order, a limited number at a time. None begins or ends within `run`. */
 export class TaskQueue {
   private readonly timers: Timers
-  private readonly parallel: number
-  private readonly source: string
+  private readonly rules: QueueRules
   private readonly queued = new Set<() => void>()
   private readonly deadlines = new Set<Timer>()
   private running = 0
+  private started = 0
   private isStopped = false
 
-  /** Errors name the `source`. */
-  constructor(timers: Timers, parallel: number, source: string) {
+  constructor(timers: Timers, rules: QueueRules) {
     this.timers = timers
-    this.parallel = parallel
-    this.source = source
+    this.rules = rules
   }
 
   /** Fails with EAGAIN if the queue is full, or after `timeoutUs`. A task that has timed out keeps its place until its current call ends. */
@@ -59,16 +67,20 @@ export class TaskQueue {
     if (this.isStopped) return
     const isFull = this.queued.size >= LIMITS.remoteQueueEntries
     let expired: IoError | null = null
-    const deadline = this.timers.after(isFull ? 0 : timeoutUs, () => {
-      this.deadlines.delete(deadline)
-      this.queued.delete(start)
-      expired = new IoError(
-        'EAGAIN',
-        this.source,
-        isFull ? 'too many reads wait' : `no result within ${timeoutUs / 1000} ms`,
-      )
-      done(expired, undefined as T)
-    })
+    let deadline: Timer
+    const progress = (): number => (this.queued.has(start) ? this.started : Number.POSITIVE_INFINITY)
+    const setDeadline = (): void => {
+      const before = progress()
+      deadline = this.timers.after(isFull ? 0 : timeoutUs, () => {
+        this.deadlines.delete(deadline)
+        if (this.rules.isPatient === true && progress() > before) return setDeadline()
+        this.queued.delete(start)
+        const reason = isFull ? 'too many reads are waiting' : `no result within ${timeoutUs / 1000} ms`
+        expired = new IoError('EAGAIN', this.rules.source, reason)
+        done(expired, undefined as T)
+      })
+      this.deadlines.add(deadline)
+    }
     const ended: Done<T> = (error, value) => {
       deadline.cancel()
       this.running--
@@ -78,9 +90,9 @@ export class TaskQueue {
     const start = (): void => {
       if (!this.isStopped) runTask(task, ended, () => expired)
     }
-    this.deadlines.add(deadline)
     if (!isFull) this.queued.add(start)
     this.startNext()
+    setDeadline()
   }
 
   /** No callback runs afterwards. */
@@ -92,10 +104,13 @@ export class TaskQueue {
   }
 
   private startNext(): void {
-    const [start] = this.queued
-    if (start === undefined || this.running >= this.parallel) return
+    const { parallel, draw } = this.rules
+    const [first] = this.queued
+    if (first === undefined || this.running >= parallel) return
+    const start = draw?.pick([...this.queued]) ?? first
     this.queued.delete(start)
     this.running++
+    this.started++
     this.timers.after(0, start)
   }
 }

@@ -110,7 +110,8 @@ function search({ draw, reader }: Rig, log: ModelLog, searches: { open: number; 
       assert.fail(`the search for ${kind} (time ${time}, epoch ${epoch}) has found ${JSON.stringify(value)}`)
     }
   const kind = draw.pick(['time', 'max', 'epoch'])
-  const time = draw.between(0, log.localStart + 210)
+  // Repeated searches may get a remembered result.
+  const time = draw.chance(70) ? 150 * log.partition : draw.between(0, log.localStart + 210)
   const epoch = draw.between(0, log.leaderEpoch)
   const firstAt = (records: TimestampHit[], at = time): TimestampHit | null =>
     records.find(({ timestamp }) => timestamp >= at) ?? null

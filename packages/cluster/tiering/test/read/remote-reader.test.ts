@@ -1,6 +1,6 @@
-import { overrideLimits } from '@millrace/base'
+import { IoError, overrideLimits } from '@millrace/base'
 import { CALM_BUCKET } from '@millrace/sim-world'
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { objectKey } from '../../src/format/keys.ts'
 import type { RemoteSegment } from '../../src/format/types.ts'
 import { CACHE, consume, DISK_FAULTS, ModelLog, Rig } from './rig.ts'
@@ -16,10 +16,14 @@ beforeEach(() => {
 })
 
 /** Returns the number of errors. */
-function readAll(logs: readonly ModelLog[] = [log]): number {
-  const consumers = logs.map((one) => consume(rig, one))
-  rig.until(() => consumers.every(({ isDone }) => isDone))
+function readAll(logs: readonly ModelLog[] = [log], pauseUs = 1000): number {
+  const consumers = logs.map((one) => consume(rig, one, { pauseUs }))
+  rig.until(() => consumers.every(({ isDone }) => isDone), 3000)
   return consumers.reduce((sum, { errors }) => sum + errors, 0)
+}
+
+function partitions(count: number, batches: number): ModelLog[] {
+  return Array.from({ length: count }, (_, at) => new ModelLog(rig, at + 1).upload(batches))
 }
 
 const downloaded = (): number => rig.reader.status().downloadedBytes
@@ -44,7 +48,7 @@ describe('downloads', () => {
         remoteReadAheadChunks: 0,
       })
       rig.useDisk(cacheBytes)
-      const logs = Array.from({ length: 30 }, (__, at) => new ModelLog(rig, at + 1).upload(20))
+      const logs = partitions(30, 20)
       readAll(logs)
       expect(downloaded()).toBe(logs.reduce((sum, { head }) => sum + head.bytes, 0))
     },
@@ -62,6 +66,28 @@ describe('downloads', () => {
     expect(rig.reader.status().downloadedChunks).toBe(1)
     readOnce(endOffset - 1)
     expect(rig.reader.status().downloadedChunks).toBe(6)
+    expect(rig.reader.prepare(log, endOffset)).toBe(true)
+  })
+
+  it.each([2.5, 4, 6])('are hardly repeated for slow readers with %d chunks of disk each', (chunks) => {
+    const logs = partitions(10, 150)
+    rig.useDisk(logs.length * chunks * 2000)
+    readAll(logs, 8_000_000)
+    expect(downloaded() / logs.reduce((sum, { head }) => sum + head.bytes, 0)).toBeLessThan(1.25)
+  })
+
+  it('run ahead again after a lookup that has failed once', () => {
+    const { endOffset } = log.segments[0] as RemoteSegment
+    const readLast = (): void => {
+      rig.reader.read(log, { offset: endOffset - 1, maxBytes: 1 }, () => {})
+      rig.time.pass(1000)
+    }
+    readLast()
+    vi.spyOn(rig.manifests, 'manifest').mockImplementationOnce((_, name, done) =>
+      done(new IoError('EAGAIN', name, 'throttled'), undefined as never),
+    )
+    readLast()
+    readLast()
     expect(rig.reader.prepare(log, endOffset)).toBe(true)
   })
 
@@ -89,6 +115,46 @@ describe('downloads', () => {
     const replace = (): void => void [log.commit(), rig.time.after(50_000, replace)]
     replace()
     expect([readAll(), rig.reader.status().failures]).toEqual([0, 0])
+  })
+})
+
+describe('more lookups than fit into a deadline', () => {
+  let logs: ModelLog[]
+
+  beforeEach(() => {
+    const limits = overrideLimits({ remoteIndexBytes: 1, remoteDownloads: 1 })
+    rig = new Rig()
+    rig.bucket.faults = { ...CALM_BUCKET, delayMeanUs: 100_000 }
+    logs = partitions(60, 2)
+    return () => limits[Symbol.dispose]()
+  })
+
+  /** Returns the number of failures. */
+  function searchAll(timestamp: number): number {
+    const errors: unknown[] = []
+    for (const one of logs) rig.reader.offsetForTimestamp(one, timestamp, (error) => errors.push(error))
+    rig.until(() => errors.length === logs.length)
+    return errors.filter((error) => error !== null).length
+  }
+
+  it('succeed for a client that repeats its whole search by time', () => {
+    const failures = Array.from({ length: 6 }, () => searchAll(0))
+    expect(failures[0]).toBeGreaterThan(0)
+    expect(failures.at(-1)).toBe(0)
+  })
+
+  it('do not delay the lookup of an epoch', () => {
+    for (const one of logs) rig.reader.offsetForTimestamp(one, 0, () => {})
+    expect(rig.wait((done) => rig.reader.epochEnd(logs[0] as ModelLog, -1, done))).toBe(0)
+  })
+
+  it('give every lag an age after some surveys', () => {
+    const known = new Set<ModelLog>()
+    for (let survey = 0; survey < 1000 && known.size < logs.length; survey++) {
+      for (const one of logs) rig.reader.estimateTimestamp(one, 0, (error) => error === null && known.add(one))
+      rig.time.pass(5000)
+    }
+    expect(known.size).toBe(logs.length)
   })
 })
 
@@ -146,6 +212,14 @@ describe('the disk cache', () => {
     rig.time.pass(11_000)
     readAll()
     expect(rig.reader.status().cacheBytes).toBeGreaterThan(0)
+  })
+
+  it('is kept if reads only wait for each other', () => {
+    rig.useDisk(1e6)
+    readAll()
+    rig.diskCallUs = 200_000
+    expect(readAll(Array.from({ length: 30 }, () => log))).toBe(0)
+    expect(rig.reader.status()).toMatchObject({ cacheFailures: 0, downloadedBytes: log.head.bytes })
   })
 
   it('gives its space back when the logs need it', () => {

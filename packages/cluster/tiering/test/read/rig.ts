@@ -45,7 +45,10 @@ class FaultyDisk extends MemoryDisk {
 /** A reader with a simulated bucket and disk. */
 export class Rig {
   readonly time = new VirtualTime()
-  readonly disk = new FaultyDisk({ clock: this.time, turns: { later: (run) => void this.time.after(100, run) } })
+  readonly disk = new FaultyDisk({
+    clock: this.time,
+    turns: { later: (run) => void this.time.after(this.diskCallUs, run) },
+  })
   readonly world: TestWorld = testWorld({ disk: this.disk }, this.time)
   readonly draw: Draw
   readonly bucket: SimBucket
@@ -53,6 +56,7 @@ export class Rig {
   readonly reader: RemoteReader
   bytesPerSecond = Number.POSITIVE_INFINITY
   reserveBytes = 0
+  diskCallUs = 100
 
   constructor(seed = 1) {
     const { time, world } = this
@@ -210,6 +214,8 @@ interface ConsumerOptions {
   readonly maxBytes?: number
   /** Asks at this interval instead of being woken, like a client with `fetch.max.wait.ms=0`. */
   readonly pollUs?: number
+  /** The time between a read and the next fetch. */
+  readonly pauseUs?: number
   readonly check?: (offset: number, slice: RemoteSlice) => void
 }
 
@@ -217,7 +223,7 @@ interface ConsumerOptions {
 export function consume(
   rig: Rig,
   log: ModelLog,
-  { offset = 0, maxBytes = 400, pollUs = 0, check }: ConsumerOptions = {},
+  { offset = 0, maxBytes = 400, pollUs = 0, pauseUs = 1000, check }: ConsumerOptions = {},
 ) {
   const state = { offset, errors: 0, isDone: false }
   const arrived: Done<RemoteSlice> = (error, slice) => {
@@ -226,7 +232,7 @@ export function consume(
       check?.(state.offset, slice)
       state.offset = slice.nextOffset
     }
-    rig.time.after(1000, fetch)
+    rig.time.after(pauseUs, fetch)
   }
   const fetch = (): void => {
     state.offset = Math.max(state.offset, log.head.startOffset)

@@ -143,10 +143,11 @@ export class Fetcher {
       else if (this.isFinished(lease)) this.leaveLog(lease, Math.min(endOffset, lost))
     } else {
       lease.failures = 0
-      lease.failingSince = null
       lease.logEnd = this.rules.committedOnly && data.lastStableOffset >= 0 ? data.lastStableOffset : data.highWatermark
       lease.logEndAt = cluster.world.now()
-      if (data.records !== null && data.records.length > 0) this.keep(lease, data, isFirst)
+      const hasRecords = data.records !== null && data.records.length > 0
+      if (hasRecords || !lease.isUnreadable || queue.fetched.offset >= lease.logEnd) lease.failingSince = null
+      if (hasRecords) this.keep(lease, data, isFirst)
     }
   }
 
@@ -239,6 +240,7 @@ export class Fetcher {
     const now = cluster.world.now()
     if (!lease.isLive) return
     lease.failingSince ??= now
+    lease.isUnreadable = error instanceof KafkaError && error.code === ErrorCode.KAFKA_STORAGE_ERROR
     // The group revokes the partitions of a deleted topic on its own.
     const isUnknown = error instanceof KafkaError && IS_UNKNOWN.has(error.code)
     const timeoutMs =

@@ -46,6 +46,8 @@ export class Lease {
   notBefore = 0
   failures = 0
   failingSince: number | null = null
+  /** The last failure was a storage error. A broker sends empty responses while it retries its remote storage, so these do not end it. */
+  isUnreadable = false
   /** The leader at the last attempt. */
   lastLeader = -1
 
