@@ -1,4 +1,4 @@
-import { globSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, globSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -232,6 +232,36 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     await sent
     expect(await valuesOf(next, 'orders')).toEqual(['a', 'b', 'c'])
     expect(await valuesOf(next, '_schemas')).toEqual(schemas)
+  })
+
+  it('restores into a cluster with a shorter retention and a lower limit for records', async () => {
+    const site = new Site()
+    const lost = await site.withOrders()
+    await lost.client.admin.createTopic({ name: '_schemas', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+    const schemas = ['a', 'b'.repeat(20_000), 'c'.repeat(20_000)]
+    await lost.send(
+      '_schemas',
+      schemas.map((value, at) => ({ key: String(at), value })),
+    )
+    await site.snapshot()
+    lost.kill(1)
+    const next = await site.cluster({ properties: { 'message.max.bytes': '10000' } })
+    await next.client.admin.configs.alter([{ type: 'broker', name: '', changes: { 'log.retention.ms': '1' } }])
+    expect((await site.report(next)).notes.join()).toMatch(/gets max.message.bytes=.*orders gets retention.ms=/)
+    expect([await valuesOf(next, 'orders'), await valuesOf(next, '_schemas')]).toEqual([['a', 'b'], schemas])
+  })
+
+  it('ignores late writes for a purged topic', async () => {
+    const [site, late] = [new Site(), new Site()]
+    const lost = await site.withOrders({ properties: { 'remote.log.request.timeout.ms': '1000' } })
+    cpSync(join(site.directory, 'topics'), late.directory, { recursive: true })
+    await lost.client.admin.deleteTopic('orders')
+    await until(() => lost.node(1).broker?.context.image.purgedTieredTopics.size === 1)
+    await site.snapshot()
+    await lost.close()
+    cpSync(late.directory, join(site.directory, 'topics'), { recursive: true })
+    expect((await site.report(await site.cluster())).topics).toEqual([])
+    await until(() => site.files('topics/*/0/segments/*').length === 0)
   })
 
   it('gives its offsets to a group whose consumer joined the empty cluster', async () => {

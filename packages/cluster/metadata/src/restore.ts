@@ -65,6 +65,8 @@ export function* restoredClusterRecords(
   for (const acl of lost.acls) yield aclRecord(acl)
   for (const { entity, limits } of lost.quotas.values())
     for (const [limit, value] of limits) yield quotaRecord(entity, limit, value)
+  for (const topicId of lost.purgedTieredTopics)
+    yield { name: 'deletedTieredTopic', value: { topicId, name: '', purged: true } }
   for (const [topicId, name] of lost.deletedTieredTopics)
     yield { name: 'deletedTieredTopic', value: { topicId, name, purged: false } }
 }

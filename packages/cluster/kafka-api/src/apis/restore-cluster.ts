@@ -34,7 +34,7 @@ const SERVED_DURING_RESTORE: ReadonlySet<number> = new Set(
   ].map(({ key }) => key),
 )
 
-/** ALTER on the cluster, as for changing ACLs. Who knows the random ID of a restore may follow it, whatever the restored ACLs say. */
+/** ALTER on the cluster, as for changing ACLs. Anyone who knows the random ID of a restore may follow it, whatever the restored ACLs say. */
 export const restoreClusterAccess: Access<RestoreClusterRequest, RestoreClusterResponse> = ({
   request,
   permissions,

@@ -1,8 +1,9 @@
 // A cluster snapshot is a sequence of frames: CRC-32C of the rest of the frame (4 bytes), payload size (4), kind (1), payload. The first
 // frame has the format version, and the last one the number of frames before it. Each frame is a few milliseconds of work.
-import { IoError, MillraceError, type Steps, type Uuid } from '@millrace/base'
+import { IoError, MillraceError, type ObjectEntry, type Steps, type Uuid } from '@millrace/base'
 import { type ClusterImage, createImage, MetadataDecodeError } from '@millrace/metadata'
 import { crc32c } from '@millrace/records'
+import type { Owner } from '../ownership/owners.ts'
 
 /** The folder with the cluster's snapshots. They are listed from the oldest to the newest. */
 export const SNAPSHOTS_FOLDER = 'snapshots/'
@@ -61,7 +62,7 @@ const FORMAT = 1
 const KINDS = ['header', 'image', 'ends', 'offsets', 'schemas', 'end'] as const
 const PREFIX_BYTES = 9
 const FRAME_CHARACTERS = 256 * 1024
-const KEY = /^snapshots\/\d{10}-[\w-]{22}-(\d{12})-[\w-]{22}\.snapshot$/
+const KEY = /^snapshots\/(\d{10})-([\w-]{22})-(\d{12})-[\w-]{22}\.snapshot$/
 
 type Kind = (typeof KINDS)[number]
 
@@ -70,10 +71,19 @@ export function snapshotKey(owner: string, sequence: number, unique: Uuid): stri
   return `${SNAPSHOTS_FOLDER}${owner}-${String(sequence).padStart(12, '0')}-${unique}.snapshot`
 }
 
-/** Null if the key is not that of a snapshot. */
-export function snapshotSequence(key: string): number | null {
-  const [, sequence] = KEY.exec(key) ?? []
-  return sequence === undefined ? null : Number(sequence)
+/** A snapshot with what its key says. */
+export interface ListedSnapshot extends ObjectEntry {
+  readonly owner: Owner
+  readonly sequence: number
+}
+
+/** The snapshots in a listing of `SNAPSHOTS_FOLDER`, the newest one last. */
+export function snapshotsIn(objects: readonly ObjectEntry[]): readonly ListedSnapshot[] {
+  return objects.flatMap((object) => {
+    const [, counter, token, sequence] = KEY.exec(object.key) ?? []
+    if (token === undefined) return []
+    return [{ ...object, owner: { counter: Number(counter), token }, sequence: Number(sequence) }]
+  })
 }
 
 /** Encodes one frame at a time. `image` has the parts of a metadata snapshot. */

@@ -1,7 +1,7 @@
 import { listAll, type ObjectDone, type ObjectStore, type Timer, type Uuid, type World } from '@millrace/base'
 import { type ClusterImage, restoreAttempt } from '@millrace/metadata'
 import { TOPICS_FOLDER } from '../format/keys.ts'
-import { SNAPSHOTS_FOLDER } from '../format/snapshot.ts'
+import { SNAPSHOTS_FOLDER, snapshotsIn } from '../format/snapshot.ts'
 import { claimKey, heartbeatKey, type ListedOwner, type Owner, OWNERS_FOLDER, ownersIn } from './owners.ts'
 
 /**
@@ -37,6 +37,8 @@ export class BucketOwnership {
   private readonly parts: OwnershipParts
   private leaseEndsUs = -Infinity
   private refusal: Refusal | null = null
+  /** The counter that a missing claim needs, so that new snapshots sort last. */
+  private missingCounter = 1
   private failure: string | null = null
   private timer: Timer | null = null
   private isStopped = false
@@ -67,7 +69,7 @@ export class BucketOwnership {
   get problem(): string | null {
     const { store, image } = this.parts
     const restore = `"millrace restore ${store.url}"`
-    const claim = claimKey({ counter: 1, token: image.tierOwner ?? '' })
+    const claim = claimKey({ counter: this.missingCounter, token: image.tierOwner ?? '' })
     return {
       owned: null,
       unconfirmed: this.failure && `This broker cannot confirm that its cluster owns ${store.url}: ${this.failure}`,
@@ -81,10 +83,11 @@ export class BucketOwnership {
   private check(): void {
     const token = this.parts.image.tierOwner
     if (token === null) this.checkAfter(TOKEN_POLL_MS)
-    else this.list(token, { hasHeartbeat: false })
+    else this.list(token, null)
   }
 
-  private list(token: Uuid, { hasHeartbeat }: { readonly hasHeartbeat: boolean }): void {
+  /** `heartbeatUs` is when this check sent a heartbeat, whose response may have come long after a restore saw it. */
+  private list(token: Uuid, heartbeatUs: number | null): void {
     const { store, world, leaseMs } = this.parts
     const askedUs = world.clock.monotonicUs()
     const isRecent = ({ wallMs }: { wallMs: number }): boolean => Math.abs(world.clock.wallMs() - wallMs) < leaseMs / 3
@@ -97,10 +100,10 @@ export class BucketOwnership {
         if (owner === undefined) return this.claim(token)
         if (owner.token !== token)
           return this.refuse(owners.some((one) => one.token === token) ? 'superseded' : 'foreign')
-        if (!hasHeartbeat && !owner.heartbeats.some(isRecent)) return this.heartbeat(owner)
+        if (heartbeatUs === null && !owner.heartbeats.some(isRecent)) return this.heartbeat(owner)
         this.owner = owner
         this.refusal = this.failure = null
-        this.leaseEndsUs = askedUs + leaseMs * 1000
+        this.leaseEndsUs = Math.min(askedUs, (heartbeatUs ?? askedUs) + (leaseMs * 1000) / 3) + leaseMs * 1000
         this.checkAfter(leaseMs / 3)
       }),
     )
@@ -108,7 +111,7 @@ export class BucketOwnership {
 
   private claim(token: Uuid): void {
     const { store, image } = this.parts
-    if (hasManifests(image)) return this.refuse('missing')
+    if (hasManifests(image)) return this.reportMissing(token)
     listAll(
       store,
       { prefix: '', folders: true },
@@ -131,8 +134,21 @@ export class BucketOwnership {
     )
   }
 
+  private reportMissing(token: Uuid): void {
+    listAll(
+      this.parts.store,
+      { prefix: SNAPSHOTS_FOLDER },
+      this.step(({ objects }) => {
+        const last = snapshotsIn(objects).at(-1)?.owner ?? { counter: 1, token }
+        this.missingCounter = last.counter
+        this.refuse(last.token === token ? 'missing' : 'foreign')
+      }),
+    )
+  }
+
   private heartbeat(owner: ListedOwner): void {
     const { store, world, leaseMs } = this.parts
+    const sentUs = world.clock.monotonicUs()
     const key = heartbeatKey(owner, { wallMs: world.clock.wallMs(), leaseMs })
     store.put(
       key,
@@ -140,7 +156,7 @@ export class BucketOwnership {
       this.step(() => {
         // The next heartbeat removes what is left. The limit matters if the credentials allow no removals.
         for (const older of owner.heartbeats.slice(0, 10)) store.remove(older.key, () => {})
-        this.list(owner.token, { hasHeartbeat: true })
+        this.list(owner.token, sentUs)
       }),
     )
   }

@@ -29,6 +29,9 @@ export interface Adoption {
 /** How far leader epochs and head versions continue above the known ones, since the lost cluster may have used more. */
 export const RESTORE_GAP = 100_000
 
+/** A dry run reads the folders of running leaders, which may replace a manifest between the listing and its download. */
+const MAX_LISTINGS = 5
+
 interface Stored extends ParsedName {
   readonly name: string
   readonly bytes: number
@@ -50,12 +53,30 @@ export function withoutObjects(known: KnownPartition): Adoption {
  * itself was committed. It lists the folder and reads manifests and pages, but no segment.
  */
 export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adoption> {
+  let before = ''
+  for (let listings = 1; ; listings++) {
+    const objects = await objectsOf(bucket, known)
+    const adoption = adoptionOf(known, objects, await candidatesIn(bucket, known, objects))
+    const damage = adoption.damage.join()
+    if (damage === '' || damage === before || listings === MAX_LISTINGS) return adoption
+    before = damage
+  }
+}
+
+async function objectsOf(bucket: Bucket, known: KnownPartition): Promise<readonly Stored[]> {
   const prefix = partitionFolder(known)
-  const objects = (await bucket.list({ prefix })).objects.flatMap(({ key, bytes }): Stored[] => {
+  return (await bucket.list({ prefix })).objects.flatMap(({ key, bytes }): Stored[] => {
     const name = key.slice(prefix.length)
     const parsed = parseObjectName(name)
     return parsed === null ? [] : [{ ...parsed, name, bytes }]
   })
+}
+
+async function candidatesIn(
+  bucket: Bucket,
+  known: KnownPartition,
+  objects: readonly Stored[],
+): Promise<readonly Candidate[]> {
   const sizes = new Map(objects.map(({ name, bytes }) => [name, bytes]))
   const manifests = objects.filter(
     (one) => one.kind === 'manifest' && (isNewer(one, known) || one.name === known.head?.manifest),
@@ -66,7 +87,7 @@ export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adop
     if (candidates.some((one) => one.problem === null && byOrigin(one, stored) < 0)) break
     candidates.push(await examine(bucket, known, { stored, sizes }))
   }
-  return adoptionOf(known, objects, candidates)
+  return candidates
 }
 
 /** Whether the object can have been committed after the snapshot. Other objects count only if the snapshot's head refers to them. */

@@ -3,6 +3,7 @@ import {
   listAll,
   type ObjectCall,
   type ObjectDone,
+  type ObjectEntry,
   type ObjectPage,
   type ObjectQuery,
   type ObjectStore,
@@ -10,15 +11,20 @@ import {
   type Timer,
   type World,
 } from '@millrace/base'
-import { type ClusterSnapshot, decodeSnapshot, SNAPSHOTS_FOLDER, snapshotSequence } from '../format/snapshot.ts'
+import {
+  type ClusterSnapshot,
+  decodeSnapshot,
+  type ListedSnapshot,
+  SNAPSHOTS_FOLDER,
+  snapshotsIn,
+} from '../format/snapshot.ts'
 import { type ListedOwner, OWNERS_FOLDER, ownersIn } from '../ownership/owners.ts'
 
 const RETRY_DELAYS_MS = [100, 400, 1600, 5000]
+const PART_BYTES = 4 * 2 ** 20
 
 /** The newest snapshot that is intact. */
 export interface FoundSnapshot {
-  /** Empty if there is none. */
-  readonly key: string
   readonly snapshot: ClusterSnapshot | null
   /** What is wrong with the newer ones. */
   readonly damage: readonly string[]
@@ -71,20 +77,19 @@ export class Bucket {
   }
 
   /** From the oldest to the newest. */
-  async snapshotKeys(): Promise<readonly string[]> {
-    const { objects } = await this.list({ prefix: SNAPSHOTS_FOLDER })
-    return objects.map(({ key }) => key).filter((key) => snapshotSequence(key) !== null)
+  async snapshots(): Promise<readonly ListedSnapshot[]> {
+    return snapshotsIn((await this.list({ prefix: SNAPSHOTS_FOLDER })).objects)
   }
 
-  async newestSnapshot(keys: readonly string[]): Promise<FoundSnapshot> {
+  async newestSnapshot(listed: readonly ListedSnapshot[]): Promise<FoundSnapshot> {
     const damage: string[] = []
-    for (const key of keys.toReversed())
+    for (const one of listed.toReversed())
       try {
-        return { key, snapshot: await this.inTurns(decodeSnapshot(await this.get(key), key)), damage }
+        return { snapshot: await this.inTurns(decodeSnapshot(await this.getInParts(one), one.key)), damage }
       } catch (error) {
         damage.push(damageIn(error))
       }
-    return { key: '', snapshot: null, damage }
+    return { snapshot: null, damage }
   }
 
   sleep(ms: number): Promise<void> {
@@ -104,6 +109,16 @@ export class Bucket {
     this.isClosed = true
     for (const cancel of this.pending) cancel()
     this.pending.clear()
+  }
+
+  /** Each part has its own deadline and retries, so these do not limit the size of the object. */
+  private async getInParts({ key, bytes }: ObjectEntry): Promise<Uint8Array> {
+    const whole = new Uint8Array(bytes)
+    for (let at = 0; at < bytes; at += PART_BYTES) {
+      const range = { at, bytes: Math.min(PART_BYTES, bytes - at) }
+      whole.set(await this.retried<Uint8Array>((done) => this.store.get(key, range, done)), at)
+    }
+    return whole
   }
 
   private async retried<T>(start: (done: ObjectDone<T>) => ObjectCall): Promise<T> {

@@ -1,5 +1,5 @@
 import { type Clock, MillraceError, type Uuid } from '@millrace/base'
-import { claimKey, type Heartbeat, type Owner } from '../ownership/owners.ts'
+import { claimKey, type Heartbeat, type Owner, ownerName } from '../ownership/owners.ts'
 import type { Bucket } from './bucket.ts'
 
 /** A lease can begin a third of its length after the last heartbeat. */
@@ -30,6 +30,7 @@ export class Takeover {
 
   /** Rejects if another cluster still writes heartbeats. */
   async checkAbandoned(): Promise<void> {
+    await this.checkNotOvertaken()
     if (await this.isSilent()) return
     throw new MillraceError('REQUEST_REFUSED', `The cluster that owns ${this.parts.bucket.url} is still running.`, {
       fix: 'Stop it first. With --force it loses the bucket, and the records that it has not uploaded are not restored.',
@@ -39,12 +40,17 @@ export class Takeover {
   /** Resolves when no other cluster begins a write or a removal any more. It can be repeated. */
   async claim(): Promise<Owner> {
     const { bucket, token } = this.parts
+    await this.checkNotOvertaken()
+    // A copy of a bucket may lack the claims, and this cluster's snapshots must still sort last.
+    const saved = (await bucket.snapshots()).at(-1)?.owner
     const last = (await bucket.owners()).at(-1)
-    if (last?.token !== token)
-      await bucket.put(claimKey({ counter: (last?.counter ?? 0) + 1, token }), new Uint8Array(0))
+    const counter = Math.max(last?.counter ?? 0, saved?.counter ?? 0) + 1
+    if (last?.token !== token) await bucket.put(claimKey({ counter, token }), new Uint8Array(0))
     for (let late = 0; late < MAX_LATE_HEARTBEATS; late++) {
       await this.confirm()
-      if (await this.isSilent()) return this.confirm()
+      if (!(await this.isSilent())) continue
+      await this.checkNotOvertaken()
+      return this.confirm()
     }
     throw this.contested()
   }
@@ -54,6 +60,22 @@ export class Takeover {
     const owner = (await this.parts.bucket.owners()).at(-1)
     if (owner?.token !== this.parts.token) throw this.contested()
     return owner
+  }
+
+  /** Rejects if another cluster was restored after this one's first claim. The heads of the earlier attempt are then outdated. */
+  private async checkNotOvertaken(): Promise<void> {
+    const { bucket, token } = this.parts
+    const first = (await bucket.owners()).find((owner) => owner.token === token)
+    if (first === undefined) return
+    const other = (await bucket.snapshots()).findLast(({ owner }) => owner.token !== token)
+    if (other === undefined || ownerName(other.owner) < ownerName(first)) return
+    throw new MillraceError(
+      'REQUEST_REFUSED',
+      `Another cluster was restored from ${bucket.url} after this one claimed it.`,
+      {
+        fix: 'Use that cluster. If it is lost, start these nodes with empty disks and run the restore again.',
+      },
+    )
   }
 
   /** Waits until the leases of all other clusters have expired. False as soon as one of them writes a heartbeat. */

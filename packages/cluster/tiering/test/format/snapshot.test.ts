@@ -1,7 +1,16 @@
-import { allSteps } from '@millrace/base'
+import { allSteps, ZERO_UUID } from '@millrace/base'
 import { configRecord, createImage, encodeBatch } from '@millrace/metadata'
-import { expect, test } from 'vitest'
-import { decodeSnapshot, encodeSnapshot, NOTHING_SAVED, type SavedState } from '../../src/index.ts'
+import { MemoryObjectStore, SystemClock, SystemTimers } from '@millrace/runtime'
+import { expect, test, vi } from 'vitest'
+import {
+  Bucket,
+  decodeSnapshot,
+  encodeSnapshot,
+  NOTHING_SAVED,
+  ownerName,
+  type SavedState,
+  snapshotKey,
+} from '../../src/index.ts'
 
 const image = createImage()
 image.apply(1, encodeBatch(['a', 'b', 'c'].map((name) => configRecord({ kind: 'group', name }, 'key', name))))
@@ -19,6 +28,17 @@ test('a large snapshot has small frames, and is read back', () => {
   const { image: loaded, ...state } = decoded(frames)
   expect(state).toEqual(stateWith(12_000))
   expect(loaded.configured('group')).toEqual(image.configured('group'))
+})
+
+test('a large snapshot is downloaded in parts, each of which has its own deadline', async () => {
+  const store = new MemoryObjectStore()
+  const schemas = [{ key: null, value: 'A'.repeat(5e6) }]
+  const frames = encodeSnapshot({ ...NOTHING_SAVED, schemas }, image.snapshotParts())
+  store.objects.set(snapshotKey(ownerName({ counter: 1, token: ZERO_UUID }), 1, ZERO_UUID), Buffer.concat([...frames]))
+  const reads = vi.spyOn(store, 'get')
+  const bucket = new Bucket(store, { timers: new SystemTimers(new SystemClock()) })
+  expect((await bucket.newestSnapshot(await bucket.snapshots())).snapshot?.schemas).toEqual(schemas)
+  expect(reads).toHaveBeenCalledTimes(2)
 })
 
 test('every changed byte, every truncation and every missing frame is noticed', () => {

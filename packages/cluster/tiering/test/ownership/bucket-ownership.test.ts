@@ -2,8 +2,8 @@ import { Draw, type IoError, randomUuid, withDeadlines } from '@millrace/base'
 import { NO_TIER_HEAD, type TopicImage } from '@millrace/metadata'
 import { SeededRandom } from '@millrace/runtime'
 import { CALM_BUCKET, SimBucket, testWorld } from '@millrace/sim-world'
-import { expect, test } from 'vitest'
-import { Bucket, BucketOwnership, ownedStore, Takeover } from '../../src/index.ts'
+import { expect, test, vi } from 'vitest'
+import { Bucket, BucketOwnership, ownedStore, ownerName, snapshotKey, Takeover } from '../../src/index.ts'
 
 const LEASE_MS = 600
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
@@ -21,7 +21,7 @@ function scene(seed = 0) {
     const parts = { world, image, store: connect(), leaseMs: LEASE_MS }
     const ownership = new BucketOwnership(parts)
     ownership.start()
-    return { ownership, store: ownedStore(parts, ownership), token: tierOwner }
+    return { ownership, unguarded: parts.store, store: ownedStore(parts, ownership), token: tierOwner }
   }
   const takeover = (token: string) =>
     new Takeover({ bucket: new Bucket(connect(), world), clock: time, token, progress: () => {} })
@@ -38,7 +38,9 @@ function scene(seed = 0) {
     }
     return outcomes[0] === true
   }
-  return { time, bucket, broker, takeover, succeeds, draw: new Draw(random) }
+  const saveSnapshot = (counter: number, token: string) =>
+    bucket.objects.set(snapshotKey(ownerName({ counter, token }), 1, token), new Uint8Array(1))
+  return { time, bucket, broker, saveSnapshot, takeover, succeeds, draw: new Draw(random) }
 }
 
 test('a wiped cluster changes nothing in the bucket of its predecessor, and says what to do', () => {
@@ -71,6 +73,40 @@ test('a cluster with uploaded segments does not claim an empty prefix, until the
   bucket.objects.set(/owners\/\S+/.exec(ownership.problem ?? '')?.[0] ?? '', new Uint8Array(0))
   time.pass(LEASE_MS)
   expect(ownership.state).toBe('owned')
+})
+
+test('in a bucket that has lost its claims, new snapshots still follow the old ones', async () => {
+  const { time, broker, saveSnapshot, takeover, succeeds } = scene()
+  const [old, next] = [broker(undefined, 'manifest'), broker()]
+  saveSnapshot(3, old.token)
+  time.pass(LEASE_MS)
+  expect.soft(old.ownership.problem).toContain(`owners/0000000003-${old.token}`)
+  await succeeds(takeover(next.token).claim())
+  time.pass(LEASE_MS)
+  expect(next.ownership.owner?.counter).toBe(4)
+})
+
+test('an interrupted restore cannot continue after another cluster was restored', async () => {
+  const { bucket, saveSnapshot, takeover, succeeds } = scene()
+  const [first, second] = ['a'.repeat(22), 'b'.repeat(22)] as const
+  for (const token of [first, second, first, second]) expect(await succeeds(takeover(token).claim())).toBe(true)
+  saveSnapshot(4, second)
+  const before = new Map(bucket.objects)
+  expect(await succeeds(takeover(first).claim())).toBe(false)
+  expect(await succeeds(takeover(second).claim())).toBe(true)
+  expect(bucket.objects).toEqual(before)
+})
+
+test('a late response to a heartbeat does not extend the lease', () => {
+  const { time, broker } = scene()
+  const { ownership, unguarded } = broker()
+  time.pass(LEASE_MS)
+  const put = vi.spyOn(unguarded, 'put').mockReturnValue({ cancel: () => {} })
+  while (put.mock.calls.length === 0) time.pass(1)
+  time.pass(0.8 * LEASE_MS)
+  put.mock.calls[0]?.[2](null)
+  time.pass(0.7 * LEASE_MS)
+  expect(ownership.mayWrite).toBe(false)
 })
 
 test('data without an owner is not claimed', () => {

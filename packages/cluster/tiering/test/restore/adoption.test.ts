@@ -7,6 +7,7 @@ import {
   adopt,
   Bucket,
   encodeManifest,
+  encodePage,
   extentOf,
   type KnownPartition,
   newObjectName,
@@ -93,7 +94,22 @@ class History {
   private publish(segments: readonly RemoteSegment[], endOffset: number): boolean {
     const { head, leaderEpoch } = this
     const next = { version: head.version + 1, startOffset: head.startOffset }
-    const manifest = { ...PLACE, ...next, leaderEpoch, endOffset, lastEpoch: 0, pages: [], segments }
+    const paged = segments.length > 3 ? segments.slice(0, 3) : []
+    const pages = paged.slice(-1).map((last) => ({
+      ...last,
+      name: this.put('page', encodePage(paged)),
+      baseOffset: paged[0]?.baseOffset ?? 0,
+      segments: paged.length,
+    }))
+    const manifest = {
+      ...PLACE,
+      ...next,
+      leaderEpoch,
+      endOffset,
+      lastEpoch: 0,
+      pages,
+      segments: segments.slice(paged.length),
+    }
     const name = this.put('manifest', encodeManifest(manifest))
     this.listed.set(name, segments)
     if (this.draw.chance(25)) return false
@@ -138,6 +154,22 @@ test.each(SEEDS)('everything committed is adopted, or after damage is at least k
     [],
   )
   expect(damage.length + unlisted.segments).toBeGreaterThanOrEqual(Number(isShorter || adopted.includes(victim)))
+})
+
+test('a manifest that a running leader replaces after the listing is not missing', async () => {
+  const history = new History(0)
+  const { bucket } = history
+  while (history.head.manifest === null) history.upload()
+  history.save()
+  vi.spyOn(bucket, 'get').mockImplementationOnce((key) => {
+    const { version } = history.head
+    while (history.head.version === version) history.upload()
+    history.store.objects.delete(key)
+    return bucket.get(key)
+  })
+  const { head, damage } = await adopt(bucket, history.snapshot)
+  expect(damage).toEqual([])
+  expect(head?.endOffset).toBeGreaterThanOrEqual(history.head.endOffset)
 })
 
 test('a manifest that cannot be read now is not skipped', async () => {

@@ -1,4 +1,4 @@
-import { countOf, MillraceError, type Uuid } from '@millrace/base'
+import { countOf, MillraceError, SCHEMAS_TOPIC, type Uuid } from '@millrace/base'
 import { createImage, isTiered, targetOf, type TopicImage } from '@millrace/metadata'
 import { brokerConfigValue, type Properties } from '@millrace/settings'
 import {
@@ -16,12 +16,13 @@ import {
   TOPICS_FOLDER,
   withoutObjects,
 } from '@millrace/tiering'
-import { defaultRetention } from './saved-state.ts'
+import { topicDefault } from './saved-state.ts'
 
 /** The cluster that is to be restored. */
 export interface RestoreTarget {
   /** Null if it does not run yet. */
   readonly token: Uuid | null
+  /** They include its cluster-wide settings. */
   readonly properties: Properties
   readonly maxReplicationFactor: number
   readonly progress: (text: string) => void
@@ -53,21 +54,23 @@ const KEEP_EVERYTHING = {
   'retention.bytes': '-1',
 }
 const CLOCK_SKEW_MS = 60_000
+/** More than the headers of a batch with one record. */
+const BATCH_OVERHEAD_BYTES = 128
 
 /** Combines the newest snapshot with the manifests, which may be newer. */
 export async function planRestore(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
   target.progress('reading the snapshot')
   const { token } = target
   // An interrupted attempt may have written a snapshot, which no longer knows what is missing.
-  const keys = (await bucket.snapshotKeys()).filter((key) => token === null || !key.includes(token))
+  const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
   const folders = (await bucket.list({ prefix: TOPICS_FOLDER, folders: true })).folders.flatMap(
     (one) => parseTopicFolder(one) ?? [],
   )
-  if (keys.length === 0 && folders.length === 0)
+  if (snapshots.length === 0 && folders.length === 0)
     throw new MillraceError('REQUEST_REFUSED', `${bucket.url} has no snapshot and no topics of another cluster.`, {
       fix: 'Use the remote.log.storage.url of the lost cluster, including its prefix.',
     })
-  const newest = await bucket.newestSnapshot(keys)
+  const newest = await bucket.newestSnapshot(snapshots)
   const snapshot = newest.snapshot ?? { ...NOTHING_SAVED, image: createImage() }
   const notes: string[] = []
   const found = current(await findTopics(bucket, { snapshot, folders, target }), snapshot, notes)
@@ -95,9 +98,10 @@ async function findTopics(
   }: { snapshot: ClusterSnapshot; folders: readonly TieredTopic[]; target: RestoreTarget },
 ): Promise<readonly FoundTopic[]> {
   const stored = new Set(folders.map(({ topicId }) => topicId))
+  const recorded = [image.topics, image.deletedTieredTopics, image.purgedTieredTopics]
   const topics = [
     ...Array.from(image.topics.values(), ({ id, name }) => ({ topicId: id, topic: name })),
-    ...folders.filter(({ topicId }) => !image.topics.has(topicId) && !image.deletedTieredTopics.has(topicId)),
+    ...folders.filter(({ topicId }) => !recorded.some((ids) => ids.has(topicId))),
   ]
   const places = await mapConcurrently(topics, async (topic) => {
     const listed = stored.has(topic.topicId)
@@ -173,11 +177,23 @@ function planTopic(found: FoundTopic, planning: Planning): PlannedTopic {
     first === undefined
       ? Number(brokerConfigValue(target.properties, 'default.replication.factor'))
       : targetOf(first).length
+  const settings = settingsOf(found, known, planning)
   return {
     ...found,
-    settings: settingsOf(found, known, planning),
+    settings: topic === SCHEMAS_TOPIC ? withRoomForSchemas(settings, planning) : settings,
     replicationFactor: Math.min(factor, target.maxReplicationFactor),
   }
+}
+
+/** A schema may have been written with compression or under a higher limit, and nobody can change a setting during a restore. */
+function withRoomForSchemas(settings: Properties, { snapshot, target, notes }: Planning): Properties {
+  const name = 'max.message.bytes'
+  const sizeOf = (text: string | null): number => Buffer.byteLength(text ?? '', 'base64')
+  const largest = snapshot.schemas.reduce((max, { key, value }) => Math.max(max, sizeOf(key) + sizeOf(value)), 0)
+  const needed = largest + BATCH_OVERHEAD_BYTES
+  if (needed <= Number(settings.get(name) ?? topicDefault(name, snapshot.image, target.properties))) return settings
+  notes.push(`${SCHEMAS_TOPIC} gets ${name}=${needed}, so that its largest record fits.`)
+  return new Map([...settings, [name, String(needed)]])
 }
 
 function settingsOf(
@@ -188,8 +204,9 @@ function settingsOf(
   const { image, retention } = snapshot
   const own: Properties = known === undefined ? new Map() : image.configs({ kind: 'topic', name: topic })
   if (known !== undefined && isTiered(image, topic)) {
-    const here = defaultRetention(image.configs({ kind: 'broker', name: '' }), target.properties)
-    const pinned = Object.entries(retention).filter(([name, value]) => !own.has(name) && here[name] !== value)
+    const pinned = Object.entries(retention).filter(
+      ([name, value]) => !own.has(name) && topicDefault(name, image, target.properties) !== value,
+    )
     if (pinned.length > 0)
       notes.push(
         `${topic} gets ${pinned.map((pair) => pair.join('=')).join(', ')}, because this cluster has another default than the lost one.`,

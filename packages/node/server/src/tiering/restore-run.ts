@@ -11,7 +11,7 @@ import type { BrokerContext } from '@millrace/broker'
 import { type Client, KafkaError, type RestoreReport } from '@millrace/client'
 import { restoreAttempt, restoredClusterRecords, restoreObstacle, type RestoreStep } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
-import { brokerConfigValue, storageLocation } from '@millrace/settings'
+import { brokerConfigValue, layered, storageLocation } from '@millrace/settings'
 import { Bucket, mapConcurrently, ownerName, Takeover } from '@millrace/tiering'
 import { planRestore, type RestorePlan } from './restore-plan.ts'
 import { reportOf, type RestoredOffset, restoredOffsets } from './restore-report.ts'
@@ -69,7 +69,7 @@ export class RestoreRun {
   private async restore(client: Client): Promise<RestoreReport> {
     const { broker, bucket } = this
     const takeover = await this.takeOver(client)
-    // Only now the bucket stands still.
+    // Only now has the bucket stopped changing.
     const planned = await this.plan(broker.image.tierOwner)
     refuse(this.damaged(planned))
     const plan = await this.restoreMetadata(planned)
@@ -80,7 +80,7 @@ export class RestoreRun {
     this.progress = 'saving a snapshot of the restored cluster'
     const owner = await takeover.confirm()
     const before = { ...plan.snapshot, ends: [], offsets }
-    await writeSnapshot({ broker, bucket, client }, { owner, keys: await bucket.snapshotKeys(), before })
+    await writeSnapshot({ broker, bucket, client }, { owner, listed: await bucket.snapshots(), before })
     const report = await bucket.inTurns(reportOf(plan, { isDryRun: false }))
     await bucket.put(`restores/${ownerName(owner)}-${this.attempt}.json`, Buffer.from(JSON.stringify(report)))
     await this.send({ step: 'end' })
@@ -111,7 +111,7 @@ export class RestoreRun {
     return takeover
   }
 
-  /** Returns the plan with the topics as they now are: those of an earlier attempt stay, also if a late write has changed the bucket since. */
+  /** Returns the plan with the topics as they now are: those of an earlier attempt stay, even if a late write has changed the bucket since. */
   private async restoreMetadata(plan: RestorePlan): Promise<RestorePlan> {
     const { image, world } = this.broker
     this.progress = 'restoring settings, users and ACLs'
@@ -175,10 +175,10 @@ export class RestoreRun {
 
   private plan(token: Uuid | null): Promise<RestorePlan> {
     const { maxReplicationFactor: max } = this.request
-    const { properties } = this.broker.config
+    const { image, config } = this.broker
     return planRestore(this.bucket, {
       token,
-      properties,
+      properties: layered(image.configs({ kind: 'broker', name: '' }), config.properties),
       maxReplicationFactor: max < 1 ? Infinity : max,
       progress: (text) => (this.progress = text),
     })

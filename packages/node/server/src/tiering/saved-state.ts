@@ -1,13 +1,14 @@
 import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, type Steps, type Uuid } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import { BatchError, type Client, type NewOffset } from '@millrace/client'
-import { type PartitionImage, partitionKey, type TopicImage } from '@millrace/metadata'
+import { type ClusterImage, type PartitionImage, partitionKey, type TopicImage } from '@millrace/metadata'
 import { type ConfigKey, layered, type Properties, TOPIC_KEYS, topicConfigValue } from '@millrace/settings'
 import type { Bucket, SavedGroupOffset, SavedOffset, SavedSchema, SavedState } from '@millrace/tiering'
 
 const PARTITIONS_PER_CALL = 1000
 const GROUPS_PER_CALL = 50
 const ROWS_PER_STEP = 5000
+const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 
 export interface StateSource {
   readonly broker: BrokerContext
@@ -15,11 +16,10 @@ export interface StateSource {
   readonly bucket: Pick<Bucket, 'inTurns'>
 }
 
-/** The retention of topics without settings of their own. */
-export function defaultRetention(clusterWide: Properties, properties: Properties): Readonly<Record<string, string>> {
-  const valueOf = (name: string): string =>
-    topicConfigValue(TOPIC_KEYS.get(name) as ConfigKey, new Map(), layered(clusterWide, properties)).value
-  return Object.fromEntries(['retention.ms', 'retention.bytes', 'cleanup.policy'].map((name) => [name, valueOf(name)]))
+/** The value of a setting in topics that do not have their own. */
+export function topicDefault(name: string, image: ClusterImage, properties: Properties): string {
+  const defaults = layered(image.configs({ kind: 'broker', name: '' }), properties)
+  return topicConfigValue(TOPIC_KEYS.get(name) as ConfigKey, new Map(), defaults).value
 }
 
 /** Splits items into lists of `size`. */
@@ -45,7 +45,7 @@ export async function readState(source: StateSource, before: SavedState): Promis
     ...groups,
     ...schemas,
     ends,
-    retention: defaultRetention(image.configs({ kind: 'broker', name: '' }), config.properties),
+    retention: Object.fromEntries(RETENTION.map((name) => [name, topicDefault(name, image, config.properties)])),
   }
 }
 

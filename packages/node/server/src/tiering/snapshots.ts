@@ -6,12 +6,12 @@ import { brokerConfigValue } from '@millrace/settings'
 import {
   Bucket,
   encodeSnapshot,
+  type ListedSnapshot,
   NOTHING_SAVED,
   type Owner,
   ownerName,
   type SavedState,
   snapshotKey,
-  snapshotSequence,
 } from '@millrace/tiering'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import { inChunks, readState, type StateSource } from './saved-state.ts'
@@ -34,14 +34,18 @@ interface Written {
   readonly state: SavedState
 }
 
-/** Writes the snapshot that follows those in `keys`. */
+/** Writes the snapshot that follows those in `listed`. */
 export async function writeSnapshot(
   source: StateSource & { readonly bucket: Bucket },
-  { owner, keys, before }: { readonly owner: Owner; readonly keys: readonly string[]; readonly before: SavedState },
+  {
+    owner,
+    listed,
+    before,
+  }: { readonly owner: Owner; readonly listed: readonly ListedSnapshot[]; readonly before: SavedState },
 ): Promise<Written> {
   const { world, image } = source.broker
   const state = { ...(await readState(source, before)), takenMs: world.clock.wallMs() }
-  const key = snapshotKey(ownerName(owner), (snapshotSequence(keys.at(-1) ?? '') ?? 0) + 1, randomUuid(world.random))
+  const key = snapshotKey(ownerName(owner), (listed.at(-1)?.sequence ?? 0) + 1, randomUuid(world.random))
   await source.bucket.upload(key, encodeSnapshot(state, (image as FollowedImage).snapshotParts()))
   return { key, state }
 }
@@ -130,15 +134,15 @@ export class Snapshots {
     const { broker, bucket, last } = this
     const { clock } = broker.world
     const startedMs = clock.wallMs()
-    const keys = await bucket.snapshotKeys()
+    const listed = await bucket.snapshots()
     const before =
-      last !== null && last.key === keys.at(-1)
+      last !== null && last.key === listed.at(-1)?.key
         ? last.state
-        : ((await bucket.newestSnapshot(keys)).snapshot ?? NOTHING_SAVED)
-    this.last = await writeSnapshot({ broker, bucket, client }, { owner, keys, before })
+        : ((await bucket.newestSnapshot(listed)).snapshot ?? NOTHING_SAVED)
+    this.last = await writeSnapshot({ broker, bucket, client }, { owner, listed, before })
     const isComplete = Math.min(this.last.state.groupsMs, this.last.state.schemasMs) >= startedMs
     this.dueUs = clock.monotonicUs() + (isComplete ? this.intervalMs : this.intervalMs / 10) * 1000
-    for (const key of keys.slice(0, 1 - KEPT_SNAPSHOTS)) await bucket.remove(key)
+    for (const { key } of listed.slice(0, 1 - KEPT_SNAPSHOTS)) await bucket.remove(key)
   }
 
   /** A broker that has lost the controller has stale metadata, which must not become the newest snapshot. */
