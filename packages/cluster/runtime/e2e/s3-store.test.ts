@@ -67,6 +67,21 @@ describe.skipIf(!HAS_SERVERS)('a real S3 server', () => {
     }
   })
 
+  test('bytes that change in transit are rejected without a CRC32, too', async () => {
+    const { ENDPOINT: endpoint = '', REGION: region = '' } = bucket.server.settings
+    const client = createClient({ endpoint, region, credentials: bucket.client.config.credentials })
+    const [objects, bytes] = [new S3Bucket(client, bucket.name, 'changed/'), Buffer.from('a')]
+    client.middlewareStack.add(
+      (next) => (args) => {
+        bytes.fill('b')
+        return next(args)
+      },
+      { step: 'deserialize' },
+    )
+    await expect(objects.put('a', bytes)).rejects.toMatchObject({ name: 'XAmzContentSHA256Mismatch' })
+    expect(await objects.get('a')).toBeNull()
+  })
+
   test('a missing bucket and a wrong secret are not missing objects', async () => {
     await expect(called((done) => open('missing').get('a', null, done))).rejects.toMatchObject({ code: 'EOTHER' })
     const store = open()

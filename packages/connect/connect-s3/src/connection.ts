@@ -1,6 +1,6 @@
 import { HeadBucketCommand, type S3Client, type S3ClientConfig } from '@aws-sdk/client-s3'
 import type { ConfigKeys, ConfigOf, ConfigProblem } from '@millrace/connect'
-import { createClient, type S3Error } from '@millrace/s3'
+import { createClient, PROVIDER_CLIENT, type S3Error } from '@millrace/s3'
 
 /** How the sink and the source reach their bucket. */
 export const CONNECTION_KEYS = {
@@ -102,7 +102,7 @@ function credentialsOf(config: ConnectionConfig): Credentials | null {
       RoleSessionName: config['s3.credentials.provider.sts.role.session.name'],
       ...(id !== null && { ExternalId: id }),
     },
-    clientConfig: { region: config['s3.region'], ...(endpoint !== null && { endpoint }) },
+    clientConfig: { ...PROVIDER_CLIENT, region: config['s3.region'], ...(endpoint !== null && { endpoint }) },
     ...(own !== null && { masterCredentials: own }),
   }
   // The library is large, and most connectors do not need it.

@@ -3,6 +3,7 @@ import { runSink, runSource } from '@millrace/connect'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'
 import { S3Server } from '../../../core/s3/test/s3-server.ts'
+import { StsServer } from '../../../core/s3/test/sts-server.ts'
 
 let server: S3Server
 beforeEach(async () => {
@@ -48,4 +49,23 @@ it('keeps the objects of an earlier topic when the sink has no credentials at it
     haveCredentials(true)
   }
   expect(server.keys.map((one) => server.text(one)).toSorted()).toEqual(['"new"\n', '"old"\n'])
+})
+
+it('keeps the objects of an earlier topic when STS denies the role at first, and closes its connections', async () => {
+  await using sts = await StsServer.start()
+  server.put('topics/orders/partition=0/orders+0+0000000000.json', '"old"\n', { 'x-amz-meta-topic-id': 'earlier' })
+  for (const isDenying of [true, false]) {
+    sts.isDenying = isDenying
+    await using run = await runSink(s3Sink, {
+      ...server.config,
+      'format.class': 'JsonFormat',
+      'flush.size': '10',
+      's3.credentials.provider.sts.role.arn': 'arn:aws:iam::123456789012:role/test',
+      's3.credentials.provider.sts.url': sts.url,
+    })
+    await run.put([{ topic: 'orders', value: { schema: null, value: 'new' } }]).catch(() => undefined)
+    sts.isDenying = false
+  }
+  expect(server.keys.map((one) => server.text(one)).toSorted()).toEqual(['"new"\n', '"old"\n'])
+  await expect.poll(() => sts.connections()).toBe(0)
 })

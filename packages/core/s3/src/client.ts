@@ -11,13 +11,18 @@ const CREDENTIALS_MS = 20_000
 /** The fields in which S3's errors repeat the session token or the signature. */
 const SECRET_FIELD = /^(?:CanonicalRequest|StringToSign|SignatureProvided|Token-|Error$)/
 
+/** Settings for the clients that credential providers create. Nothing destroys these, so they must not keep idle connections. */
+export const PROVIDER_CLIENT: Pick<S3ClientConfig, 'requestHandler'> = {
+  requestHandler: { ...TIMEOUTS, httpAgent: { keepAlive: false }, httpsAgent: { keepAlive: false } },
+}
+
 /**
  * Settings for a caller that gives each request a deadline: some services are silent for minutes while they join the parts of an object.
  * The requests of the credential chain cannot be cancelled, so `clientConfig` keeps their timeouts.
  */
 export const CALLER_DEADLINES: S3ClientConfig & { readonly clientConfig: S3ClientConfig } = {
   requestHandler: { ...TIMEOUTS, socketTimeout: 0 },
-  clientConfig: { requestHandler: TIMEOUTS },
+  clientConfig: PROVIDER_CLIENT,
 }
 
 /** A client whose waits are bounded, and whose requests succeed only with a complete response from S3. `given` overrides its defaults. */

@@ -1,5 +1,6 @@
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { S3Client } from '@aws-sdk/client-s3'
+import { asProviderError } from './errors.ts'
 
 type Provider = S3Client['config']['credentials']
 
@@ -11,7 +12,7 @@ export function withDeadline(provider: Provider, timeoutMs: number): Provider {
       const timer = setTimeout(() => reject(Object.assign(new Error(message), { name: 'TimeoutError' })), timeoutMs)
       void Promise.resolve(options)
         .then(provider)
-        .then(resolve, reject)
+        .then(resolve, (error: unknown) => reject(asProviderError(error)))
         .finally(() => clearTimeout(timer))
     })
   return Object.assign(

@@ -13,6 +13,7 @@ const LASTING =
 const UNAUTHENTICATED =
   /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|RequestTimeTooSkewed|ExpiredToken|InvalidToken|TokenRefreshRequired)$/
 const NO_REGION = 'Region is missing'
+const providerErrors = new WeakSet<Error>()
 
 /** Whether the request is retriable. */
 export function isRetriable(error: unknown): boolean {
@@ -44,9 +45,15 @@ export function isUnsupported(error: unknown): boolean {
   return [405, 501].includes((error as S3Error).$metadata?.httpStatusCode ?? 0)
 }
 
-/** Whether the credentials were rejected. The status does not distinguish this from a missing permission. */
+/** Records that an error comes from a credential provider. Those of STS have the same names and statuses as those of S3. */
+export function asProviderError(error: unknown): unknown {
+  if (error instanceof Error) providerErrors.add(error)
+  return error
+}
+
+/** Whether the credentials were rejected or not issued. The status does not distinguish this from a missing permission. */
 export function isUnauthenticated(error: unknown): boolean {
-  return UNAUTHENTICATED.test((error as S3Error).name)
+  return UNAUTHENTICATED.test((error as S3Error).name) || (providerErrors.has(error as S3Error) && !isRetriable(error))
 }
 
 /** The code that an `ObjectStore` reports for a failed request. */

@@ -13,7 +13,8 @@ import { invalidResponse } from './errors.ts'
 interface Response {
   readonly statusCode: number
   readonly headers: Readonly<Record<string, string>>
-  body: (AsyncIterable<Uint8Array> & { destroy?(): void }) | Uint8Array | null
+  /** The SDK's handler for `fetch` returns a Blob if there is no body. */
+  body: ((AsyncIterable<Uint8Array> | Uint8Array | Blob) & { destroy?(): void }) | null
 }
 
 /** The functions return what is wrong, or null. */
@@ -77,7 +78,7 @@ async function checkRaw(operation: string, response: Response, input: object): P
   const problem = evidence?.head?.(response, input)
   if (problem) {
     // An unread body would keep its socket.
-    if (!(response.body instanceof Uint8Array)) response.body?.destroy?.()
+    response.body?.destroy?.()
     throw invalidResponse(operation, problem)
   }
   if (operation === 'GetObject' && evidence !== undefined) return
@@ -100,7 +101,8 @@ function errorDocument(operation: string): string {
 async function collect(operation: string, { body }: Response): Promise<Buffer> {
   const chunks: Uint8Array[] = []
   let bytes = 0
-  for await (const chunk of body instanceof Uint8Array ? [body] : (body ?? [])) {
+  const content = body instanceof Blob ? body.stream() : body
+  for await (const chunk of content instanceof Uint8Array ? [content] : (content ?? [])) {
     bytes += chunk.length
     if (bytes > MAX_BODY_BYTES) throw invalidResponse(operation, `has more than ${MAX_BODY_BYTES} bytes`)
     chunks.push(chunk)

@@ -1,6 +1,6 @@
 // How S3-compatible services differ from AWS.
 import { GetObjectCommand, ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { createClient, MultipartUpload, S3Bucket } from '../src/index.ts'
 import { S3Server } from './s3-server.ts'
 
@@ -48,4 +48,10 @@ test('a listing can omit the leading slash of its prefix, as in some versions of
   expect(Contents).toMatchObject([{ Key: 'topics/a' }])
   const { objects } = await new S3Bucket(client, 'test', '/topics/').list({ prefix: '' })
   expect(objects).toEqual([{ key: 'a', bytes: 1 }])
+})
+
+test("a response can have a Blob as its body, as with the SDK's handler for fetch", async () => {
+  const response = { statusCode: 204, headers: {}, body: new Blob([]) }
+  vi.spyOn(client.config.requestHandler, 'handle').mockResolvedValue({ response })
+  await expect(new S3Bucket(client, 'test', '').remove('a')).resolves.toBeUndefined()
 })

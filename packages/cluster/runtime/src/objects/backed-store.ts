@@ -57,7 +57,9 @@ export class BackedStore implements ObjectStore {
 
   list(query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall {
     const { prefix } = query
-    return this.call(prefix, done, (signal) => this.backend.list({ ...query, prefix: validPrefix(prefix) }, signal))
+    return this.call(prefix, done, (signal) =>
+      this.backend.list({ ...query, prefix: validPrefix(prefix) }, signal).then(validEntries),
+    )
   }
 
   remove(key: string, done: ObjectDone<void>): ObjectCall {
@@ -130,6 +132,15 @@ function validKey(key: string): string {
 function validPrefix(prefix: string): string {
   if (prefix === '' || (prefix.endsWith('/') && isValidKey(prefix.slice(0, -1)))) return prefix
   throw new Error(`${JSON.stringify(prefix)} is not a valid folder`)
+}
+
+/** Other programs can write keys that every call would refuse, so a sweep could never get past them. */
+function validEntries({ objects, folders, cursor }: ObjectPage): ObjectPage {
+  return {
+    objects: objects.filter(({ key }) => isValidKey(key)),
+    folders: folders.filter((folder) => isValidKey(folder.slice(0, -1))),
+    cursor,
+  }
 }
 
 function validRange(range: ByteRange): ByteRange {

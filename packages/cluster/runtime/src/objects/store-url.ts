@@ -11,7 +11,12 @@ export interface S3Location {
   readonly bucket: string
   /** Empty, or with a trailing slash. */
   readonly prefix: string
-  readonly client: { readonly endpoint?: string; readonly region?: string; readonly forcePathStyle?: boolean }
+  readonly client: {
+    readonly endpoint?: string
+    readonly region?: string
+    readonly forcePathStyle?: boolean
+    readonly requestChecksumCalculation?: 'WHEN_SUPPORTED'
+  }
 }
 
 type Environment = Readonly<Record<string, string | undefined>>
@@ -72,6 +77,7 @@ function clientOf(parameters: URLSearchParams, environment: Environment): S3Loca
   const region =
     parameters.get('region') ?? (environment['AWS_REGION'] || environment['AWS_DEFAULT_REGION'] || fallback)
   const pathStyle = parameters.get('forcePathStyle')
+  const checksums = environment['AWS_REQUEST_CHECKSUM_CALCULATION']?.toUpperCase()
   const origin = (name: string, variables: string): string => (parameters.has(name) ? '' : `, taken from ${variables}`)
   if (endpoint && !(/^https?:\/\/[^@?#]+$/.test(endpoint) && URL.canParse(endpoint)))
     throw invalid(
@@ -89,6 +95,7 @@ function clientOf(parameters: URLSearchParams, environment: Environment): S3Loca
     ...(endpoint && { endpoint }),
     ...(region && { region }),
     ...(pathStyle !== null && { forcePathStyle: pathStyle === 'true' }),
+    ...(checksums === 'WHEN_SUPPORTED' && { requestChecksumCalculation: checksums }),
   }
 }
 

@@ -2,10 +2,11 @@ import { writeFileSync } from 'node:fs'
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import type { ObjectDone, ObjectStore } from '@millrace/base'
+import { listAll, type ObjectDone, type ObjectStore } from '@millrace/base'
 import * as s3 from '@millrace/s3'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { S3Server } from '../../../../core/s3/test/s3-server.ts'
+import { StsServer } from '../../../../core/s3/test/sts-server.ts'
 import { objectStoreContract, openObjectStore, untilReal } from '../../src/index.ts'
 import { BackedStore } from '../../src/objects/backed-store.ts'
 import { S3Backend } from '../../src/objects/s3-backend.ts'
@@ -291,4 +292,45 @@ test.for<[string, Respond, RegExp]>([
 ])('the error page of %s is explained', async ([, respond, message]) => {
   server.replace = () => respond
   await expect(called(REQUESTS.put[1])).rejects.toThrow(message)
+})
+
+test('a role is assumed again after denials and before it expires, and no connection to STS remains', async () => {
+  await using sts = await StsServer.start()
+  const directory = temporaryDirectory()
+  onTestFinished(() => directory.remove())
+  const path = join(directory.path, 'credentials')
+  const role = '[role]\nrole_arn=arn:aws:iam::123456789012:role/test\nsource_profile=user'
+  writeFileSync(path, `${role}\n[user]\naws_access_key_id=test\naws_secret_access_key=testtest\n`)
+  vi.stubEnv('AWS_ACCESS_KEY_ID', undefined)
+  vi.stubEnv('AWS_SHARED_CREDENTIALS_FILE', path)
+  const clientConfig = { ...s3.CALLER_DEADLINES.clientConfig, endpoint: sts.url }
+  const config = { ...s3.CALLER_DEADLINES, clientConfig, profile: 'role' }
+  const bucket = bucketWith(config)
+  sts.isDenying = true
+  for (let round = 0; round < 10; round++) expect(await bucket.get('a').catch(s3.ioCodeOf)).toBe('EACCES')
+  sts.isDenying = false
+  expect([await bucket.get('a'), await bucket.get('a'), sts.requests]).toEqual([null, null, 11])
+  vi.setSystemTime(Date.now() + 3_590_000)
+  onTestFinished(() => void vi.useRealTimers())
+  expect([await bucket.get('a'), sts.requests]).toEqual([null, 12])
+  await expect.poll(() => sts.connections()).toBe(0)
+})
+
+test('a listing omits the keys that other calls would refuse', async () => {
+  for (const key of ['a//b', 'a/b:Zone.Identifier', 'a/c:d/e', 'a/z']) server.put(`p/${key}`, '')
+  for (const folders of [false, true]) {
+    const page = await called((done) => listAll(store, { prefix: 'a/', folders }, done))
+    expect(page).toEqual({ objects: [{ key: 'a/z', bytes: 0 }], folders: [], cursor: null })
+  }
+})
+
+test.for([
+  [undefined, undefined],
+  ['WHEN_SUPPORTED', '6Le+Qw=='],
+])('with an endpoint and AWS_REQUEST_CHECKSUM_CALCULATION=%s, the CRC32 is %s', async ([setting, checksum]) => {
+  vi.stubEnv('AWS_REQUEST_CHECKSUM_CALCULATION', setting)
+  store = openObjectStore(url)
+  const replace = (server.replace = vi.fn<S3Server['replace']>(() => null))
+  await called(REQUESTS.put[1])
+  expect(replace.mock.lastCall?.[0].headers['x-amz-checksum-crc32']).toBe(checksum)
 })

@@ -42,7 +42,7 @@ export async function findArchive(
 
 /** Whether the request is denied or unsupported. After any other error a later upload can succeed, and must not replace objects that were not seen. */
 function isDeniedOrUnsupported(error: S3Error): boolean {
-  return isUnsupported(error) || (error.$metadata?.httpStatusCode === 403 && !isUnauthenticated(error))
+  return !isUnauthenticated(error) && (isUnsupported(error) || error.$metadata?.httpStatusCode === 403)
 }
 
 async function findMark(
