@@ -132,7 +132,9 @@ export class ChunkCache {
     const nowUs = this.clock.monotonicUs()
     for (const chunk of this.queued) if (chunk.demand.isAbandoned(nowUs)) this.remove(chunk)
     for (const [log, chunks] of this.byLog) {
-      const count = log.isOver() ? chunks.length : placeOf(chunks, log.bounds().logStart)
+      const { logStart, localStart } = log.bounds()
+      // A chunk may reach into the local log. If tiered storage was disabled, another object will have those records.
+      const count = log.isOver() || logStart >= localStart ? chunks.length : placeOf(chunks, logStart)
       for (const chunk of chunks.slice(0, count).toReversed()) this.remove(chunk)
     }
   }

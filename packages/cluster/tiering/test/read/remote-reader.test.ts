@@ -1,4 +1,5 @@
 import { IoError, overrideLimits } from '@millrace/base'
+import { NO_TIER_HEAD } from '@millrace/metadata'
 import { CALM_BUCKET } from '@millrace/sim-world'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { objectKey } from '../../src/format/keys.ts'
@@ -26,6 +27,7 @@ function partitions(count: number, batches: number): ModelLog[] {
   return Array.from({ length: count }, (_, at) => new ModelLog(rig, at + 1).upload(batches))
 }
 
+const renamed = (name: string): string => name.replace('0', '1')
 const downloaded = (): number => rig.reader.status().downloadedBytes
 
 describe('downloads', () => {
@@ -108,6 +110,24 @@ describe('downloads', () => {
     const ask = (): void => void [rig.reader.prepare(log, 0), rig.time.after(100_000, ask)]
     ask()
     expect(readAll([new ModelLog(rig, 1).upload(20)])).toBe(0)
+  })
+
+  it('forget a chunk that reaches into the local log when tiered storage is disabled', () => {
+    rig.bytesPerSecond = 1
+    rig.until(() => rig.reader.prepare(log, 100))
+    rig.reader.prepare(log, 0)
+    rig.time.pass(1000)
+    const { head, localStart, segments } = log
+    Object.assign(log, { head: { ...NO_TIER_HEAD, startOffset: 1 }, localStart: 1 })
+    rig.time.pass(1000)
+    // It is enabled again, and the same records get new objects.
+    const { objects } = rig.bucket
+    for (const { name } of segments)
+      objects.set(objectKey(log, renamed(name)), objects.get(objectKey(log, name)) as Uint8Array)
+    Object.assign(log, { head, localStart, segments: segments.map((one) => ({ ...one, name: renamed(one.name) })) })
+    log.commit(1)
+    rig.bytesPerSecond = Number.POSITIVE_INFINITY
+    expect(readAll()).toBe(0)
   })
 
   it('progress while the manifest is replaced twenty times a second', () => {
