@@ -10,12 +10,15 @@ const TREND_MS = 5 * MINUTE_MS
 const MAX_MARKERS = 5
 /** Compaction may remove a record that was found. */
 const LOOK_AGAIN_MS = { open: 0, denied: MINUTE_MS, found: 10 * MINUTE_MS }
+/** A tiered topic is not compacted, and each fetch may make the broker download megabytes. */
+const TIERED_LOOK_AGAIN_MS = { ...LOOK_AGAIN_MS, found: 24 * 60 * MINUTE_MS }
 
 export type GroupOffset = CommittedOffset | ShareOffset
 
 export interface Place extends Position {
   /** The topic can be recreated under the same name. */
   readonly topicId: string
+  readonly isTiered: boolean
   readonly end: number
   /** `offset` is past it if transaction markers or aborted records follow, which consumers skip. */
   readonly committed: number
@@ -80,7 +83,7 @@ export class GroupTrack {
   foundAt(place: Place, { offset, state }: FirstRecord, atMs: number): void {
     const unread = Math.max(0, Math.min(place.unread, place.end - offset))
     const stillSinceMs = unread === 0 ? null : place.stillSinceMs
-    const lookAtMs = atMs + LOOK_AGAIN_MS[state]
+    const lookAtMs = atMs + (place.isTiered ? TIERED_LOOK_AGAIN_MS : LOOK_AGAIN_MS)[state]
     this.places?.set(keyOf(place), { ...place, offset, unread, stillSinceMs, lookAtMs })
     this.unread = (this.unread ?? 0) - place.unread + unread
     this.unreadSamples.add(atMs, this.ofAll(this.unread))
@@ -172,7 +175,7 @@ export class GroupTrack {
     const unread = 'lag' in committed ? Math.min(left, committed.lag ?? left) : left
     const stillSinceMs = unread === 0 ? null : since(before?.stillSinceMs ?? null, atMs)
     const search = { committed: committed.offset, hasStayed: before !== null, lookAtMs: before?.lookAtMs ?? 0 }
-    return { topic, topicId, partition, offset, end, unread, stillSinceMs, ...search }
+    return { topic, topicId, isTiered: track.isTiered, partition, offset, end, unread, stillSinceMs, ...search }
   }
 
   private behindAt(topics: ReadonlyMap<string, TopicTrack>, atMs: number): number {

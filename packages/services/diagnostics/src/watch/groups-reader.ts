@@ -23,6 +23,8 @@ export class GroupsReader {
   tracks: ReadonlyMap<string, GroupTrack> = new Map()
   private readonly rosters = new Chore(MINUTE_MS)
   private readonly nodes: NodeEndpoints | null
+  /** Shrinks after a failure, because searches in remote storage may not all fit into the timeout of one call. */
+  private maxAges = MAX_AGES
 
   constructor(nodes: NodeEndpoints | null) {
     this.nodes = nodes
@@ -92,7 +94,8 @@ export class GroupsReader {
     }
     gaps.set('Offsets of some groups', refusal)
     await gaps.around('First unread records of groups', () => findFirstRecords(reading, tracks, this.nodes))
-    await gaps.around('Ages of old records', () => this.readAges(reading, topics))
+    const hasFailed = (await gaps.around('Ages of old records', () => this.readAges(reading, topics))) === null
+    this.maxAges = Math.min(MAX_AGES, Math.ceil(this.maxAges * (hasFailed ? 0.25 : 1.5)))
     for (const track of tracks) {
       track.ageAt(topics, world.wallMs())
       await slices.pause()
@@ -106,7 +109,7 @@ export class GroupsReader {
     for (const track of this.tracks.values()) {
       for (const { topic, partition, offset } of track.waiting) {
         const trail = topics.get(topic)?.trail(partition)
-        if (trail?.covers(offset) === false && !trail.hasOlder && asked.size < MAX_AGES)
+        if (trail?.covers(offset) === false && !trail.hasOlder && asked.size < this.maxAges)
           asked.set(`${topic}/${partition}`, { topic, partition, marks: [] })
       }
       await slices.pause()

@@ -52,6 +52,10 @@ export class TopicTrack {
     this.metadata = metadata
   }
 
+  get isTiered(): boolean {
+    return this.sizes?.remote !== undefined
+  }
+
   trail(partition: number): OffsetTrail {
     return (this.trails[partition] ??= new OffsetTrail())
   }

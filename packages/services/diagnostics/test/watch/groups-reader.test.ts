@@ -35,3 +35,36 @@ it.each([1, 2, 3, Infinity])(
     expect(Math.round((reader.tracks.get('g')?.state(null).behindMs ?? 0) / DAY)).toBe(3)
   },
 )
+
+it('a group that stays at remote offsets gets its age from a slow bucket, and its records are fetched once', async () => {
+  const places = Array.from({ length: 400 }, (_, partition) => ({ topic: 't', partition, offset: 5 }))
+  let fetched = 0
+  let nowMs = NOW
+  const admin = {
+    groups: {
+      list: async () => [{ groupId: 'g', state: 'Empty', type: 'streams', protocolType: '' }],
+      offsetsOfAll: async () => [places],
+    },
+    firstRecords: async (asked: readonly unknown[]) => {
+      fetched += asked.length
+      return asked.map(() => ({ offset: 5, state: 'found' }))
+    },
+    partitionOffsets: async (asked: readonly unknown[]) => {
+      if (asked.length > 150) throw new Error('timed out')
+      return asked.map(() => 99)
+    },
+  }
+  const slices = { pause: async () => undefined, rest: async () => undefined }
+  const world = { now: () => 0, wallMs: () => nowMs }
+  const reading = { admin, gaps: new Gaps(), slices, world } as unknown as Reading
+  const track = new TopicTrack({ name: 't', topicId: 'one', partitions: places } as unknown as TopicMetadata)
+  track.endsAt(
+    places.map(() => 100),
+    NOW,
+  )
+  Object.assign(track, { sizes: { remote: new Map() } })
+  const reader = new GroupsReader(null)
+  for (; nowMs < NOW + 3_600_000; nowMs += 300_000) await reader.refresh(reading, new Map([['t', track]]))
+  const aged = places.filter(({ partition }) => track.trail(partition).hasOlder)
+  expect([aged.length, fetched]).toEqual([400, 400])
+})
