@@ -107,12 +107,23 @@ test('a missing object is a retriable error, and causes no truncation', async ()
 
 test('a group at a remote offset has lost nothing, and its lag has an age', async () => {
   await cluster.client.admin.groups.alterOffsets('late', [{ topic, partition: 0, offset: 16 }])
-  const lag = () =>
-    [1, 2, 3]
-      .flatMap((id) => [...(cluster.node(id).broker?.lags.all() ?? [])])
-      .find(({ groupId }) => groupId === 'late')
-  await expect.poll(() => lag()?.maxLagSeconds ?? 0, PATIENT).toBeGreaterThan(3500)
-  expect(lag()?.partitions).toMatchObject([{ logStart: 0, lag: 44 }])
+  await expect.poll(() => lagOf('late')?.maxLagSeconds ?? 0, PATIENT).toBeGreaterThan(3500)
+  expect(lagOf('late')?.partitions).toMatchObject([{ logStart: 0, lag: 44 }])
+})
+
+test('remote markers and aborted records are not lag', async () => {
+  const { groups } = cluster.client.admin
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its object.
+  const { get } = MemoryObjectStore.prototype
+  vi.spyOn(MemoryObjectStore.prototype, 'get').mockImplementation(function (this: MemoryObjectStore, ...call) {
+    const timer = setTimeout(() => get.apply(this, call), 30)
+    return { cancel: () => clearTimeout(timer) }
+  })
+  await groups.alterOffsets('aborted', [{ topic, partition: 0, offset: 33 }])
+  expect((await groups.lag('aborted')).total).toBe(25)
+  await expect.poll(() => lagOf('aborted')?.partitions, PATIENT).toMatchObject([{ lag: 25 }])
+  await groups.alterOffsets('both-tiers', [{ topic, partition: 0, offset: 49 }])
+  await expect.poll(() => lagOf('both-tiers')?.partitions, PATIENT).toMatchObject([{ lag: 5 }])
 })
 
 test('our client and kafkajs read the committed records of both tiers', async () => {
@@ -190,6 +201,11 @@ test('clients skip a hole between two segments', async () => {
   const left = committed.filter((offset) => (offset >= 8 && offset < 17) || offset >= 26)
   expect([await readCommitted(), await readWithKafkaJs('holes')]).toEqual([left, left])
 })
+
+function lagOf(group: string) {
+  const all = [1, 2, 3].flatMap((id) => [...(cluster.node(id).broker?.lags.all() ?? [])])
+  return all.find(({ groupId }) => groupId === group)
+}
 
 function reached(timestamp: number, offset: number): Promise<void> {
   return vi.waitFor(async () => expect(await listOffset(timestamp)).toMatchObject({ offset }), PATIENT)

@@ -14,8 +14,8 @@ import {
   recordsSection,
   wholeBatchBytes,
 } from '@millrace/records'
-import type { LogSlice } from '@millrace/storage'
 import type { BrokerReplica } from '../replicas/replica.ts'
+import type { ReplicaSlice } from '../types.ts'
 import { LogReads } from './log-reads.ts'
 
 /** Enough for a few markers. Most searches end at the first batch. */
@@ -38,7 +38,7 @@ interface Search {
 
 /**
  * Finds the first record that a group has not read. Markers of transactions, aborted records and what compaction has removed have offsets, but no consumer of
- * committed records gets them, so most applications never commit an offset past them. The tail cache is read synchronously. The disk is read only for an offset that stays
+ * committed records gets them, so most applications never commit an offset past them. The tail cache is read synchronously. The disk or the bucket is read only for an offset that stays
  * for more than one survey, and the result is cached for as long as it is requested, even after retention has deleted that part of the log.
  */
 export class FirstRecords {
@@ -50,6 +50,8 @@ export class FirstRecords {
   private older = new Map<string, Search>()
   private turnedUs = Number.NEGATIVE_INFINITY
   private survey = 0
+  /** Separate from the limit of disk reads, which an outage of the bucket must not use up. */
+  private remoteReadsLeft = 0
 
   /** An unused search stays cached for at least `keptMs`. */
   constructor(world: World, keptMs: number) {
@@ -62,6 +64,7 @@ export class FirstRecords {
   begin(): void {
     this.survey++
     this.reads.begin(LIMITS.lagSearchReads)
+    this.remoteReadsLeft = LIMITS.lagSearchReads
     const nowUs = this.world.clock.monotonicUs()
     if (nowUs - this.turnedUs < this.keptUs) return
     this.turnedUs = nowUs
@@ -71,6 +74,7 @@ export class FirstRecords {
 
   end(): void {
     this.reads.end()
+    this.remoteReadsLeft = 0
   }
 
   /** The offset of the first record at or after `offset`, or a lower one as long as it is not known. Records of an open transaction count. */
@@ -81,8 +85,9 @@ export class FirstRecords {
     const kept = this.recent.get(key) ?? this.older.get(key)
     const isKnown = kept?.replica === replica && kept.generation === generation
     const search = isKnown ? kept : { replica, generation, next: offset, foundUs: null, survey: this.survey }
-    if (search.foundUs !== null && this.world.clock.monotonicUs() - search.foundUs >= LIMITS.lagSearchAgainUs)
-      search.foundUs = null
+    const isOld = search.foundUs !== null && this.world.clock.monotonicUs() - search.foundUs >= LIMITS.lagSearchAgainUs
+    // Compaction may have removed a local record.
+    if (isOld && isLocal(search)) search.foundUs = null
     this.goOn(search)
     // That is the usual case of a group that is reading, and it costs nothing to find it again.
     const isPlain = !isKnown && search.foundUs !== null && search.next === offset
@@ -93,7 +98,7 @@ export class FirstRecords {
   private goOn(search: Search): void {
     if (!isOpen(search)) return
     const { log, machine } = search.replica
-    const slice = log.peek(search.next, FIRST_BYTES, machine.highWatermark)
+    const slice = isLocal(search) ? log.peek(search.next, FIRST_BYTES, machine.highWatermark) : null
     if (slice !== null) this.advance(search, slice)
     if (search.survey === this.survey) return
     search.survey = this.survey
@@ -103,21 +108,25 @@ export class FirstRecords {
   private read(search: Search, maxBytes: number): void {
     if (!isOpen(search)) return
     const { replica, next: offset } = search
-    const arrived = (slice: LogSlice): void => {
-      if (search.next !== offset || !isOpen(search)) return
+    const wasLocal = isLocal(search)
+    const arrived = (slice: ReplicaSlice): void => {
+      // The replica forgets the aborted transactions below its local log.
+      if (search.next !== offset || isLocal(search) !== wasLocal || !isOpen(search)) return
       this.advance(search, slice)
       if (search.next > offset) this.read(search, LIMITS.lagSearchBytes)
     }
-    this.reads.want({ replica, offset, maxBytes, arrived })
+    if (wasLocal) this.reads.want({ replica, offset, maxBytes, arrived })
+    else if (this.remoteReadsLeft-- > 0) replica.readRemoteBlock(offset, arrived)
   }
 
-  private advance(search: Search, { parts }: LogSlice): void {
-    const { replica } = search
+  private advance(search: Search, { parts, aborted }: ReplicaSlice): void {
+    const hasAborted = (producer: number, offset: number): boolean =>
+      aborted?.some((one) => one.producerId === producer && one.firstOffset <= offset && offset <= one.lastOffset) ??
+      search.replica.producers.isAborted(producer, offset)
     for (const part of parts)
       for (let at = 0, size = wholeBatchBytes(part, 0); size > 0; size = wholeBatchBytes(part, (at += size))) {
         if (!isOpen(search)) return
-        const isAborted =
-          isTransactional(part, at) && replica.producers.isAborted(producerId(part, at), baseOffset(part, at))
+        const isAborted = isTransactional(part, at) && hasAborted(producerId(part, at), baseOffset(part, at))
         const first = isControl(part, at) || isAborted ? null : firstRecordIn(part.subarray(at, at + size), search.next)
         search.next = first ?? nextOffset(part, at)
         if (first !== null) search.foundUs = this.world.clock.monotonicUs()
@@ -125,9 +134,15 @@ export class FirstRecords {
   }
 }
 
+function isLocal({ replica, next }: Search): boolean {
+  return next >= replica.log.logStart
+}
+
 /** Whether there is more to look at. Nothing is decided from the last stable offset on. */
-function isOpen({ replica: { log, machine, producers }, generation, next, foundUs }: Search): boolean {
-  if (foundUs !== null || generation !== log.generation || next < log.logStart) return false
+function isOpen({ replica, generation, next, foundUs }: Search): boolean {
+  const { log, machine, producers, tierHead } = replica
+  if (foundUs !== null || generation !== log.generation) return false
+  if (next < log.logStart) return next >= replica.logStart && next < (tierHead?.endOffset ?? 0)
   return next < Math.min(machine.highWatermark, producers.firstUnstableOffset(machine.highWatermark))
 }
 

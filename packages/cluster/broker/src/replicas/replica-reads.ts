@@ -155,6 +155,13 @@ export class ReplicaReads {
     })
   }
 
+  /** Reads a few uploaded batches in the background, also on a follower. `arrived` is not called if that fails. */
+  readRemoteBlock(replica: ReadReplica, offset: number, arrived: (slice: ReplicaSlice) => void): void {
+    this.remote?.reader.readBlock(this.remote.logOf(replica), offset, (error, slice) => {
+      if (error === null) arrived(slice)
+    })
+  }
+
   latestOffset(replica: ReplicaState, currentLeaderEpoch: number, isolation: 0 | 1): OffsetResult {
     const { machine } = replica
     const error = readError(replica, currentLeaderEpoch)

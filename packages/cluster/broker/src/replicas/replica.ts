@@ -206,6 +206,10 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.services.reads.estimateTimestamp(this, remoteOffset, found)
   }
 
+  readRemoteBlock(offset: number, arrived: (slice: ReplicaSlice) => void): void {
+    this.services.reads.readRemoteBlock(this, offset, arrived)
+  }
+
   offsetForTimestamp(
     timestamp: number,
     limits: OffsetLimits,

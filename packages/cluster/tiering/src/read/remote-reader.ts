@@ -51,7 +51,7 @@ export class RemoteReader {
   private readonly downloads: Downloads
   private readonly searches: TaskQueue
   private readonly epochSearches: TaskQueue
-  private readonly estimates: TaskQueue
+  private readonly background: TaskQueue
   /** Some clients repeat a whole request if the search of one partition times out. With these results, each attempt gets further. */
   private readonly lastSearches = new WeakMap<RemoteLog, TimeSearch>()
   private readonly counters: ReadCounters = {
@@ -83,7 +83,7 @@ export class RemoteReader {
     const rules = { parallel: LIMITS.remoteDownloads, source: store.url }
     this.searches = new TaskQueue(world.timers, rules)
     this.epochSearches = new TaskQueue(world.timers, rules)
-    this.estimates = new TaskQueue(world.timers, { ...rules, parallel: 1, draw: new Draw(world.random) })
+    this.background = new TaskQueue(world.timers, { ...rules, parallel: 1, draw: new Draw(world.random) })
   }
 
   /** Removes the files that an earlier process has left there, and begins to cache on disk. */
@@ -92,7 +92,7 @@ export class RemoteReader {
   }
 
   stop(): void {
-    for (const part of [this.files, this.downloads, this.searches, this.epochSearches, this.estimates]) part.stop()
+    for (const part of [this.files, this.downloads, this.searches, this.epochSearches, this.background]) part.stop()
   }
 
   status(): ReadStatus {
@@ -159,7 +159,12 @@ export class RemoteReader {
 
   /** Estimates the timestamp of a record from the index, in the background; -1 if it has none. */
   estimateTimestamp(log: RemoteLog, offset: number, done: Done<number>): void {
-    this.estimates.run(this.searchOf(log).timeAt(offset), OPTIONAL_TIMEOUT_US, done)
+    this.background.run(this.searchOf(log).timeAt(offset), OPTIONAL_TIMEOUT_US, done)
+  }
+
+  /** Reads from an uploaded offset to the end of its block, in the background and without the chunk cache. */
+  readBlock(log: RemoteLog, offset: number, done: Done<RemoteSlice>): void {
+    this.background.run(this.searchOf(log).blockAt(offset), OPTIONAL_TIMEOUT_US, done)
   }
 
   private searchOf(log: RemoteLog): RemoteSearch {

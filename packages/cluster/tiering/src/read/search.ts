@@ -12,8 +12,9 @@ import {
 import { indexedTime } from '../format/segment-object.ts'
 import type { ManifestPage, RemoteSegment, RemoteSpan } from '../format/types.ts'
 import type { Catalog, Spans } from './catalog.ts'
+import { blocksFor, holeSlice, sliceOf } from './slices.ts'
 import { call, type Task } from './tasks.ts'
-import type { RemoteLog } from './types.ts'
+import type { RemoteLog, RemoteSlice } from './types.ts'
 
 type Span = ManifestPage | RemoteSegment
 type Hit = TimestampHit | null
@@ -51,6 +52,15 @@ export class RemoteSearch {
   *timeAt(offset: number): Task<number> {
     const { index } = yield* this.catalog.chunkAt(this.log, offset)
     return index.maxTimestampOf(index.blockAt(offset))
+  }
+
+  /** The batches from the offset to the end of its block. */
+  *blockAt(offset: number): Task<RemoteSlice> {
+    const { segment, index: chunk } = yield* this.catalog.chunkAt(this.log, offset)
+    if (offset < segment.baseOffset) return holeSlice(offset, segment.baseOffset)
+    const index = blocksFor(chunk, { offset, maxBytes: 0 })
+    const bytes = yield* this.catalog.download(this.log, { segment, index })
+    return sliceOf(index, bytes, { offset, maxBytes: bytes.length, below: segment.endOffset })
   }
 
   /** Repeats a search whose result was deleted meanwhile. */

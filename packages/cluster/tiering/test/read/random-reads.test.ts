@@ -42,6 +42,7 @@ it.each(SEEDS)('reads and searches agree with a list of records, and all readers
       consume: 4,
       leave: 1,
       search: 6,
+      block: 1,
       disk: Number(isFaulty),
     })
     if (action === 'upload') log.upload(draw.between(1, 15))
@@ -49,6 +50,13 @@ it.each(SEEDS)('reads and searches agree with a list of records, and all readers
     if (action === 'trim') log.commit(Math.min(endOffset - 1, startOffset + draw.between(0, 30)))
     if (action === 'leave' && consumers.length > 0) draw.pick(consumers).isDone = true
     if (action === 'search') search(rig, log, searches)
+    if (action === 'block') {
+      const offset = draw.between(startOffset, endOffset - 1)
+      rig.reader.readBlock(log, offset, (error, slice) => {
+        if (error === null && offset >= log.head.startOffset)
+          checkSlice(log, { offset, maxBytes: LIMITS.remoteBlockBytes }, slice)
+      })
+    }
     if (action === 'disk') rig.disk.fault = draw.chance(50) ? null : draw.pick(DISK_FAULTS)
     if (action === 'consume') {
       const maxBytes = draw.pick([0, 700, 1e6])

@@ -5,10 +5,13 @@ import { fetchRecords } from '../consumer/fetch-requests.ts'
 import { ProtocolError } from '../errors.ts'
 import { BatchReader, extentOf } from '../records/batch-reader.ts'
 import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
+import { sleep } from '../world.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
 
-/** The maximum number of requests to each leader in one call. */
+/** The maximum number of responses with records from each leader in one call. */
 const MAX_ROUNDS = 8
+/** A response is empty while the broker downloads remote records. A fetch that waited for them would delay the other admin calls. */
+const PAUSES_MS = [50, 100, 200, 400, 500, 750]
 /** Enough for a few markers. A broker returns one larger batch in each response. */
 const FIRST_BYTES = 1024
 /** The size limit of a response. */
@@ -19,7 +22,7 @@ export interface FirstRecord {
   /** It gets no record before this offset. */
   readonly offset: number
   /**
-   * `found`: there is a record at `offset`. `open`: a later call may get further, because the log ends here, a transaction is open, or there was too much to read. `denied`: this
+   * `found`: there is a record at `offset`. `open`: a later call may get further, because the log ends here, a transaction is open, there was too much to read, or remote storage is slow. `denied`: this
    * client is not authorized to read the topic.
    */
   readonly state: 'found' | 'open' | 'denied'
@@ -30,6 +33,8 @@ interface Search extends TopicPartition {
   state: FirstRecord['state']
   /** This call can make no further progress. */
   isOver: boolean
+  /** The other searches in its partition go first, so that a remote offset does not hold up local ones. */
+  emptyResponses: number
 }
 
 /** Reads from these offsets, skipping deleted records, transaction markers, aborted records and compaction gaps. */
@@ -46,7 +51,14 @@ export async function firstRecords(
     const start = starts.get(nameOf({ topic, partition })) ?? null
     const next = Math.max(offset, start ?? 0)
     const key = `${nameOf({ topic, partition })}/${next}`
-    const search: Search = searches.get(key) ?? { topic, partition, next, state: 'open', isOver: start === null }
+    const search: Search = searches.get(key) ?? {
+      topic,
+      partition,
+      next,
+      state: 'open',
+      isOver: start === null,
+      emptyResponses: 0,
+    }
     searches.set(key, search)
     return search
   })
@@ -57,11 +69,12 @@ export async function firstRecords(
 
 async function searchAt(call: AdminCall, leader: number, searches: readonly Search[]): Promise<void> {
   const { cluster, rules } = call
-  for (let round = 0; round < MAX_ROUNDS && !rules.signal.aborted; round++) {
+  const pausesMs = [...PAUSES_MS]
+  for (let round = 0; round < MAX_ROUNDS && !rules.signal.aborted;) {
     // A response does not include the requested offset, so a request lists each partition once.
     const open = Array.from(
       Map.groupBy(
-        searches.filter(({ isOver }) => !isOver),
+        searches.filter(({ isOver }) => !isOver).sort((a, b) => a.emptyResponses - b.emptyResponses),
         nameOf,
       ).values(),
       ([first]) => first as Search,
@@ -83,17 +96,22 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
         partitions.map((data) => [nameOf({ topic, partition: data.partitionIndex }), data] as const),
       ),
     )
-    for (const search of open) advance(search, responses.get(nameOf(search)))
+    const waiting = open.filter((search) => !advance(search, responses.get(nameOf(search))))
+    for (const search of waiting) search.emptyResponses++
+    if (waiting.length < open.length) round++
+    else if (pausesMs.length === 0) return
+    else await sleep(cluster.world, pausesMs.shift() as number, rules.signal)
   }
 }
 
 type Fetched = FetchResponse['responses'][number]['partitions'][number]
 
-function advance(search: Search, data: Fetched | undefined): void {
+/** Returns false if the search still waits for its records. */
+function advance(search: Search, data: Fetched | undefined): boolean {
   if (data?.errorCode !== ErrorCode.NONE) {
     if (data?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) search.state = 'denied'
     search.isOver = true
-    return
+    return true
   }
   const { topic, partition, next: from } = search
   const { records, lastStableOffset: below, abortedTransactions } = data
@@ -111,4 +129,5 @@ function advance(search: Search, data: Fetched | undefined): void {
     search.state = 'found'
   }
   search.isOver = search.state === 'found' || search.next >= below
+  return search.isOver || (records?.length ?? 0) > 0
 }

@@ -19,7 +19,7 @@ export interface BatchPlace extends TopicPartition {
 export interface StoredBatches {
   /** Begins with the batch that contains the offset, or the next one, and may end with an incomplete batch. Empty if there was none in time. */
   readonly bytes: Uint8Array
-  /** No other partition's data preceded this one in the response. In that case a broker that has batches returns at least one. */
+  /** No other partition's data preceded this one in the response. In that case a broker that has batches returns at least one, unless it is still downloading them from remote storage. */
   readonly wasFirst: boolean
   readonly highWatermark: number
   /** The first offset of the oldest open transaction, or the high watermark. */
