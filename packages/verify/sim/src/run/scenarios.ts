@@ -280,6 +280,7 @@ const SCENARIOS = {
   'new-topics': rapidFailovers,
   'unclean-elections': outagesInTurn,
   'divided-decisions': brokersComeAndGo,
+  'interrupted-elections': rollingRestart,
   'large-appends': powerCuts,
   macos: powerCuts,
   windows: powerCuts,

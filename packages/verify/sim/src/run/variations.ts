@@ -41,6 +41,9 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   'unclean-elections': (plan) =>
     withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
   'divided-decisions': (plan) => withDividedDecisions(withTopics(until(plan, 25 * S), { partitions: 4 })),
+  // With one replica, no decision about another broker makes the elections that an interrupted unfencing has left.
+  'interrupted-elections': (plan) =>
+    withDividedDecisions(withTopics(until(plan, 15 * S), { partitions: 24, replicas: 1, minInSync: 1 })),
   'large-appends': withLargeAppends,
   macos: (plan) => onSystem(plan, 'macos'),
   windows: (plan) => onSystem(plan, 'windows'),
@@ -57,7 +60,8 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
 
 /** The seeds of the scenario `mixed` cycle through these; undefined is a random plan. Their number is odd, so that all lasting faults get their turn. */
 const MIXED: readonly (ScenarioName | undefined)[] = [
-  ...Array.from({ length: 9 }, () => undefined),
+  ...Array.from({ length: 8 }, () => undefined),
+  'interrupted-elections',
   'large-appends',
   ...Array.from({ length: 7 }, () => 'lasting-fault' as const),
   'real-clients',
