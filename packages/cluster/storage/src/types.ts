@@ -252,7 +252,13 @@ export interface LogInspection {
    * Oldest first, at least one. `size` counts bytes of complete batches. The file may be longer for a moment, and the last one lacks the
    * bytes of `delayed`. `createdMs` of a file that was found is when it was last written before that.
    */
-  readonly segments: readonly Readonly<{ baseOffset: number; size: number; logPath: string; createdMs: number }>[]
+  readonly segments: readonly Readonly<{
+    baseOffset: number
+    size: number
+    logPath: string
+    createdMs: number
+    modifiedMs: number
+  }>[]
   readonly delayed: readonly Uint8Array[]
   /** Below this offset the log is compacted. */
   readonly cleanedEnd: number

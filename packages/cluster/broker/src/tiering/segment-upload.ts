@@ -8,7 +8,7 @@ import {
   type World,
 } from '@millrace/base'
 import type { LogSlice } from '@millrace/storage'
-import { objectKey, type RemoteSegment, SegmentObjectWriter, type TierRequest } from '@millrace/tiering'
+import { objectKey, type RemoteSegment, segmentAfter, SegmentObjectWriter, type TierRequest } from '@millrace/tiering'
 import type { AbortedTransaction } from '@millrace/transactions'
 import type { BrokerReplica } from '../replicas/replica.ts'
 
@@ -71,7 +71,10 @@ export class SegmentUpload implements ObjectCall {
 
   private finish(): Uint8Array {
     const { trailer, segment } = this.writer.finish(this.aborted)
-    this.segment = { name: this.request.name, ...segment, uploadedMs: this.parts.world.clock.wallMs() }
+    const uploadedMs = this.parts.world.clock.wallMs()
+    const { segments } = this.log.inspection
+    const modifiedMs = segments[segmentAfter(segments, segment.endOffset - 1) - 1]?.modifiedMs ?? uploadedMs
+    this.segment = { name: this.request.name, ...segment, uploadedMs, ...(segment.maxTimestamp < 0 && { modifiedMs }) }
     return trailer
   }
 

@@ -136,6 +136,28 @@ describe('uploads', () => {
   })
 })
 
+describe('a missing page', () => {
+  it.each(['are deleted', 'expire'])('does not stop uploads, and is reported until its records %s', async (end) => {
+    using _ = overrideLimits({ manifestSegments: 2 })
+    const cluster = await UploadingCluster.with(TIERED, { replicas: [1, 2] })
+    await cluster.write(7)
+    await cluster.reaches(() => cluster.head.endOffset === 12)
+    cluster.bucket.objects.delete(objectKey(cluster.leader, cluster.manifest.pages[0]?.name as string))
+    cluster.controller.force('t', { leader: 2 })
+    await cluster.pass(10_000)
+    await cluster.answer((done) => cluster.leader.deleteRecords(1, done))
+    await cluster.write(2)
+    await cluster.reaches(() => cluster.head.endOffset >= 16)
+    expect(cluster.status.topics[0]?.blocked).toMatch(/page is missing or corrupt.*deleting those below offset 8$/)
+    if (end === 'expire') await cluster.configure({ ...TIERED, 'retention.ms': '9000' })
+    else await cluster.answer((done) => cluster.leader.deleteRecords(8, done))
+    await cluster.pass(3000)
+    expect(cluster.status.topics[0]?.blocked).toBeNull()
+    expect(cluster.head.startOffset).toBe(end === 'expire' ? 12 : 8)
+    expect(cluster.keys).toHaveLength(cluster.head.segments + cluster.manifest.pages.length + 1)
+  })
+})
+
 describe.each([[[1]], [[2]], [[1, 2]]])(
   'the disks of the brokers %j that an outage of the bucket has filled',
   (ids) => {
@@ -192,6 +214,18 @@ describe('total retention', () => {
     await cluster.starve(1, HOUR_US / 1000)
     await cluster.reaches(() => cluster.keys.length === 1)
     expect(cluster.head.startOffset).toBe(10)
+  })
+
+  it('counts the age of a segment without timestamps from its last write, not from its upload', async () => {
+    const cluster = await UploadingCluster.with({})
+    await cluster.answer((done) => cluster.leader.append(batchOf(['a'.repeat(2000)], -1), -1, done))
+    await cluster.write(3)
+    await cluster.pass(6000)
+    await cluster.configure({ ...TIERED, 'retention.ms': '8000' })
+    await cluster.reaches(() => cluster.leader.log.logStart >= 5)
+    expect([cluster.head.startOffset, cluster.manifest.segments[0]?.maxTimestamp]).toEqual([0, -1])
+    await cluster.pass(4000)
+    expect(cluster.head.startOffset).toBe(7)
   })
 
   it('applies to a topic whose uploads are disabled', async () => {

@@ -24,8 +24,9 @@ export interface RemoteSegment extends RemoteSpan {
   readonly indexBytes: number
   /** The leader epoch of the last batch. */
   readonly lastEpoch: number
-  /** Retention uses this wall time for a segment without timestamps. */
   readonly uploadedMs: number
+  /** For the retention of a segment without timestamps: the last write to its local copy. The default is `uploadedMs`. */
+  readonly modifiedMs?: number
 }
 
 /** An object that lists older segments, so that a manifest stays small. */

@@ -1,7 +1,7 @@
 import { IoError } from '@millrace/base'
 import type { TierHead } from '@millrace/metadata'
 import { objectKey } from '../format/keys.ts'
-import type { Manifest, TieredPartition } from '../format/types.ts'
+import type { Manifest, ManifestPage, RemoteSegment, TieredPartition } from '../format/types.ts'
 import { ask, type Task } from './task.ts'
 
 /** The objects that a manifest lists. */
@@ -24,9 +24,22 @@ export function* committedManifest(partition: TieredPartition, head: TierHead): 
   } catch (error) {
     if (!isLost(error)) throw error
     if (head.startOffset >= head.endOffset) return NOTHING
-    const fix = `put it back from a backup, or give up the remote records by deleting those below offset ${head.endOffset}`
-    throw new IoError(error.code, error.path, `the manifest is missing or corrupt (${error.message}); ${fix}`)
+    throw withRemedy(error, 'manifest', head.endOffset)
   }
+}
+
+/** Reads a page of a committed manifest. */
+export function* committedPage(partition: TieredPartition, page: ManifestPage): Task<readonly RemoteSegment[]> {
+  try {
+    return yield* ask({ kind: 'readPage', partition, name: page.name })
+  } catch (error) {
+    throw isLost(error) ? withRemedy(error, 'manifest page', page.endOffset) : error
+  }
+}
+
+function withRemedy(error: IoError, object: string, endOffset: number): IoError {
+  const fix = `put it back from a backup, or give up the remote records by deleting those below offset ${endOffset}`
+  return new IoError(error.code, error.path, `the ${object} is missing or corrupt (${error.message}); ${fix}`)
 }
 
 /** Whether a read has failed because the object is missing or corrupt. */

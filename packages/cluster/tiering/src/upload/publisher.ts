@@ -3,7 +3,7 @@ import { logStartOf, type TierCommit, type TierHead } from '@millrace/metadata'
 import { newObjectName, type ObjectKind, partitionFolder } from '../format/keys.ts'
 import { bytesOf, extentOf } from '../format/manifest.ts'
 import type { Manifest, ManifestPage, RemoteSegment, RemoteSpan } from '../format/types.ts'
-import { committedManifest } from './committed-manifest.ts'
+import { committedManifest, committedPage, isLost } from './committed-manifest.ts'
 import { deletableEnd, type LedPartition, segmentAfter } from './led-partition.ts'
 import type { Garbage, Sweeper } from './sweeper.ts'
 import { ask, type Duty, type OffsetRange, type Task } from './task.ts'
@@ -142,8 +142,9 @@ export class Publisher implements Duty {
     this.checkOrder([...pages.slice(-1), ...segments])
     const [first] = pages
     if (first !== undefined && first.baseOffset < all.startOffset) {
-      const rest = retained(yield* ask({ kind: 'readPage', partition: this.led.id, name: first.name }))
-      if (rest.length < first.segments) {
+      const listed = yield* this.readableSegments(first)
+      const rest = retained(listed)
+      if (rest.length < listed.length) {
         dropped.push({ name: first.name })
         pages[0] = yield* this.writePage(newName(), rest)
       }
@@ -151,6 +152,16 @@ export class Publisher implements Duty {
     while (segments.length > LIMITS.manifestSegments)
       pages.push(yield* this.writePage(newName(), segments.splice(0, LIMITS.manifestSegments)))
     return { pages, segments, dropped }
+  }
+
+  /** A lost page stays in the manifest, so that uploads continue. Retention reports it. */
+  private *readableSegments(page: ManifestPage): Task<readonly RemoteSegment[]> {
+    try {
+      return yield* committedPage(this.led.id, page)
+    } catch (error) {
+      if (isLost(error)) return []
+      throw error
+    }
   }
 
   /** A manifest with overlapping segments could not be read again. */

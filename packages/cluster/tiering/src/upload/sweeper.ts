@@ -1,6 +1,6 @@
 import { IoError, type ObjectPage } from '@millrace/base'
 import { objectKey, type ObjectOrigin, parseObjectName, partitionFolder } from '../format/keys.ts'
-import { committedManifest, isLost } from './committed-manifest.ts'
+import { committedManifest, committedPage, isLost } from './committed-manifest.ts'
 import type { LedPartition } from './led-partition.ts'
 import { ask, type Duty, type Task } from './task.ts'
 
@@ -125,8 +125,7 @@ export class Sweeper implements Duty {
     const head = this.led.head()
     const { pages, segments } = yield* committedManifest(partition, head)
     const used = new Set([head.manifest, ...[...pages, ...segments].map(({ name }) => name)])
-    for (const page of pages)
-      for (const { name } of yield* ask({ kind: 'readPage', partition, name: page.name })) used.add(name)
+    for (const page of pages) for (const { name } of yield* committedPage(partition, page)) used.add(name)
     const prefix = partitionFolder(partition)
     const isGarbage = (name: string): boolean => !used.has(name) && isPast(name, { leaderEpoch, version: head.version })
     yield* removeListed(prefix, isGarbage, this.counters)

@@ -1,11 +1,14 @@
 import { logStartOf, type TierHead } from '@millrace/metadata'
-import type { RemoteSegment } from '../format/types.ts'
-import { committedManifest, isLost, type Listed } from './committed-manifest.ts'
+import type { ManifestPage, RemoteSegment } from '../format/types.ts'
+import { committedManifest, committedPage, isLost, type Listed } from './committed-manifest.ts'
 import { deletableEnd, type LedPartition, segmentAfter } from './led-partition.ts'
 import { ask, type Duty, type Task } from './task.ts'
 
 /** A segment that seems to have outlived its retention by this much suggests a wrong clock. */
 const OVERDUE_MS = 86_400_000
+
+/** What retention needs to know of a segment. */
+type Expirable = Pick<RemoteSegment, 'endOffset' | 'bytes' | 'maxTimestamp' | 'uploadedMs' | 'modifiedMs'>
 
 /** What is remembered of a head's manifest, so that an idle partition needs neither requests nor its manifest in memory. */
 interface Summary {
@@ -13,7 +16,7 @@ interface Summary {
   readonly manifestStart: number
   readonly newestMs: number
   /** The oldest retained segment; null if there is none. */
-  readonly oldest: RemoteSegment | null
+  readonly oldest: Expirable | null
   /** The size of the retained segments. */
   readonly bytes: number
 }
@@ -77,8 +80,9 @@ export class TierRetention {
         bytes -= span.bytes
         continue
       }
-      const read = { kind: 'readPage', partition: this.led.id, name: span.name } as const
-      for (const segment of 'segments' in span ? yield* ask(read) : [span]) {
+      // What has expired so far does not depend on the next page, which may be lost.
+      if ('segments' in span) yield* this.raiseStart(start)
+      for (const segment of 'segments' in span ? yield* this.segmentsOf(span, head, bytes + localBytes) : [span]) {
         if (segment.endOffset > start && !this.isExpired(segment, bytes + localBytes))
           return { oldest: segment, bytes, start }
         bytes -= segment.bytes
@@ -88,15 +92,26 @@ export class TierRetention {
     return { oldest: null, bytes: 0, start }
   }
 
+  /** A lost page counts as one segment once all of it has expired. Until then it is an error. */
+  private *segmentsOf(page: ManifestPage, head: TierHead, totalBytes: number): Task<readonly Expirable[]> {
+    try {
+      return yield* committedPage(this.led.id, page)
+    } catch (error) {
+      const whole = { ...page, uploadedMs: page.maxTimestamp >= 0 ? page.maxTimestamp : Infinity }
+      if (isLost(error) && this.led.head().version === head.version && this.isExpired(whole, totalBytes)) return [whole]
+      throw error
+    }
+  }
+
   /** As in a local log, at least `retention.bytes` remain. */
-  private isExpired(oldest: RemoteSegment, totalBytes: number): boolean {
+  private isExpired(oldest: Expirable, totalBytes: number): boolean {
     const { retentionBytes } = this.led.retention()
     if (retentionBytes >= 0 && totalBytes - oldest.bytes >= retentionBytes) return true
     return this.isOld(timeOf(oldest)) && !this.doubtsClock(oldest)
   }
 
   /** If the clock is right, an earlier leader would have deleted the segment, unless retention was lowered or the cluster was down. */
-  private doubtsClock(oldest: RemoteSegment | null): boolean {
+  private doubtsClock(oldest: Expirable | null): boolean {
     return oldest !== null && this.led.isClockNew() && this.isOld(oldest.uploadedMs + OVERDUE_MS)
   }
 
@@ -131,8 +146,8 @@ export class TierRetention {
   }
 }
 
-function timeOf({ maxTimestamp, uploadedMs }: RemoteSegment): number {
-  return maxTimestamp >= 0 ? maxTimestamp : uploadedMs
+function timeOf({ maxTimestamp, uploadedMs, modifiedMs = uploadedMs }: Expirable): number {
+  return maxTimestamp >= 0 ? maxTimestamp : modifiedMs
 }
 
 /** A page has no upload times, but its segments were uploaded before those of the manifest. */
