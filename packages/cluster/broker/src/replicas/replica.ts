@@ -234,10 +234,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (error !== ErrorCode.NONE) return this.services.world.timers.after(0, () => done(error, -1))
     const isTiered = this.settings.config.remoteStorageEnable
     const start = isTiered ? Math.max(target, this.logStart) : target
-    if (isTiered) {
-      this.tieredLogStart ??= new TieredLogStart(this, this.services.membership.tiers, this.logStartWaiters)
-      this.tieredLogStart.raise(start)
-    } else this.moveLogStart(start)
+    if (isTiered) this.commitLogStart(start)
+    else this.moveLogStart(start)
     this.touch()
     return this.logStartWaiters.add(start, done)
   }
@@ -302,6 +300,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const epoch = this.machine.role === 'leader' ? this.machine.leaderEpoch : -1
     if (epoch !== this.knownEpoch) this.leadershipChanged(epoch)
     else if (this.machine.leaderEpoch !== before || !this.logStartWaiters.empty) this.touch()
+    // A DeleteRecords request from before tiered storage was enabled now waits for the head, too.
+    if (!this.logStartWaiters.empty && this.settings.config.remoteStorageEnable) this.commitLogStart(this.logStart)
   }
 
   /** Closes the sessions of followers that the state machine no longer tracks. */
@@ -366,6 +366,11 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     }
     this.guardedLog.change(() => this.log.applyRetention(this.machine.highWatermark, nowMs, options))
     if (this.log.logStart > before) this.step({ kind: 'logStart', offset: this.log.logStart })
+  }
+
+  private commitLogStart(offset: number): void {
+    this.tieredLogStart ??= new TieredLogStart(this, this.services.membership.tiers, this.logStartWaiters)
+    this.tieredLogStart.raise(offset)
   }
 
   private moveLogStart(offset: number): void {

@@ -59,6 +59,17 @@ describe('uploads', () => {
     expect([cluster.leader.logStart, cluster.uploaded[0]?.baseOffset]).toEqual([7, 6])
   })
 
+  it('may be enabled while DeleteRecords waits for a follower', async () => {
+    const cluster = await UploadingCluster.with({}, { replicas: [1, 2] })
+    await cluster.write(1)
+    const lowWatermarks: number[] = []
+    cluster.hardware(2).stall(300_000)
+    cluster.leader.deleteRecords(2, (_, offset) => lowWatermarks.push(offset))
+    await cluster.configure(TIERED)
+    await cluster.reaches(() => lowWatermarks.length > 0)
+    expect([lowWatermarks, cluster.head.startOffset]).toEqual([[2], 2])
+  })
+
   it('include an idle active segment after remote.log.roll.ms, and then make no requests', async () => {
     const cluster = await UploadingCluster.with(TIERED, { broker: { 'remote.log.roll.ms': '3000' } })
     await cluster.write(1)
