@@ -251,6 +251,35 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     expect([await valuesOf(next, 'orders'), await valuesOf(next, '_schemas')]).toEqual([['a', 'b'], schemas])
   })
 
+  it('restores schemas that were mirrored from another cluster', async () => {
+    const site = new Site()
+    await using source = await createTestCluster({ topics: { _schemas: { partitions: 1 } } })
+    await source.send('_schemas', [{ key: 'k', value: 'schema' }])
+    const file = join(new Site().directory, 'source.properties')
+    writeFileSync(file, `bootstrap.servers=${source.bootstrap.join()}`)
+    const lost = await site.cluster({ properties: { 'migration.source.config': file } })
+    const { topicId } = await source.client.admin.describeTopic('_schemas')
+    const configs = { 'mirror.source': `${topicId}:_schemas` }
+    await lost.client.admin.createTopic({ name: '_schemas', partitions: 1, configs })
+    await until(async () => (await valuesOf(lost, '_schemas')).length === 1)
+    await site.snapshot()
+    await lost.close()
+    const next = await site.cluster()
+    expect((await site.report(next)).notes.join()).toContain('_schemas was a mirror topic')
+    expect(await valuesOf(next, '_schemas')).toEqual(['schema'])
+  })
+
+  it('does not call a topic complete up to a timestamp in the future', async () => {
+    const site = new Site()
+    const lost = await site.withOrders()
+    await lost.send('orders', [{ value: 'early', timestamp: Date.now() + 1_800_000 }])
+    await upload(lost, 'orders', [])
+    failUploads(lost, 'topics/')
+    await lost.send('orders', [{ value: 'lost' }])
+    await site.snapshot()
+    expect((await site.restore(lost, '--dry-run')).stdout).toMatch(/orders .* unknown +1 /)
+  })
+
   it('ignores late writes for a purged topic', async () => {
     const [site, late] = [new Site(), new Site()]
     const lost = await site.withOrders({ properties: { 'remote.log.request.timeout.ms': '1000' } })
@@ -295,6 +324,7 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     expect((await site.restore(next)).stderr).toMatch(
       /snapshot is truncated[^]*orders-0: invalid manifest[^]*--allow-missing/,
     )
+    expect((await site.restore(next, '--dry-run')).stdout).toMatch(/orders .* damaged +unknown /)
     expect((await site.report(next, '--allow-missing')).topics).toMatchObject([
       { partitions: [{ startOffset: 2, endOffset: 2 }] },
     ])

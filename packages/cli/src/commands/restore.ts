@@ -158,8 +158,9 @@ function topicRow({
     replicationFactor,
     restored,
     sizeText(bytes),
-    isTiered ? completeUntil : 'empty: not tiered',
-    missing,
+    ...(partitions.some((one) => one.isDamaged)
+      ? ['damaged', 'unknown']
+      : [isTiered ? completeUntil : 'empty: not tiered', missing]),
     countedAt,
   ]
 }

@@ -26,6 +26,7 @@ export class FakeImage implements ClusterImage {
   readonly scramUsers = new Map<string, Map<ScramMechanism, ScramCredential>>()
   quotas = new Map<string, ClientQuota>()
   readonly tierOwner = null
+  readonly tierClaim = null
   readonly tierLocation = null
   readonly purgedTieredTopics = new Set<Uuid>()
   readonly deletedTieredTopics = new Map<Uuid, string>()

@@ -167,6 +167,8 @@ export interface ClusterImage extends ScramCredentials {
   readonly quotas: ReadonlyMap<string, ClientQuota>
   /** A random token that marks the bucket as this cluster's. Null until all nodes support tiered storage and all brokers have the same location. */
   readonly tierOwner: Uuid | null
+  /** The ID of the one claim that counts. Equal locations may be different stores, and only the store with this claim is the cluster's. */
+  readonly tierClaim: Uuid | null
   /** The bucket and prefix on which all brokers last agreed; null without a `tierOwner`. */
   readonly tierLocation: string | null
   /** The names of the deleted topics that may still have objects in remote storage, by id. Loading a snapshot replaces the map. */

@@ -326,6 +326,7 @@ export interface Requests {
       readonly brokerEpoch: number
       readonly commits: readonly TierCommit[]
       readonly purged: readonly Uuid[]
+      readonly claim?: Uuid | null
     }
     response: readonly ErrorCode[]
   }

@@ -12,6 +12,7 @@ import type { Decision, Outcome, RequestOf } from './requests.ts'
 import { restoreAttempt, restoreAttemptRecord, type RestoredTopic } from './restore-state.ts'
 import { aclRecord, quotaRecord, scramRecord } from './security-state.ts'
 import { configRecord } from './snapshot.ts'
+import { claimRecords } from './tier-location.ts'
 import { newPartitions } from './topics.ts'
 
 const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
@@ -80,7 +81,7 @@ function recordsOf(
   if (step === 'begin') {
     const obstacle = restoreObstacle(state)
     if (obstacle !== null) throw new Rejected(ErrorCode.POLICY_VIOLATION, obstacle)
-    return [restoreAttemptRecord(attempt)]
+    return [restoreAttemptRecord(attempt), ...claimRecords(state, attempt)]
   }
   if (step === 'end' && current === null) return []
   if (current !== attempt) throw new Rejected(ErrorCode.POLICY_VIOLATION, 'a later restore has replaced this one')

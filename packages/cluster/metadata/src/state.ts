@@ -73,12 +73,16 @@ export class ImageState implements FollowedImage {
     return this.security.quotas
   }
 
+  get tierClaim(): Uuid | null {
+    return this.tiers.owner?.claim ?? null
+  }
+
   get tierOwner(): Uuid | null {
-    return this.tiers.claim?.owner ?? null
+    return this.tiers.owner?.owner ?? null
   }
 
   get tierLocation(): string | null {
-    return this.tiers.claim?.location ?? null
+    return this.tiers.owner?.location ?? null
   }
 
   get deletedTieredTopics(): ReadonlyMap<Uuid, string> {
@@ -242,7 +246,7 @@ export class ImageState implements FollowedImage {
       case 'clientQuota':
         return this.security.changeQuota(record.value)
       case 'tierOwner':
-        this.tiers.claim = record.value
+        this.tiers.owner = record.value
         return
       case 'tierHead':
         this.changes?.head(record.value.topicId, record.value.partition)

@@ -2,25 +2,24 @@ import { ErrorCode } from '@millrace/base'
 import { epochError } from './brokers.ts'
 import { type ClusterImage, type PartitionImage, partitionKey } from './image.ts'
 import type { MachineContext } from './machine.ts'
-import type { MetadataRecord } from './records.ts'
 import type { Decision, RequestOf, ResponseOf } from './requests.ts'
 import { NO_TIER_HEAD, type TierCommit, type TierHead } from './tier-head.ts'
-import { tierLocationOf } from './tier-location.ts'
+import { claimRecords, tierLocationOf } from './tier-location.ts'
 import { isTiered } from './tiered-topics.ts'
 
 const MAX_NAME_LENGTH = 1024
 const MAX_SEGMENTS = 0x7fff_ffff
 
-/** Decides each commit separately and in order, and forgets the deleted topics that were purged. */
+/** Accepts the first claim, decides each commit separately and in order, and forgets the deleted topics that were purged. */
 export function commitTiers(
   { state, divider }: MachineContext,
-  { brokerId, brokerEpoch, commits, purged }: RequestOf<'commitTiers'>,
+  { brokerId, brokerEpoch, commits, purged, claim = null }: RequestOf<'commitTiers'>,
 ): Decision<ResponseOf<'commitTiers'>> {
   const stale = epochError(state.brokers.get(brokerId), brokerEpoch)
   if (stale !== ErrorCode.NONE) return { records: [], response: [...commits, ...purged].map(() => stale) }
   // What a broker has done in another bucket does not count.
   const isElsewhere = tierLocationOf(state, brokerId) !== state.tierLocation
-  const records: MetadataRecord[] = []
+  const records = claim === null || isElsewhere || state.tierClaim !== null ? [] : claimRecords(state, claim)
   const changed = new Map<string, TierHead>()
   const response = commits.map((commit): ErrorCode => {
     const { topicId, partition, next } = commit

@@ -1,4 +1,4 @@
-import { randomUuid } from '@millrace/base'
+import { randomUuid, type Uuid } from '@millrace/base'
 import type { ClusterImage } from './image.ts'
 import type { MachineContext } from './machine.ts'
 import { succeeded } from './outcome.ts'
@@ -29,9 +29,19 @@ export function locateTier(
   if (isAgreed && location !== '' && location !== state.tierLocation && outdatedNodes.length === 0) {
     // A fork, so that the placement of replicas does not depend on it.
     const owner = state.tierOwner ?? randomUuid(config.random.fork('tier owner'))
-    records.push({ name: 'tierOwner', value: { owner, location } })
+    // A cluster with uploaded segments can only move to a copy of its objects.
+    const claim = state.tiers.hasManifests ? state.tierClaim : null
+    records.push({ name: 'tierOwner', value: { owner, location, claim } })
   }
   return { records, response: succeeded }
+}
+
+/** Makes the store that has this claim the cluster's. */
+export function claimRecords(
+  { tierOwner: owner, tierLocation: location }: ClusterImage,
+  claim: Uuid,
+): MetadataRecord[] {
+  return owner === null || location === null ? [] : [{ name: 'tierOwner', value: { owner, location, claim } }]
 }
 
 /** Why this cluster cannot enable tiered storage for a topic; null if it can. */

@@ -6,7 +6,7 @@ const TierOwnerRecord = record({
   name: 'tierOwner',
   versions: [0, 0],
   flexible: 0,
-  fields: { owner: uuid, location: string },
+  fields: { owner: uuid, location: string, claim: nullableString },
 })
 
 /** The whole head of a partition. */

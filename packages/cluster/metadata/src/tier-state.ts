@@ -7,7 +7,7 @@ const MAX_PURGED = 1000
 
 /** The part of the image that describes remote storage. A topic without heads takes no memory here. */
 export class TierState {
-  claim: RecordValue<'tierOwner'> | null = null
+  owner: RecordValue<'tierOwner'> | null = null
   /** Names by topic id. */
   deleted = new Map<Uuid, string>()
   /** Oldest first. */
@@ -17,11 +17,15 @@ export class TierState {
   private headCount = 0
 
   get recordCount(): number {
-    return (this.claim === null ? 0 : 1) + this.headCount + this.deleted.size + this.purged.size
+    return (this.owner === null ? 0 : 1) + this.headCount + this.deleted.size + this.purged.size
   }
 
   head(topicId: Uuid, partition: number): TierHead | null {
     return this.heads.get(topicId)?.[partition] ?? null
+  }
+
+  get hasManifests(): boolean {
+    return [...this.heads.values()].some((heads) => heads.some((head) => typeof head?.manifest === 'string'))
   }
 
   hasHeads(topicId: Uuid): boolean {
@@ -58,7 +62,7 @@ export class TierState {
   /** The copy shares the heads, which are never modified. */
   clone(): TierState {
     const copy = new TierState()
-    copy.claim = this.claim
+    copy.owner = this.owner
     copy.deleted = new Map(this.deleted)
     copy.purged = new Set(this.purged)
     copy.headCount = this.headCount
@@ -68,7 +72,7 @@ export class TierState {
 
   /** The records of a snapshot. */
   *records(): Iterable<MetadataRecord> {
-    if (this.claim !== null) yield { name: 'tierOwner', value: this.claim }
+    if (this.owner !== null) yield { name: 'tierOwner', value: this.owner }
     for (const [topicId, heads] of this.heads)
       for (const [partition, head] of heads.entries())
         if (head !== undefined) yield { name: 'tierHead', value: { topicId, partition, ...head } }

@@ -74,6 +74,21 @@ describe('tiered storage', () => {
     expect(cluster.committed.tierOwner).toBe(tierOwner)
   })
 
+  test('records the first claim, and another one after a move without uploads', () => {
+    const cluster = tiered()
+    const propose = (claim: string, brokerId = 1): string | null => {
+      send(cluster, [], brokerId, { claim })
+      return cluster.committed.tierClaim
+    }
+    locate(cluster, 2, 's3://b')
+    expect([propose('elsewhere', 2), propose('first'), propose('second')]).toEqual([null, 'first', 'first'])
+    locate(cluster, 1, 's3://b')
+    expect(propose('moved')).toBe('moved')
+    send(cluster, [upload(cluster)])
+    for (const id of [1, 2]) locate(cluster, id, 's3://c')
+    expect(propose('empty')).toBe('moved')
+  })
+
   test.each([
     [{ 'cleanup.policy': 'compact,delete' }, 'does not support compacted topics'],
     [{ 'retention.ms': '5', 'local.retention.ms': '6' }, 'local.retention.ms (6) must not be more'],

@@ -203,6 +203,8 @@ export const BrokerFrame = frame('BrokerFrame', {
       brokerEpoch: field(2, sint64),
       commits: repeated(3, TierCommit),
       purged: repeated(4, string),
+      /** The ID of a claim in the store of this broker. The first one counts. */
+      claim: optional(5, string),
     }),
   ],
 })

@@ -59,6 +59,12 @@ export class TierRequests {
     this.add(topicId, done)
   }
 
+  /** Proposes a `tierClaim`. It is sent at most once, and only the image shows the result. */
+  proposeClaim(claim: Uuid): void {
+    const brokerEpoch = this.parts.brokerEpoch()
+    this.parts.sendFrame({ kind: 'commitTiers', requestId: this.nextId++, brokerEpoch, commits: [], purged: [], claim })
+  }
+
   /** A session became active. The reply to a batch of the previous one will not come. */
   active(): void {
     if (this.batch?.reply === null) this.batch = null
@@ -105,7 +111,7 @@ export class TierRequests {
     const purged = items.filter((item) => typeof item === 'string')
     const requestId = this.nextId++
     const brokerEpoch = this.parts.brokerEpoch()
-    if (this.parts.sendFrame({ kind: 'commitTiers', requestId, brokerEpoch, commits, purged }))
+    if (this.parts.sendFrame({ kind: 'commitTiers', requestId, brokerEpoch, commits, purged, claim: null }))
       this.batch = { requestId, requests, reply: null }
   }
 

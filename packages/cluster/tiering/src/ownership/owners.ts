@@ -3,7 +3,7 @@ import type { ObjectEntry, Uuid } from '@millrace/base'
 /** The folder with the claims and heartbeats of clusters. Its objects are empty, so one listing tells everything. */
 export const OWNERS_FOLDER = 'owners/'
 
-const KEY = /^owners\/(\d{10})-([\w-]{22})(?:\.(\d+)\.(\d+))?$/
+const KEY = /^owners\/(\d{10})-([\w-]{22})(?:\.(\d+)\.(\d+)|\.([\w-]{22}))$/
 
 /** One incarnation of a cluster. Each restore has a higher counter; of equal counters the higher token wins. */
 export interface Owner {
@@ -19,8 +19,9 @@ export interface Heartbeat {
   readonly leaseMs: number
 }
 
-/** An owner with its heartbeats, the latest one last. */
+/** An owner with the IDs of its claims and with its heartbeats, the latest one last. */
 export interface ListedOwner extends Owner {
+  readonly claims: readonly Uuid[]
   readonly heartbeats: readonly Heartbeat[]
 }
 
@@ -30,23 +31,24 @@ export function ownerName({ counter, token }: Owner): string {
 }
 
 /** The key of the object with which a cluster claims the bucket. */
-export function claimKey(owner: Owner): string {
-  return OWNERS_FOLDER + ownerName(owner)
+export function claimKey(owner: Owner, claim: Uuid): string {
+  return `${OWNERS_FOLDER}${ownerName(owner)}.${claim}`
 }
 
 export function heartbeatKey(owner: Owner, { wallMs, leaseMs }: Omit<Heartbeat, 'key'>): string {
-  return `${claimKey(owner)}.${String(Math.floor(wallMs)).padStart(14, '0')}.${leaseMs}`
+  return `${OWNERS_FOLDER}${ownerName(owner)}.${String(Math.floor(wallMs)).padStart(14, '0')}.${leaseMs}`
 }
 
-/** The owners in a listing of `OWNERS_FOLDER`, the current one last. A heartbeat also counts as a claim. */
+/** The owners in a listing of `OWNERS_FOLDER`, the current one last. A heartbeat is enough to keep other clusters out. */
 export function ownersIn(objects: readonly ObjectEntry[]): readonly ListedOwner[] {
-  const owners = new Map<string, Owner & { heartbeats: Heartbeat[] }>()
+  const owners = new Map<string, Owner & { claims: Uuid[]; heartbeats: Heartbeat[] }>()
   for (const { key } of objects) {
-    const [, counter, token, wallMs, leaseMs] = KEY.exec(key) ?? []
+    const [, counter, token, wallMs, leaseMs, claim] = KEY.exec(key) ?? []
     if (token === undefined) continue
-    const owner = owners.get(counter + token) ?? { counter: Number(counter), token, heartbeats: [] }
+    const owner = owners.get(counter + token) ?? { counter: Number(counter), token, claims: [], heartbeats: [] }
     owners.set(counter + token, owner)
-    if (wallMs !== undefined) owner.heartbeats.push({ key, wallMs: Number(wallMs), leaseMs: Number(leaseMs) })
+    if (claim !== undefined) owner.claims.push(claim)
+    else owner.heartbeats.push({ key, wallMs: Number(wallMs), leaseMs: Number(leaseMs) })
   }
   return [...owners.values()]
 }

@@ -4,8 +4,6 @@ import type { Bucket } from './bucket.ts'
 
 /** A lease can begin a third of its length after the last heartbeat. */
 const SILENT_LEASES = 1.5
-/** A heartbeat that is this much older is not explained by clocks that differ. */
-const CLOCK_SKEW_MS = 600_000
 /** After a claim, only brokers that were in the middle of a check can write one more heartbeat. */
 const MAX_LATE_HEARTBEATS = 10
 
@@ -38,14 +36,14 @@ export class Takeover {
   }
 
   /** Resolves when no other cluster begins a write or a removal any more. It can be repeated. */
-  async claim(): Promise<Owner> {
+  async claim(attempt: Uuid): Promise<Owner> {
     const { bucket, token } = this.parts
     await this.checkNotOvertaken()
     // A copy of a bucket may lack the claims, and this cluster's snapshots must still sort last.
     const saved = (await bucket.snapshots()).at(-1)?.owner
     const last = (await bucket.owners()).at(-1)
     const counter = Math.max(last?.counter ?? 0, saved?.counter ?? 0) + 1
-    if (last?.token !== token) await bucket.put(claimKey({ counter, token }), new Uint8Array(0))
+    await bucket.put(claimKey(last?.token === token ? last : { counter, token }, attempt), new Uint8Array(0))
     for (let late = 0; late < MAX_LATE_HEARTBEATS; late++) {
       await this.confirm()
       if (!(await this.isSilent())) continue
@@ -85,7 +83,7 @@ export class Takeover {
       const askedUs = clock.monotonicUs()
       const heartbeats = (await bucket.owners()).flatMap((owner) => (owner.token === token ? [] : owner.heartbeats))
       if (this.hasNew(heartbeats) && !isFirst) return false
-      const silenceMs = heartbeats.reduce((longest, one) => Math.max(longest, this.silenceAfter(one)), 0)
+      const silenceMs = heartbeats.reduce((longest, one) => Math.max(longest, SILENT_LEASES * one.leaseMs), 0)
       const leftMs = silenceMs - (askedUs - this.changedUs) / 1000
       if (silenceMs === 0 || leftMs <= 0) return true
       progress(`waiting ${Math.ceil(leftMs / 1000)} s for the lease of the previous cluster to expire`)
@@ -98,11 +96,6 @@ export class Takeover {
     for (const { key } of heartbeats) this.seen.add(key)
     if (this.seen.size > before) this.changedUs = this.parts.clock.monotonicUs()
     return this.seen.size > before
-  }
-
-  private silenceAfter({ wallMs, leaseMs }: Heartbeat): number {
-    const silenceMs = SILENT_LEASES * leaseMs
-    return this.parts.clock.wallMs() - wallMs > silenceMs + CLOCK_SKEW_MS ? 0 : silenceMs
   }
 
   private contested(): MillraceError {

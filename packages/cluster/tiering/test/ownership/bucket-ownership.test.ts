@@ -1,11 +1,11 @@
-import { Draw, type IoError, randomUuid, withDeadlines } from '@millrace/base'
-import { NO_TIER_HEAD, type TopicImage } from '@millrace/metadata'
+import { type Clock, Draw, type IoError, randomUuid, withDeadlines } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { CALM_BUCKET, SimBucket, testWorld } from '@millrace/sim-world'
 import { expect, test, vi } from 'vitest'
 import { Bucket, BucketOwnership, ownedStore, ownerName, snapshotKey, Takeover } from '../../src/index.ts'
 
 const LEASE_MS = 600
+const CLAIM = 'c'.repeat(22)
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 30 * Number(process.env['MILLRACE_DEPTH'] ?? 1) }, (_, at) => FIRST + at)
 
@@ -13,18 +13,29 @@ function scene(seed = 0) {
   const random = new SeededRandom(`ownership ${seed}`)
   const world = testWorld()
   const { time } = world
-  const bucket = new SimBucket({ schedule: time.schedule, random })
-  const connect = () => withDeadlines(bucket.store(time.life), time, 500_000)
-  const broker = (tierOwner = randomUuid(random), manifest: string | null = null) => {
-    const topics = new Map([['id', { id: 'id', partitions: [{ partition: 0 }] } as unknown as TopicImage]])
-    const image = { tierOwner, topics, tierHead: () => ({ ...NO_TIER_HEAD, manifest }), configs: () => new Map() }
-    const parts = { world, image, store: connect(), leaseMs: LEASE_MS }
-    const ownership = new BucketOwnership(parts)
+  const newBucket = () => new SimBucket({ schedule: time.schedule, random })
+  const bucket = newBucket()
+  const connect = (to = bucket) => withDeadlines(to.store(time.life), time, 500_000)
+  /** What the controller of each cluster has recorded, by token. */
+  const claims = new Map<string, string>()
+  const broker = (tierOwner = randomUuid(random), to = bucket) => {
+    const image = {
+      tierOwner,
+      topics: new Map(),
+      configs: () => new Map(),
+      get tierClaim() {
+        return claims.get(tierOwner) ?? null
+      },
+    }
+    const parts = { world, image, store: connect(to), leaseMs: LEASE_MS }
+    const ownership = new BucketOwnership(parts, (claim) => {
+      time.after(5000, () => claims.set(tierOwner, image.tierClaim ?? claim))
+    })
     ownership.start()
     return { ownership, unguarded: parts.store, store: ownedStore(parts, ownership), token: tierOwner }
   }
-  const takeover = (token: string) =>
-    new Takeover({ bucket: new Bucket(connect(), world), clock: time, token, progress: () => {} })
+  const takeover = (token: string, clock: Clock = time) =>
+    new Takeover({ bucket: new Bucket(connect(), world), clock, token, progress: () => {} })
   /** Runs virtual time until the promise is settled, and returns whether it was fulfilled. */
   const succeeds = async (promise: Promise<unknown>): Promise<boolean> => {
     const outcomes: boolean[] = []
@@ -40,13 +51,13 @@ function scene(seed = 0) {
   }
   const saveSnapshot = (counter: number, token: string) =>
     bucket.objects.set(snapshotKey(ownerName({ counter, token }), 1, token), new Uint8Array(1))
-  return { time, bucket, broker, saveSnapshot, takeover, succeeds, draw: new Draw(random) }
+  return { time, bucket, newBucket, claims, broker, saveSnapshot, takeover, succeeds, draw: new Draw(random) }
 }
 
 test('a wiped cluster changes nothing in the bucket of its predecessor, and says what to do', () => {
   const { time, bucket, broker } = scene()
   const old = broker()
-  time.pass(100)
+  time.pass(LEASE_MS)
   old.store.put('snapshots/1', new Uint8Array(1), () => {})
   old.ownership.stop()
   time.pass(100)
@@ -65,9 +76,28 @@ test('a wiped cluster changes nothing in the bucket of its predecessor, and says
   expect(bucket.objects).toEqual(before)
 })
 
-test('a cluster with uploaded segments does not claim an empty prefix, until the operator does', () => {
-  const { time, bucket, broker } = scene()
-  const { ownership } = broker(undefined, 'manifest')
+test.each(SEEDS)('of several empty stores, only one is ever owned, whenever brokers die (seed %i)', (seed) => {
+  const { time, bucket, newBucket, broker, draw } = scene(seed)
+  const stores = [bucket, newBucket(), newBucket()]
+  const start = (store: SimBucket) => ({ store, ownership: broker('t'.repeat(22), store).ownership })
+  const owned = new Set<SimBucket>()
+  let brokers = stores.map(start)
+  for (let step = 0; step < 100; step++) {
+    time.pass(draw.between(0, step))
+    for (const { store, ownership } of brokers) if (ownership.mayWrite) owned.add(store)
+    const dying = step < 50 ? draw.subset(brokers, 20) : []
+    for (const { ownership } of dying) ownership.stop()
+    brokers = brokers.map((one) => (dying.includes(one) ? start(one.store) : one))
+  }
+  expect(owned.size).toBe(1)
+  expect(brokers.map(({ ownership }) => ownership.state).toSorted()).toEqual(['missing', 'missing', 'owned'])
+})
+
+test('a cluster that has claimed a store does not claim an empty prefix, until the operator does', () => {
+  const { time, bucket, claims, broker } = scene()
+  const token = 't'.repeat(22)
+  claims.set(token, CLAIM)
+  const { ownership } = broker(token)
   time.pass(LEASE_MS)
   expect([ownership.state, bucket.objects.size]).toEqual(['missing', 0])
   bucket.objects.set(/owners\/\S+/.exec(ownership.problem ?? '')?.[0] ?? '', new Uint8Array(0))
@@ -76,12 +106,13 @@ test('a cluster with uploaded segments does not claim an empty prefix, until the
 })
 
 test('in a bucket that has lost its claims, new snapshots still follow the old ones', async () => {
-  const { time, broker, saveSnapshot, takeover, succeeds } = scene()
-  const [old, next] = [broker(undefined, 'manifest'), broker()]
+  const { time, claims, broker, saveSnapshot, takeover, succeeds } = scene()
+  const [old, next] = [broker(), broker()]
+  claims.set(old.token, CLAIM)
   saveSnapshot(3, old.token)
   time.pass(LEASE_MS)
   expect.soft(old.ownership.problem).toContain(`owners/0000000003-${old.token}`)
-  await succeeds(takeover(next.token).claim())
+  await succeeds(takeover(next.token).claim(CLAIM))
   time.pass(LEASE_MS)
   expect(next.ownership.owner?.counter).toBe(4)
 })
@@ -89,11 +120,11 @@ test('in a bucket that has lost its claims, new snapshots still follow the old o
 test('an interrupted restore cannot continue after another cluster was restored', async () => {
   const { bucket, saveSnapshot, takeover, succeeds } = scene()
   const [first, second] = ['a'.repeat(22), 'b'.repeat(22)] as const
-  for (const token of [first, second, first, second]) expect(await succeeds(takeover(token).claim())).toBe(true)
+  for (const token of [first, second, first, second]) expect(await succeeds(takeover(token).claim(CLAIM))).toBe(true)
   saveSnapshot(4, second)
   const before = new Map(bucket.objects)
-  expect(await succeeds(takeover(first).claim())).toBe(false)
-  expect(await succeeds(takeover(second).claim())).toBe(true)
+  expect(await succeeds(takeover(first).claim(CLAIM))).toBe(false)
+  expect(await succeeds(takeover(second).claim(CLAIM))).toBe(true)
   expect(bucket.objects).toEqual(before)
 })
 
@@ -127,6 +158,14 @@ test('a takeover sees an owner that runs, and not one that has stopped', async (
   expect(await succeeds(takeover('new').checkAbandoned())).toBe(true)
 })
 
+test('a takeover does not trust the time in a heartbeat', async () => {
+  const { time, broker, takeover, succeeds } = scene()
+  broker()
+  time.pass(LEASE_MS)
+  const clock = { monotonicUs: () => time.monotonicUs(), wallMs: () => time.wallMs() + 3_600_000 }
+  expect(await succeeds(takeover('new', clock).checkAbandoned())).toBe(false)
+})
+
 test.each(SEEDS)('after a takeover under faults, the old cluster never writes again (seed %i)', async (seed) => {
   const { time, bucket, broker, takeover, succeeds, draw } = scene(seed)
   const first = broker()
@@ -151,7 +190,7 @@ test.each(SEEDS)('after a takeover under faults, the old cluster never writes ag
   if (draw.chance(50)) await succeeds(taking.checkAbandoned())
   old.push(broker(first.token))
   time.pass(draw.between(0, 30))
-  while (!(await succeeds(taking.claim())));
+  while (!(await succeeds(taking.claim(CLAIM))));
   const returned = broker(first.token)
   for (let step = 0; step < 60; step++) {
     expect([...old, returned].some(({ ownership }) => ownership.mayWrite)).toBe(false)

@@ -1,6 +1,6 @@
 import { countOf, MillraceError, SCHEMAS_TOPIC, type Uuid } from '@millrace/base'
 import { createImage, isTiered, targetOf, type TopicImage } from '@millrace/metadata'
-import { brokerConfigValue, type Properties } from '@millrace/settings'
+import { brokerConfigValue, MIRROR_SETTINGS, mirrorSource, type Properties } from '@millrace/settings'
 import {
   adopt,
   type Adoption,
@@ -53,7 +53,8 @@ const KEEP_EVERYTHING = {
   'retention.ms': '-1',
   'retention.bytes': '-1',
 }
-const CLOCK_SKEW_MS = 60_000
+/** How far the clocks of machines normally differ at most. */
+export const CLOCK_SKEW_MS = 60_000
 /** More than the headers of a batch with one record. */
 const BATCH_OVERHEAD_BYTES = 128
 
@@ -180,9 +181,22 @@ function planTopic(found: FoundTopic, planning: Planning): PlannedTopic {
   const settings = settingsOf(found, known, planning)
   return {
     ...found,
-    settings: topic === SCHEMAS_TOPIC ? withRoomForSchemas(settings, planning) : settings,
+    settings: topic === SCHEMAS_TOPIC ? withRoomForSchemas(writableSchemas(settings, planning), planning) : settings,
     replicationFactor: Math.min(factor, target.maxReplicationFactor),
   }
+}
+
+/** A mirror topic would refuse the saved schemas, and its source may be lost too. */
+function writableSchemas(settings: Properties, { notes }: Planning): Properties {
+  if (mirrorSource(settings) === null) return settings
+  notes.push(
+    `${SCHEMAS_TOPIC} was a mirror topic and is now a regular one. To mirror it again, delete it and run "millrace migrate start".`,
+  )
+  return withoutMirroring(settings)
+}
+
+function withoutMirroring(settings: Properties): Properties {
+  return new Map([...settings].filter(([name]) => !MIRROR_SETTINGS.includes(name)))
 }
 
 /** A schema may have been written with compression or under a higher limit, and nobody can change a setting during a restore. */
@@ -218,5 +232,5 @@ function settingsOf(
     `${topic} began to use tiered storage after the snapshot, so its settings are unknown. Its retention is now unlimited: set it again.`,
   )
   // Only a mirror topic that was promoted can be tiered.
-  return new Map([...[...own].filter(([name]) => name !== 'mirror.source'), ...Object.entries(KEEP_EVERYTHING)])
+  return new Map([...withoutMirroring(own), ...Object.entries(KEEP_EVERYTHING)])
 }

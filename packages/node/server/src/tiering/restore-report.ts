@@ -3,7 +3,7 @@ import type { LoweredOffset, RestoredPartition, RestoredTopic, RestoreReport } f
 import { NO_TIER_HEAD, partitionKey, type TierHead } from '@millrace/metadata'
 import { parseBoolean } from '@millrace/settings'
 import type { SavedGroupOffset } from '@millrace/tiering'
-import type { PlannedTopic, RestorePlan } from './restore-plan.ts'
+import { CLOCK_SKEW_MS, type PlannedTopic, type RestorePlan } from './restore-plan.ts'
 import { grouped } from './saved-state.ts'
 
 /** A group's offset as it is restored. `saved` is the one in the snapshot. */
@@ -34,16 +34,17 @@ export function* reportOf(plan: RestorePlan, { isDryRun }: { readonly isDryRun: 
     isTiered: parseBoolean(settings.get('remote.storage.enable') ?? 'false'),
     replicationFactor,
     bytes: partitions.reduce((sum, { head }) => sum + (head?.bytes ?? 0), 0),
-    partitions: partitions.map(({ head, lastSegment }, partition): RestoredPartition => {
+    partitions: partitions.map(({ head, lastSegment, damage: problems }, partition): RestoredPartition => {
       const [seen] = ends.get(partitionKey({ topicId, partition })) ?? []
-      const timestamp = lastSegment?.maxTimestamp ?? -1
+      const { maxTimestamp = -1, uploadedMs = 0 } = lastSegment ?? {}
       return {
         partition,
         startOffset: head?.startOffset ?? 0,
         endOffset: endOf(head),
         missing: Math.max(0, (seen?.offset ?? 0) - endOf(head)),
         countedAt: seen?.readMs ?? null,
-        lastTimestamp: timestamp < 0 ? null : timestamp,
+        lastTimestamp: maxTimestamp < 0 || maxTimestamp > uploadedMs + CLOCK_SKEW_MS ? null : maxTimestamp,
+        isDamaged: problems.length > 0,
       }
     }),
   })

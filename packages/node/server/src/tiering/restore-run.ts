@@ -107,7 +107,7 @@ export class RestoreRun {
     }
     refuse(await this.notEmpty(client))
     await this.send({ step: 'begin' })
-    await takeover.claim()
+    await takeover.claim(this.attempt)
     return takeover
   }
 

@@ -120,8 +120,10 @@ export class Snapshots {
       const marks = [await this.schemasEnd(this.client), ...(await this.bucket.inTurns(marksOf(this.broker.image)))]
       const hasChanged = marks.length !== this.marks.length || marks.some((mark, at) => mark !== this.marks[at])
       if (!hasChanged && this.last !== null && !this.isStopping && world.clock.monotonicUs() < this.dueUs) return
-      await this.take(this.client, owner)
+      const listed = await this.bucket.snapshots()
+      await this.take(this.client, owner, listed)
       this.marks = marks
+      for (const { key } of listed.slice(0, 1 - KEPT_SNAPSHOTS)) await this.bucket.remove(key)
       this.failure = null
     } catch (error) {
       if (this.failure === null) world.log.warn({ error }, 'cannot save a snapshot of the cluster in the bucket')
@@ -130,11 +132,10 @@ export class Snapshots {
     }
   }
 
-  private async take(client: Client, owner: Owner): Promise<void> {
+  private async take(client: Client, owner: Owner, listed: readonly ListedSnapshot[]): Promise<void> {
     const { broker, bucket, last } = this
     const { clock } = broker.world
     const startedMs = clock.wallMs()
-    const listed = await bucket.snapshots()
     const before =
       last !== null && last.key === listed.at(-1)?.key
         ? last.state
@@ -142,7 +143,6 @@ export class Snapshots {
     this.last = await writeSnapshot({ broker, bucket, client }, { owner, listed, before })
     const isComplete = Math.min(this.last.state.groupsMs, this.last.state.schemasMs) >= startedMs
     this.dueUs = clock.monotonicUs() + (isComplete ? this.intervalMs : this.intervalMs / 10) * 1000
-    for (const { key } of listed.slice(0, 1 - KEPT_SNAPSHOTS)) await bucket.remove(key)
   }
 
   /** A broker that has lost the controller has stale metadata, which must not become the newest snapshot. */

@@ -32,8 +32,10 @@ export interface RestoredPartition {
   readonly missing: number
   /** When the old end offset was last seen. Later records are not counted in `missing`. Null if it never was. */
   readonly countedAt: number | null
-  /** The highest timestamp in the last restored segment. */
+  /** The highest timestamp in the last restored segment. Null if it was in the future when the segment was uploaded. */
   readonly lastTimestamp: number | null
+  /** Whether the report's `damage` names this partition. Records below `endOffset` may then be lost too, and `missing` does not count them. */
+  readonly isDamaged: boolean
 }
 
 /** A restored topic. Without `isTiered` it is empty. */
