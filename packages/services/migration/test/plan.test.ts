@@ -28,22 +28,26 @@ function entries(values: Readonly<Record<string, string | null>>): ConfigEntry[]
   }))
 }
 
-test('a plan names topics with old records, also if an answer had no room for them at first', async () => {
+const OLD_RECORDS = 'These topics have records from before Kafka 0.11, which cannot be copied as they are: orders.'
+const UNCHECKED =
+  'The source did not send the first records of these topics in time, so their format is unknown: orders.'
+
+test.each([
+  { cause: 'a response had no room for them', empty: 1, wasFirst: false, expected: OLD_RECORDS },
+  { cause: 'remote storage is slow', empty: 3, wasFirst: true, expected: OLD_RECORDS },
+  { cause: 'they never arrive', empty: Infinity, wasFirst: true, expected: UNCHECKED },
+])('a plan names topics with old records, also if $cause', async ({ empty, wasFirst, expected }) => {
   await using source = await createTestCluster()
   await using target = await createTestCluster()
   await source.client.admin.createTopic({ name: 'orders' })
   const old = encodeBatch([{ timestamp: 1, key: null, value: Buffer.from('old'), headers: [] }], {})
   old[16] = 1
-  const answers = [
-    { bytes: new Uint8Array(), wasFirst: false },
-    { bytes: old, wasFirst: true },
-  ]
-  const reader = { read: async () => answers.shift(), close: () => undefined }
+  let reads = 0
+  const read = async () => ({ bytes: reads++ < empty ? new Uint8Array() : old, wasFirst, highWatermark: 1 })
+  const reader = { read, close: () => undefined }
   const client = Object.create(source.client, { batchReader: { value: () => reader } }) as Client
   const { notes } = await planMove(client, target.client, { topics: [] })
-  expect(notes.map(({ message }) => message)).toContain(
-    'These topics have records from before Kafka 0.11, which cannot be copied as they are: orders.',
-  )
+  expect(notes.map(({ message }) => message)).toContain(expected)
 })
 
 test('a plan names the settings of brokers that let programs in, or that they notice otherwise', async () => {

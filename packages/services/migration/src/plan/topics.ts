@@ -1,5 +1,5 @@
 import { ZERO_UUID } from '@millrace/base'
-import type { Client } from '@millrace/client'
+import type { BatchPlace, BatchReader, Client } from '@millrace/client'
 import { MALFORMED, wholeBatchBytes } from '@millrace/records'
 import { parseBoolean, type Properties } from '@millrace/settings'
 import { type Translated, translate } from '../follow/topic-settings.ts'
@@ -10,8 +10,12 @@ import { about, attend, blocks, type PlanNote } from './notes.ts'
 
 /** The default batch size of producers, plus its header. No more than that should be read from a large cluster. */
 const USUAL_BATCH_BYTES = 20_000
+/** Each takes half a second. */
+const MAX_EMPTY_READS = 20
 /** In Apache Kafka, Confluent Platform and Redpanda. */
 const TIERING = ['remote.storage.enable', 'confluent.tier.enable', 'redpanda.remote.read']
+
+type Format = 'current' | 'old' | 'unknown'
 
 export function aboutChoice({ topics, unknown, leftOut }: ChosenTopics): readonly PlanNote[] {
   const fix = 'Correct the names, or the file of --from.'
@@ -60,26 +64,43 @@ export async function oldFormats(source: Client, topics: readonly TopicWithSetti
       partitions.map(({ partition }) => ({ topic: name, topicId, partition })),
     )
     const starts = await source.admin.partitionOffsets(places, 'earliest')
-    const old = await Promise.all(
-      places.map(async (place, at) => {
-        for (;;) {
-          const { bytes, wasFirst } = await reader.read({ ...place, offset: starts[at] ?? 0 })
-          // One response has no room for all partitions.
-          if (bytes.length > 0 || wasFirst) return wholeBatchBytes(bytes, 0) === MALFORMED ? [place.topic] : []
-        }
-      }),
+    const compacted = new Set(topics.filter(({ settings }) => isCompacted(valuesOf(settings))).map(({ name }) => name))
+    const formats = await Promise.all(
+      places.map((place, at) => formatAt(reader, { ...place, offset: starts[at] ?? 0 }, compacted.has(place.topic))),
     )
-    return about([...new Set(old.flat())], (list) =>
-      blocks(
-        `These topics have records from before Kafka 0.11, which cannot be copied as they are: ${list}.`,
-        'Copy them with a consumer and a producer.',
+    const having = (format: Format): string[] => [
+      ...new Set(places.filter((_, at) => formats[at] === format).map(({ topic }) => topic)),
+    ]
+    return [
+      ...about(having('old'), (list) =>
+        blocks(
+          `These topics have records from before Kafka 0.11, which cannot be copied as they are: ${list}.`,
+          'Copy them with a consumer and a producer.',
+        ),
       ),
-    )
+      ...about(having('unknown'), (list) =>
+        attend(
+          `The source did not send the first records of these topics in time, so their format is unknown: ${list}.`,
+          'Check the remote storage of the source, and repeat the plan.',
+        ),
+      ),
+    ]
   } catch (error) {
     return [attend(`The first records could not be read: ${(error as Error).message}`)]
   } finally {
     reader.close()
   }
+}
+
+/** A response is also empty if it has no room for this partition, or while the source downloads remote records. */
+async function formatAt(reader: BatchReader, place: BatchPlace, mayBeEmptied: boolean): Promise<Format> {
+  for (let empty = 0; empty < MAX_EMPTY_READS;) {
+    const { bytes, wasFirst, highWatermark } = await reader.read(place)
+    if (bytes.length > 0) return wholeBatchBytes(bytes, 0) === MALFORMED ? 'old' : 'current'
+    if (highWatermark <= place.offset || (wasFirst && mayBeEmptied)) return 'current'
+    if (wasFirst) empty++
+  }
+  return 'unknown'
 }
 
 /** `seconds` is how long the copy takes, and `here` has the settings of a broker of this cluster. */
@@ -132,14 +153,17 @@ function aboutUnaccepted(all: readonly (Translated & { readonly name: string })[
   ]
 }
 
+function isCompacted(values: Properties): boolean {
+  return (values.get('cleanup.policy') ?? '').includes('compact')
+}
+
 function isTiered(values: Properties): boolean {
   return TIERING.some((name) => parseBoolean(values.get(name) ?? ''))
 }
 
 /** A reader that takes longer than tombstones are retained misses some, and keeps deleted keys. */
 function losesDeletions(values: Properties, seconds: number): boolean {
-  const isCompacted = (values.get('cleanup.policy') ?? '').includes('compact')
-  return isCompacted && Number(values.get('delete.retention.ms') ?? Infinity) < 2_000 * seconds
+  return isCompacted(values) && Number(values.get('delete.retention.ms') ?? Infinity) < 2_000 * seconds
 }
 
 function isLessSafe(values: Properties, here: Properties): boolean {
