@@ -46,7 +46,7 @@ it.each(SEEDS)('reads and searches agree with a list of records, and all readers
       disk: Number(isFaulty),
     })
     if (action === 'upload') log.upload(draw.between(1, 15))
-    if (action === 'hole') log.localStart += draw.between(1, 5)
+    if (action === 'hole') log.localStart += draw.between(1, 5) + (draw.chance(10) ? 2 ** 32 : 0)
     if (action === 'trim') log.commit(Math.min(endOffset - 1, startOffset + draw.between(0, 30)))
     if (action === 'leave' && consumers.length > 0) draw.pick(consumers).isDone = true
     if (action === 'search') search(rig, log, searches)
