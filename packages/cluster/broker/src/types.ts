@@ -71,6 +71,8 @@ export interface ReadLimits {
   readonly isolation: 0 | 1
   /** If false, followers serve reads too, below their own high watermark. */
   readonly leaderOnly?: boolean
+  /** The client has named its rack, so it follows `preferredReplica`. */
+  readonly hasRack?: boolean
   /** Chooses a follower that the client should read from instead. */
   readonly selector?: ReplicaSelector | null
   /** The memory into which records are read; new memory by default. */
@@ -135,7 +137,7 @@ export interface FetchState {
   readonly availableBytes: number
   /** Where the client's records diverge from this log. Then `availableBytes` is 0. */
   readonly diverging: EpochEnd | null
-  /** The in-sync follower to fetch from instead, or -1. If there is one, `availableBytes` is 0. */
+  /** The in-sync replica to fetch from instead, or -1. If there is one, `availableBytes` is 0. */
   readonly preferredReplica: number
 }
 

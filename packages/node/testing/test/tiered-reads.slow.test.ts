@@ -149,7 +149,9 @@ test('a follower sends a consumer of remote records to the leader', async () => 
   await expect
     .poll(() => fetch([topic], 0, follower), PATIENT)
     .toMatchObject([{ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
-  expect(await fetch([topic], 52, follower)).toMatchObject([{ hasRecords: true, logStartOffset: 0 }])
+  const nearby = { ...follower, rackId: 'a' }
+  expect(await fetch([topic], 0, nearby)).toMatchObject([{ errorCode: 0, preferredReadReplica: leader }])
+  expect(await fetch([topic], 52, nearby)).toMatchObject([{ hasRecords: true, logStartOffset: 0 }])
 })
 
 test('a share group gets the committed records, and its dead letters have their values', async () => {
@@ -261,12 +263,12 @@ async function epochEnd(leaderEpoch: number) {
 async function fetch(
   names: string[],
   fetchOffset: number,
-  { maxWaitMs = 600_000, lastFetchedEpoch = -1, node = leader } = {},
+  { maxWaitMs = 600_000, lastFetchedEpoch = -1, node = leader, rackId = '' } = {},
 ) {
   const unused = { currentLeaderEpoch: -1, logStartOffset: -1, replicaDirectoryId: ZERO_UUID, highWatermark: LONG_MAX }
   const partitions = [{ ...unused, partition: 0, fetchOffset, lastFetchedEpoch, partitionMaxBytes: 1 }]
   const topics = names.map((name) => ({ topic: name, topicId: ZERO_UUID, partitions }))
-  const client = { clusterId: null, replicaId: -1, replicaState: { replicaId: -1, replicaEpoch: -1 }, rackId: '' }
+  const client = { clusterId: null, replicaId: -1, replicaState: { replicaId: -1, replicaEpoch: -1 }, rackId }
   const session = { sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [] }
   const request = { ...client, ...session, maxWaitMs, minBytes: 1, maxBytes: 1e6, isolationLevel: 0, topics }
   const { responses } = await ask([FetchApi, 12], request, node)

@@ -11,7 +11,6 @@ import type {
   OffsetResult,
   OffsetLimits,
   ReadLimits,
-  ReplicaSelector,
   ReplicaSlice,
   TierBoundary,
 } from '../types.ts'
@@ -51,7 +50,7 @@ export class ReplicaReads {
     const first = machine.role === 'leader' ? logStart : localStart(replica)
     const lastStableOffset = readableEnd(replica, 1)
     const end = limits.isolation === 1 ? lastStableOffset : highWatermark
-    const preferredReplica = preferred(replica, offset, limits.selector)
+    const preferredReplica = preferred(replica, offset, limits)
     const elsewhere = preferredReplica >= 0
     const { lastFetchedEpoch = -1 } = limits
     let diverging: EpochEnd | null = null
@@ -326,10 +325,15 @@ function withAborted({ producers }: ReplicaState, offset: number, slice: LogSlic
   return { ...slice, aborted: producers.abortedWithin(offset, slice.nextOffset) }
 }
 
-/** The follower that the selector chooses among those that have the offset; -1 if the consumer is to read from the leader. */
-function preferred(replica: ReplicaState, offset: number, selector: ReplicaSelector | null | undefined): number {
-  const { machine } = replica
-  if (selector === null || selector === undefined || machine.role !== 'leader' || isRemote(replica, offset)) return -1
+/**
+ * The replica that the consumer should read from; -1 for this one. A leader lets the selector choose among the followers that have the offset. A
+ * follower names the leader for remote records, because after an error kafkajs rejoins its group and asks the same follower again.
+ */
+function preferred(replica: ReplicaState, offset: number, { selector = null, hasRack = false }: ReadLimits): number {
+  const { machine, settings, image } = replica
+  if (machine.role !== 'leader')
+    return hasRack && settings.config.remoteStorageEnable && offset < localStart(replica) ? image.leader : -1
+  if (selector === null || isRemote(replica, offset)) return -1
   return selector.choose(
     machine.followers.filter(
       ({ inSync, durableEnd, logStart }) => inSync && durableEnd >= offset && logStart <= offset,

@@ -124,6 +124,7 @@ function optionsOf(
   return {
     isolation: request.isolationLevel === 1 ? 1 : 0,
     leaderOnly: !canReadFromFollowers,
+    hasRack: request.rackId !== '',
     selector: canReadFromFollowers ? selectorFor(services, request.rackId) : null,
     byId: version >= TOPIC_IDS_SINCE,
     topicError,

@@ -24,6 +24,7 @@ export interface FetchOptions {
   readonly isolation: 0 | 1
   /** Only the leader may serve the request: clients can read from followers since version 11. */
   readonly leaderOnly: boolean
+  readonly hasRack: boolean
   /** Chooses the replica to read from; null: always this one. */
   readonly selector: ReplicaSelector | null
   /** The request names topics by id. */
@@ -63,6 +64,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     lastFetchedEpoch: -1,
     isolation: 0,
     leaderOnly: true,
+    hasRack: false,
     selector: null,
   }
   private byId = false
@@ -97,11 +99,12 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /** Starts a fetch with the local replica, or with the error that says why there is none. */
-  startFetch(found: Replica | ErrorCode, { isolation, leaderOnly, selector, byId }: FetchOptions): void {
+  startFetch(found: Replica | ErrorCode, { isolation, leaderOnly, hasRack, selector, byId }: FetchOptions): void {
     const limits = this.readLimits
     if (leaderOnly !== limits.leaderOnly || selector !== null) this.idleRevision = null
     limits.isolation = isolation
     limits.leaderOnly = leaderOnly
+    limits.hasRack = hasRack
     limits.selector = selector
     this.byId = byId
     this.error = ErrorCode.NONE

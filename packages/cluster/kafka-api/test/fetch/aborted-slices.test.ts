@@ -24,6 +24,7 @@ function afterRemoteSlice(): FetchPartition {
   partition.startFetch(ErrorCode.NONE, {
     isolation: 1,
     leaderOnly: true,
+    hasRack: false,
     selector: null,
     byId: false,
     topicError: null,
