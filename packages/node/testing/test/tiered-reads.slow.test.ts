@@ -98,7 +98,7 @@ test('a missing object is a retriable error, and causes no truncation', async ()
   expect(await fetch([topic], 45)).toMatchObject([{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }])
   const assign = [{ topic, partition: 0, from: { offset: 45 } }]
   const consumer = cluster.client.consumer({ assign, until: 'end', giveUpAfterMs: 1000, maxWaitMs: 10 })
-  await expect(Array.fromAsync(consumer)).rejects.toMatchObject({ code: ErrorCode.KAFKA_STORAGE_ERROR })
+  await expect(consumer[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code: ErrorCode.KAFKA_STORAGE_ERROR })
   expect(await listOffset(FIRST_MS)).toMatchObject({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
   expect((await epochEnd(0))?.endOffset).toBeGreaterThanOrEqual(HANDOVER)
   get.mockRestore()
