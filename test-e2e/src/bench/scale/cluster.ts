@@ -26,6 +26,7 @@ export interface ClusterOptions extends Size {
   readonly properties?: Readonly<Record<string, string>>
   /** False: computing takes no virtual time, so all counts are repeatable. */
   readonly chargesCpu: boolean
+  readonly maxCallbackMs?: number
 }
 
 /** What has happened in the metadata log since the last `resetCounts`. */
@@ -231,7 +232,8 @@ export class Cluster {
     this.#takeOver(leader, options)
   }
 
-  #takeOver(leader: ControllerNode, { chargesCpu }: ClusterOptions): void {
+  #takeOver(leader: ControllerNode, { chargesCpu, maxCallbackMs = Infinity }: ClusterOptions): void {
+    this.simulation.maxCallbackUs = maxCallbackMs * 1000
     this.simulation.isCharging = chargesCpu
     this.#isSeeding = false
     this.resetCounts()

@@ -72,6 +72,8 @@ interface Event extends Queued {
 export class Simulation {
   /** False: callbacks take no time, so a run is repeatable. */
   isCharging = false
+  /** The most that one callback is charged. */
+  maxCallbackUs = Number.POSITIVE_INFINITY
   #queue = new EventQueue<Event>()
   #order = 0
   #eventUs = 0
@@ -81,7 +83,7 @@ export class Simulation {
 
   /** Advances within a callback. */
   get nowUs(): number {
-    const usedUs = this.#beganUs === null ? 0 : cpuUs() - this.#beganUs
+    const usedUs = this.#beganUs === null ? 0 : Math.min(cpuUs() - this.#beganUs, this.maxCallbackUs)
     return this.#eventUs + (this.#chargedUs = Math.max(this.#chargedUs, usedUs))
   }
 
