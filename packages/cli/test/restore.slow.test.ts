@@ -9,6 +9,13 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Ended, ended, run, startProcess, watchOutput } from './command.ts'
 
 const TIERED = { 'remote.storage.enable': 'true' }
+const QUICK = {
+  'remote.log.owner.lease.ms': '600',
+  'remote.log.snapshot.interval.ms': '100',
+  'remote.log.manager.task.interval.ms': '20',
+  'remote.log.sweep.interval.ms': '100',
+  'remote.log.roll.ms': '20',
+}
 const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
 const until = (isTrue: () => unknown): Promise<unknown> => vi.waitUntil(isTrue, { timeout: 40_000, interval: 20 })
 const tieringOf = (cluster: TestCluster) => cluster.node(1).broker?.tiering ?? expect.unreachable()
@@ -26,11 +33,7 @@ class Site {
   async cluster(options: TestClusterOptions = {}): Promise<TestCluster> {
     const properties = {
       'remote.log.storage.url': this.url,
-      'remote.log.owner.lease.ms': '600',
-      'remote.log.snapshot.interval.ms': '100',
-      'remote.log.manager.task.interval.ms': '20',
-      'remote.log.sweep.interval.ms': '100',
-      'remote.log.roll.ms': '20',
+      ...QUICK,
       ...options.properties,
     }
     const cluster = await createTestCluster({ ...options, properties })
@@ -98,6 +101,18 @@ async function register({ registry }: TestCluster, subject: string, type: string
     body: JSON.stringify({ schema: `"${type}"` }),
   }
   return ((await (await fetch(`${registry}/subjects/${subject}/versions`, request)).json()) as { id: number }).id
+}
+
+/** Runs a command that starts a local cluster. */
+async function startLocal(...args: string[]) {
+  const child = startProcess(...args, '--port', '0', '--json')
+  const [output, end] = [watchOutput(child), ended(child)]
+  const stop = async () => void (child.kill() && (await end))
+  onTestFinished(stop)
+  await until(() => output().includes('"bootstrap"'))
+  const client = createClient({ bootstrap: [/"bootstrap":\[?"([^"]+)/.exec(output())?.[1] ?? ''] })
+  onTestFinished(() => client.close())
+  return { client, stop }
 }
 
 describe('millrace restore', { timeout: 120_000 }, () => {
@@ -366,12 +381,46 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     const data = new Site()
     expect((await run(['restore', data.url, '--data', data.directory])).stderr).toContain('has no snapshot')
     expect(readdirSync(data.directory)).not.toContain('owners')
-    const child = startProcess('restore', site.url, '--data', data.directory, '--port', '0', '--json')
-    const [output, end] = [watchOutput(child), ended(child)]
-    onTestFinished(async () => void (child.kill() && (await end)))
-    await until(() => output().includes('"bootstrap"'))
-    await using client = createClient({ bootstrap: [/"bootstrap":\[?"([^"]+)/.exec(output())?.[1] ?? ''] })
+    const { client } = await startLocal('restore', site.url, '--data', data.directory)
     expect(await client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: 2 })
     expect(await client.admin.groups.offsets('late')).toMatchObject([{ offset: 1 }])
+  })
+
+  it('still says what is missing if the nodes are lost again at the end of a restore', async () => {
+    const site = new Site()
+    const lost = await site.withOrders()
+    failUploads(lost, 'topics/')
+    await lost.send('orders', [{ value: 'lost' }])
+    await site.snapshot()
+    lost.kill(1)
+    const second = await site.cluster()
+    writeFileSync(join(site.directory, 'restores'), 'not a folder')
+    const { topics } = await site.report(second, '--dry-run')
+    expect((await site.restore(second)).code).toBe(1)
+    second.kill(1)
+    expect((await site.report(await site.cluster(), '--dry-run')).topics).toEqual(topics)
+  })
+
+  it('restores everything after the old cluster has run from a disk backup', async () => {
+    const [site, data, backup] = [new Site(), new Site(), new Site()]
+    for (const [name, value] of Object.entries({ ...QUICK, 'remote.log.storage.url': site.url }))
+      vi.stubEnv(`MILLRACE_${name.toUpperCase().replaceAll('.', '_')}`, value)
+    onTestFinished(() => void vi.unstubAllEnvs())
+    for (const [at, value] of ['a', 'b'].entries()) {
+      cpSync(data.directory, backup.directory, { recursive: true })
+      const { client, stop } = await startLocal('dev', '--data', data.directory)
+      await client.admin.createTopic({ name: value, partitions: 1, configs: TIERED })
+      await client.producer().send({ topic: 'a', value })
+      const uploaded = () => client.admin.partitionOffsets([{ topic: 'a', partition: 0 }], 'latest-tiered')
+      await until(async () => (await uploaded())[0] === at && site.files('topics/*/0/manifests/*').length === 1)
+      await stop()
+    }
+    const outdated = await startLocal('dev', '--data', backup.directory)
+    const heartbeats = site.files('owners/*').join()
+    await until(() => site.files('owners/*').join() !== heartbeats)
+    await outdated.stop()
+    const next = await site.cluster()
+    expect((await site.report(next)).topics.map(({ name }) => name)).toContain('b')
+    expect(await valuesOf(next, 'a')).toEqual(['a', 'b'])
   })
 })

@@ -23,7 +23,7 @@ export interface OwnershipParts {
   readonly world: Pick<World, 'clock' | 'timers' | 'log' | 'random'>
   /** Its calls have deadlines. */
   readonly store: ObjectStore
-  readonly image: Pick<ClusterImage, 'tierOwner' | 'tierClaim' | 'topics' | 'configs'>
+  readonly image: Pick<ClusterImage, 'tierOwner' | 'tierClaim' | 'tierHead' | 'topics' | 'configs'>
   readonly leaseMs: number
 }
 

@@ -1,7 +1,12 @@
-import { IoError, type ObjectCall, type ObjectDone, type ObjectStore } from '@millrace/base'
+import { IoError, type ObjectCall, type ObjectDone, type ObjectStore, type Uuid } from '@millrace/base'
 import { holdsOf } from '@millrace/metadata'
-import { parseObjectKey, parseObjectName } from '../format/keys.ts'
+import { type ObjectOrigin, parseObjectKey, parseObjectName } from '../format/keys.ts'
 import type { BucketOwnership, OwnershipParts } from './bucket-ownership.ts'
+
+type Image = OwnershipParts['image']
+
+const OUTDATED =
+  'this object is newer than the metadata, so its folder is not swept; if the controllers were restored from a backup, stop this cluster and run "millrace restore" in an empty one'
 
 /** A store that changes nothing unless the cluster owns the bucket. Its listings leave out held objects, so that no sweep removes them. */
 export function ownedStore({ store, world, image }: OwnershipParts, ownership: BucketOwnership): ObjectStore {
@@ -20,12 +25,12 @@ export function ownedStore({ store, world, image }: OwnershipParts, ownership: B
     abortUploads: (prefix, ageMs, done) => refusal(prefix, done) ?? store.abortUploads(prefix, ageMs, done),
     get: (key, range, done) => store.get(key, range, done),
     list: (query, done) =>
-      store.list(query, (error, page) =>
-        done(
-          error,
-          error === null ? { ...page, objects: page.objects.filter(({ key }) => !isHeld(image, key)) } : page,
-        ),
-      ),
+      store.list(query, (error, page) => {
+        if (error !== null) return done(error, page)
+        const ahead = page.objects.find(({ key }) => isAhead(image, key))
+        if (ahead !== undefined) return done(new IoError('EOTHER', ahead.key, OUTDATED), page)
+        return done(null, { ...page, objects: page.objects.filter(({ key }) => !isHeld(image, key)) })
+      }),
     close: () => {
       isClosed = true
       store.close()
@@ -33,12 +38,23 @@ export function ownedStore({ store, world, image }: OwnershipParts, ownership: B
   }
 }
 
-/** A hold ends with its topic. */
-function isHeld(image: OwnershipParts['image'], key: string): boolean {
+/** An upload is only one version ahead of the head. Manifests are listed first, so a sweep fails before it reaches their segments. */
+function isAhead(image: Image, key: string): boolean {
+  const object = topicObject(image, key)
+  return object !== null && object.version > (image.tierHead(object.topicId, object.partition)?.version ?? 0) + 1
+}
+
+function isHeld(image: Image, key: string): boolean {
+  const object = topicObject(image, key)
+  if (object === null) return false
+  return holdsOf(image, object.topicId, object.partition).some(
+    ({ belowEpoch, aboveVersion }) => object.leaderEpoch < belowEpoch && object.version > aboveVersion,
+  )
+}
+
+/** Null for a deleted topic, whose objects need no protection. */
+function topicObject(image: Image, key: string): (ObjectOrigin & { topicId: Uuid; partition: number }) | null {
   const place = parseObjectKey(key)
   const origin = place === null ? null : parseObjectName(place.name)
-  if (place === null || origin === null || !image.topics.has(place.topicId)) return false
-  return holdsOf(image, place.topicId, place.partition).some(
-    ({ belowEpoch, aboveVersion }) => origin.leaderEpoch < belowEpoch && origin.version > aboveVersion,
-  )
+  return place === null || origin === null || !image.topics.has(place.topicId) ? null : { ...place, ...origin }
 }

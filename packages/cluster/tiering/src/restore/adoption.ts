@@ -78,16 +78,22 @@ async function candidatesIn(
   objects: readonly Stored[],
 ): Promise<readonly Candidate[]> {
   const sizes = new Map(objects.map(({ name, bytes }) => [name, bytes]))
-  const manifests = objects.filter(
-    (one) => one.kind === 'manifest' && (isNewer(one, known) || one.name === known.head?.manifest),
-  )
   const candidates: Candidate[] = []
-  for (const stored of manifests.toReversed()) {
+  for (const stored of manifestsIn(objects, known).toReversed()) {
     // Retries leave several manifests with the same epoch and version.
     if (candidates.some((one) => one.problem === null && byOrigin(one, stored) < 0)) break
     candidates.push(await examine(bucket, known, { stored, sizes }))
   }
   return candidates
+}
+
+/** The manifest of the snapshot's head, and its possible successors. */
+function manifestsIn(objects: readonly Stored[], known: KnownPartition): readonly Stored[] {
+  const { manifest, version } = known.head ?? NO_TIER_HEAD
+  const all = objects.filter(({ kind }) => kind === 'manifest')
+  const expected = all.filter((one) => isNewer(one, known) || one.name === manifest)
+  // Controllers that have lost commits still elect leaders, so the successor can have an earlier epoch.
+  return expected.length > 0 || manifest === null ? expected : all.filter((one) => one.version > version)
 }
 
 /** Whether the object can have been committed after the snapshot. Other objects count only if the snapshot's head refers to them. */

@@ -2,7 +2,16 @@ import { type Clock, Draw, type IoError, randomUuid, withDeadlines } from '@mill
 import { SeededRandom } from '@millrace/runtime'
 import { CALM_BUCKET, SimBucket, testWorld } from '@millrace/sim-world'
 import { expect, test, vi } from 'vitest'
-import { Bucket, BucketOwnership, ownedStore, ownerName, snapshotKey, Takeover } from '../../src/index.ts'
+import {
+  Bucket,
+  BucketOwnership,
+  newObjectName,
+  objectKey,
+  ownedStore,
+  ownerName,
+  snapshotKey,
+  Takeover,
+} from '../../src/index.ts'
 
 const LEASE_MS = 600
 const CLAIM = 'c'.repeat(22)
@@ -22,6 +31,7 @@ function scene(seed = 0) {
     const image = {
       tierOwner,
       topics: new Map(),
+      tierHead: () => null,
       configs: () => new Map(),
       get tierClaim() {
         return claims.get(tierOwner) ?? null
@@ -32,7 +42,7 @@ function scene(seed = 0) {
       time.after(5000, () => claims.set(tierOwner, image.tierClaim ?? claim))
     })
     ownership.start()
-    return { ownership, unguarded: parts.store, store: ownedStore(parts, ownership), token: tierOwner }
+    return { image, ownership, unguarded: parts.store, store: ownedStore(parts, ownership), token: tierOwner }
   }
   const takeover = (token: string, clock: Clock = time) =>
     new Takeover({ bucket: new Bucket(connect(), world), clock, token, progress: () => {} })
@@ -74,6 +84,24 @@ test('a wiped cluster changes nothing in the bucket of its predecessor, and says
   expect(errors).toEqual(Array.from({ length: 4 }, () => expect.stringContaining('millrace restore')))
   expect(before.has('snapshots/1')).toBe(true)
   expect(bucket.objects).toEqual(before)
+})
+
+test('no sweep sees a folder with commits that the metadata has lost', () => {
+  const { time, bucket, broker } = scene()
+  const { image, store } = broker()
+  const random = new SeededRandom('names')
+  const place = { topic: 'orders', topicId: randomUuid(random), partition: 0 }
+  image.topics.set(place.topicId, {})
+  const errors: unknown[] = []
+  for (const version of [1, 2]) {
+    bucket.objects.set(
+      objectKey(place, newObjectName('manifest', { leaderEpoch: 0, version }, random)),
+      new Uint8Array(1),
+    )
+    store.list({ prefix: 'topics/' }, (error) => void errors.push(error?.message))
+    time.pass(LEASE_MS)
+  }
+  expect(errors).toEqual([undefined, expect.stringContaining('newer than the metadata')])
 })
 
 test.each(SEEDS)('of several empty stores, only one is ever owned, whenever brokers die (seed %i)', (seed) => {

@@ -172,6 +172,18 @@ test('a manifest that a running leader replaces after the listing is not missing
   expect(head?.endOffset).toBeGreaterThanOrEqual(history.head.endOffset)
 })
 
+test('manifests that the controllers have forgotten are adopted, whatever the leader epoch', async () => {
+  const history = new History(0)
+  while (history.head.manifest === null) history.upload()
+  const { head: outdated } = history
+  while (history.head.version < outdated.version + 3) history.upload()
+  history.remove(outdated.manifest ?? '')
+  const known = { ...PLACE, head: outdated, leaderEpoch: history.leaderEpoch + 1 }
+  const { head, damage } = await adopt(history.bucket, known)
+  expect(damage).toEqual([])
+  expect(head?.endOffset).toBeGreaterThanOrEqual(history.head.endOffset)
+})
+
 test('a manifest that cannot be read now is not skipped', async () => {
   const history = new History(0)
   while (history.head.manifest === null) history.upload()

@@ -62,7 +62,7 @@ const BATCH_OVERHEAD_BYTES = 128
 export async function planRestore(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
   target.progress('reading the snapshot')
   const { token } = target
-  // An interrupted attempt may have written a snapshot, which no longer knows what is missing.
+  // An interrupted attempt may have written a snapshot, which no longer shows damage or lowered offsets.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
   const folders = (await bucket.list({ prefix: TOPICS_FOLDER, folders: true })).folders.flatMap(
     (one) => parseTopicFolder(one) ?? [],

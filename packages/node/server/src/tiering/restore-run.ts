@@ -16,7 +16,7 @@ import { Bucket, mapConcurrently, ownerName, Takeover } from '@millrace/tiering'
 import { planRestore, type RestorePlan } from './restore-plan.ts'
 import { reportOf, type RestoredOffset, restoredOffsets } from './restore-report.ts'
 import { sendStep, topicSteps } from './restore-steps.ts'
-import { inChunks } from './saved-state.ts'
+import { inChunks, readState } from './saved-state.ts'
 import { type TieringNode, writeSnapshot } from './snapshots.ts'
 
 const RECORDS_PER_STEP = 500
@@ -79,8 +79,10 @@ export class RestoreRun {
     // Before any client writes, the bucket must know the new leader epochs and producer IDs, or another restore would use them again.
     this.progress = 'saving a snapshot of the restored cluster'
     const owner = await takeover.confirm()
-    const before = { ...plan.snapshot, ends: [], offsets }
-    await writeSnapshot({ broker, bucket, client }, { owner, listed: await bucket.snapshots(), before })
+    const source = { broker, bucket, client }
+    // With the old end offsets, another restore can still report what is missing.
+    const state = { ...(await readState(source, { ...plan.snapshot, offsets })), ends: plan.snapshot.ends }
+    await writeSnapshot(source, { owner, listed: await bucket.snapshots() }, state)
     const report = await bucket.inTurns(reportOf(plan, { isDryRun: false }))
     await bucket.put(`restores/${ownerName(owner)}-${this.attempt}.json`, Buffer.from(JSON.stringify(report)))
     await this.send({ step: 'end' })

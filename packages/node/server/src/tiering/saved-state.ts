@@ -10,7 +10,7 @@ const GROUPS_PER_CALL = 50
 const ROWS_PER_STEP = 5000
 const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 
-export interface StateSource {
+interface StateSource {
   readonly broker: BrokerContext
   readonly client: Client
   readonly bucket: Pick<Bucket, 'inTurns'>
@@ -75,7 +75,7 @@ async function readEnds({ broker, client, bucket }: StateSource, before: SavedSt
   return ends
 }
 
-function* partitionsOf(topics: readonly TopicImage[]): Iterable<PartitionImage> {
+export function* partitionsOf(topics: readonly TopicImage[]): Iterable<PartitionImage> {
   for (const { partitions } of topics) yield* partitions
 }
 
