@@ -401,6 +401,46 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     expect((await site.report(await site.cluster(), '--dry-run')).topics).toEqual(topics)
   })
 
+  it('neither removes nor overlooks snapshots that were copied into a claimed prefix', async () => {
+    const start = async (site: Site) => {
+      const cluster = await site.cluster()
+      return { site, cluster, token: tieringOf(cluster).ownership.owner?.token ?? '' }
+    }
+    const [one, other] = [await start(new Site()), await start(new Site())]
+    const [lost, { site, cluster: early, token }] = one.token < other.token ? [one, other] : [other, one]
+    await lost.cluster.client.admin.createTopic({ name: 'plain', partitions: 1 })
+    await lost.site.snapshot()
+    await lost.cluster.close()
+    cpSync(lost.site.directory, site.directory, { recursive: true })
+    for (const _ of [1, 2, 3]) await site.snapshot()
+    expect.soft(site.files(`snapshots/*${lost.token}*`)).toHaveLength(lost.site.files('snapshots/*').length)
+    expect.soft((await site.restore(early)).stderr).toContain('snapshots of unrelated clusters')
+    await early.close()
+    const next = await site.cluster()
+    expect(await site.restore(next)).toMatchObject({ code: 1, stderr: expect.stringContaining(`${token}: 0 topics`) })
+    for (const file of site.files(`snapshots/*${token}*`)) rmSync(file)
+    expect((await site.report(next)).topics).toMatchObject([{ name: 'plain' }])
+  })
+
+  it('uploads and sweeps a restored topic whose tiered storage is enabled again', async () => {
+    const site = new Site()
+    const lost = await site.withOrders()
+    await lost.client.admin.deleteRecords('orders', 0, 2)
+    const disabled = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }
+    await lost.client.admin.alterTopicConfigs('orders', disabled)
+    await site.snapshot()
+    lost.kill(1)
+    const next = await site.cluster()
+    await site.report(next)
+    await next.send('orders', [{ value: 'c' }])
+    await next.client.admin.alterTopicConfigs('orders', TIERED)
+    await upload(next, 'orders', ['d', 'e'])
+    const { sweepRounds } = tieringOf(next).status()
+    await until(() => tieringOf(next).status().sweepRounds > sweepRounds + 1)
+    await site.snapshot()
+    expect(await valuesOf(next, 'orders')).toEqual(['c', 'd', 'e'])
+  })
+
   it('restores everything after the old cluster has run from a disk backup', async () => {
     const [site, data, backup] = [new Site(), new Site(), new Site()]
     for (const [name, value] of Object.entries({ ...QUICK, 'remote.log.storage.url': site.url }))

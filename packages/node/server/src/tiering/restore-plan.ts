@@ -1,4 +1,4 @@
-import { countOf, MillraceError, SCHEMAS_TOPIC, type Uuid } from '@millrace/base'
+import { countOf, isoTime, MillraceError, SCHEMAS_TOPIC, type Uuid } from '@millrace/base'
 import { createImage, isTiered, targetOf, type TopicImage } from '@millrace/metadata'
 import { brokerConfigValue, MIRROR_SETTINGS, mirrorSource, type Properties } from '@millrace/settings'
 import {
@@ -9,8 +9,10 @@ import {
   type KnownPartition,
   mapConcurrently,
   NOTHING_SAVED,
+  ownerName,
   parseObjectKey,
   parseTopicFolder,
+  SNAPSHOTS_FOLDER,
   type TieredTopic,
   topicFolder,
   TOPICS_FOLDER,
@@ -61,6 +63,7 @@ const BATCH_OVERHEAD_BYTES = 128
 /** Combines the newest snapshot with the manifests, which may be newer. */
 export async function planRestore(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
   target.progress('reading the snapshot')
+  await checkOneHistory(bucket)
   const { token } = target
   // An interrupted attempt may have written a snapshot, which no longer shows damage or lowered offsets.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
@@ -87,6 +90,23 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget): Promis
   ]
   const lost = (await bucket.owners()).findLast((owner) => owner.token === snapshot.image.tierOwner)
   return { url: bucket.url, snapshot, lastSeenMs: lost?.heartbeats.at(-1)?.wallMs ?? null, topics, damage, notes }
+}
+
+/** Rejects if the newest snapshots are those of several clusters. With equal counters, neither continues the other, and their order is random. */
+export async function checkOneHistory(bucket: Bucket): Promise<void> {
+  const listed = await bucket.snapshots()
+  const newest = listed.filter(({ owner }) => owner.counter === listed.at(-1)?.owner.counter)
+  const clusters = Map.groupBy(newest, ({ owner }) => ownerName(owner))
+  if (clusters.size <= 1) return
+  const lines = await mapConcurrently([...clusters], async ([name, own]) => {
+    const { snapshot } = await bucket.newestSnapshot(own)
+    const content = snapshot && `${countOf(snapshot.image.topics.size, 'topic')} as of ${isoTime(snapshot.takenMs)}`
+    return `${SNAPSHOTS_FOLDER}${name}: ${content ?? 'no intact snapshot'}`
+  })
+  const title = `${bucket.url} has snapshots of unrelated clusters, with these prefixes:`
+  throw new MillraceError('REQUEST_REFUSED', [title, ...lines].join('\n  '), {
+    fix: 'Nodes may have started before a copy of the bucket arrived. Stop them, move all snapshots except those of the lost cluster away, and restore into nodes with empty disks.',
+  })
 }
 
 /** The topics of the snapshot, followed by those that only have a folder. */

@@ -13,7 +13,7 @@ import { restoreAttempt, restoredClusterRecords, restoreObstacle, type RestoreSt
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import { brokerConfigValue, layered, storageLocation } from '@millrace/settings'
 import { Bucket, mapConcurrently, ownerName, Takeover } from '@millrace/tiering'
-import { planRestore, type RestorePlan } from './restore-plan.ts'
+import { checkOneHistory, planRestore, type RestorePlan } from './restore-plan.ts'
 import { reportOf, type RestoredOffset, restoredOffsets } from './restore-report.ts'
 import { sendStep, topicSteps } from './restore-steps.ts'
 import { inChunks, readState } from './saved-state.ts'
@@ -206,6 +206,7 @@ export class RestoreRun {
   private async notEmpty({ admin }: Client): Promise<MillraceError | null> {
     const { image } = this.broker
     if (restoreAttempt(image) !== null) return null
+    await checkOneHistory(this.bucket)
     const owner = (await this.bucket.owners()).at(-1)
     if (owner?.token === image.tierOwner)
       return owner.counter === 1

@@ -117,7 +117,10 @@ export class Snapshots {
       const marks = [await this.schemasEnd(this.client), ...(await this.bucket.inTurns(marksOf(this.broker.image)))]
       const hasChanged = marks.length !== this.marks.length || marks.some((mark, at) => mark !== this.marks[at])
       if (!hasChanged && this.last !== null && !this.isStopping && world.clock.monotonicUs() < this.dueUs) return
-      const listed = await this.bucket.snapshots()
+      // The snapshots of an unrelated cluster may have been copied here. They are neither continued nor removed.
+      const listed = (await this.bucket.snapshots()).filter(
+        (one) => one.owner.token === owner.token || one.owner.counter < owner.counter,
+      )
       await this.take(this.client, owner, listed)
       this.marks = marks
       for (const { key } of listed.slice(0, 1 - KEPT_SNAPSHOTS)) await this.bucket.remove(key)
