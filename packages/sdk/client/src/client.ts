@@ -3,6 +3,7 @@ import { Admin } from './admin/admin.ts'
 import { BatchReader } from './batches/batch-reader.ts'
 import { CLOSE_OPTIONS, closeOnAbort, type CloseOptions } from './closing.ts'
 import { Cluster, type ClusterOptions } from './cluster/cluster.ts'
+import { CONNECTION_FIELDS, type ConnectionOptions } from './connection-options.ts'
 import { Consumer } from './consumer/consumer.ts'
 import type { ConsumerOptions } from './consumer/options.ts'
 import { DeadLetters } from './dead-letters/dead-letters.ts'
@@ -17,34 +18,18 @@ import { Producer } from './producer/producer.ts'
 import type { QueueOptions } from './queue/options.ts'
 import { Queue } from './queue/queue.ts'
 import type { Data } from './records/record.ts'
-import { NONE, refusedSecurity, SASL_OPTION, TLS_OPTION } from './security/options.ts'
-import { authenticatorOf, type SaslOptions } from './security/sasl.ts'
-import { tlsConnector, type TlsOptions } from './security/tls.ts'
+import { NONE, refusedSecurity } from './security/options.ts'
+import { authenticatorOf } from './security/sasl.ts'
+import { tlsConnector } from './security/tls.ts'
 import type { ClientMetrics } from './telemetry/metrics.ts'
 import { Telemetry } from './telemetry/telemetry.ts'
 import { OPEN_TELEMETRY, type OpenTelemetryApi, Tracing } from './telemetry/tracing.ts'
 import type { ClientWorld } from './world.ts'
 
-const { listOf, numberFrom, objectOf, optional, orNull, text } = argument
+const { objectOf, optional } = argument
 
-/** The address of the cluster, how to connect to it, and timeouts. */
-export interface ClientOptions {
-  /** `host:port` of one or more brokers of the cluster. */
-  readonly bootstrap: readonly string[]
-  /** The name of this client in the logs and metrics of the brokers. Default `millrace`. */
-  readonly clientId?: string
-  /** Default 3 s. */
-  readonly connectTimeoutMs?: number
-  /** The timeout of a request. `maxWaitMs` is added for a fetch. Default 30 s. */
-  readonly requestTimeoutMs?: number
-  /** How long admin calls and metadata requests are retried after retriable errors. Default 30 s. */
-  readonly retryTimeoutMs?: number
-  /** The metadata of topics in use is refreshed after this time, to find new partitions. Default 5 minutes. */
-  readonly metadataMaxAgeMs?: number
-  /** Enables TLS. `true` trusts Node's default CAs. */
-  readonly tls?: boolean | TlsOptions | null | undefined
-  /** SASL authentication with a password or a token. */
-  readonly sasl?: SaslOptions | null | undefined
+/** How to connect, and what belongs to this client alone. */
+export interface ClientOptions extends ConnectionOptions {
   /** Closes the client when it is aborted: the consumers finish and commit their records, and the producers send theirs. */
   readonly signal?: AbortSignal
   /** The module `@opentelemetry/api`: producers put the active trace into the headers of records, and handlers run in spans that are linked to it. */
@@ -54,14 +39,7 @@ export interface ClientOptions {
 const CLIENT_OPTIONS = objectOf<ClientOptions>(
   "options, as in createClient({ bootstrap: ['127.0.0.1:9092'] })",
   {
-    bootstrap: listOf(text, 'a list of addresses, such as ["127.0.0.1:9092"]'),
-    clientId: optional(orNull(text)),
-    connectTimeoutMs: optional(numberFrom(1)),
-    requestTimeoutMs: optional(numberFrom(1)),
-    retryTimeoutMs: optional(numberFrom(0)),
-    metadataMaxAgeMs: optional(numberFrom(1)),
-    tls: TLS_OPTION,
-    sasl: SASL_OPTION,
+    ...CONNECTION_FIELDS,
     signal: optional(abortSignal),
     openTelemetry: optional(OPEN_TELEMETRY),
   },

@@ -1,11 +1,11 @@
 import { MillraceError, nearestName, parseProperties } from '@millrace/base'
 import { readFile } from 'node:fs/promises'
-import type { ClientOptions } from '../client.ts'
+import type { ConnectionOptions } from '../connection-options.ts'
 import { saslFrom } from './config-sasl.ts'
 import { tlsFrom } from './config-tls.ts'
 
-/** The options of `createClient` that a properties file can have. */
-export type ClientConfig = Pick<ClientOptions, 'clientId' | 'tls' | 'sasl'> & { readonly bootstrap?: readonly string[] }
+/** The connection options that a properties file has. */
+export type ClientConfig = Partial<Pick<ConnectionOptions, 'bootstrap' | 'clientId' | 'tls' | 'sasl'>>
 
 /** What a reader of settings needs. An empty value is treated as unset. */
 export interface ClientSettings {
@@ -64,6 +64,19 @@ export async function clientConfig(source: string | Readonly<Record<string, stri
     ...(protocol?.endsWith('SSL') === true && { tls: await tlsFrom(settings) }),
     ...(protocol?.startsWith('SASL') === true && { sasl: saslFrom(settings) }),
   }
+}
+
+/** Like `clientConfig`, for settings that must include `bootstrap.servers`. The result is all that a client or a streams application needs to connect. */
+export async function connectionOptions(source: string | Readonly<Record<string, string>>): Promise<ConnectionOptions> {
+  const { bootstrap, ...others } = await clientConfig(source)
+  if (bootstrap !== undefined) return { ...others, bootstrap }
+  throw new MillraceError(
+    'CONFIG_INVALID',
+    `${typeof source === 'string' ? `${source}: ` : ''}bootstrap.servers is missing`,
+    {
+      fix: 'Set bootstrap.servers=host:port.',
+    },
+  )
 }
 
 interface AllSettings extends ClientSettings {

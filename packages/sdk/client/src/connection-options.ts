@@ -1,0 +1,48 @@
+import { argument } from '@millrace/base'
+import { SASL_OPTION, TLS_OPTION } from './security/options.ts'
+import type { SaslOptions } from './security/sasl.ts'
+import type { TlsOptions } from './security/tls.ts'
+
+const { listOf, numberFrom, optional, orNull, text } = argument
+
+/** The address of the cluster, how to connect to it, and timeouts. Everything that connects to a cluster takes these options. */
+export interface ConnectionOptions {
+  /** `host:port` of one or more brokers of the cluster. */
+  readonly bootstrap: readonly string[]
+  /** The name of this client in the logs and metrics of the brokers. Default `millrace`. */
+  readonly clientId?: string
+  /** Default 3 s. */
+  readonly connectTimeoutMs?: number
+  /** The timeout of a request. `maxWaitMs` is added for a fetch. Default 30 s. */
+  readonly requestTimeoutMs?: number
+  /** How long admin calls and metadata requests are retried after retriable errors. Default 30 s. */
+  readonly retryTimeoutMs?: number
+  /** The metadata of topics in use is refreshed after this time, to find new partitions. Default 5 minutes. */
+  readonly metadataMaxAgeMs?: number
+  /** Enables TLS. `true` trusts Node's default CAs. */
+  readonly tls?: boolean | TlsOptions | null | undefined
+  /** SASL authentication with a password or a token. */
+  readonly sasl?: SaslOptions | null | undefined
+}
+
+/** The argument checks of `ConnectionOptions`, for libraries whose own options include them. */
+export const CONNECTION_FIELDS: { readonly [Name in keyof Required<ConnectionOptions>]: argument.Kind } = {
+  bootstrap: listOf(text, 'a list of addresses, such as ["127.0.0.1:9092"]'),
+  clientId: optional(orNull(text)),
+  connectTimeoutMs: optional(numberFrom(1)),
+  requestTimeoutMs: optional(numberFrom(1)),
+  retryTimeoutMs: optional(numberFrom(0)),
+  metadataMaxAgeMs: optional(numberFrom(1)),
+  tls: TLS_OPTION,
+  sasl: SASL_OPTION,
+}
+
+/** The connection options among wider options. Those that are undefined are left out. */
+export function pickConnection<T extends Partial<ConnectionOptions>>(
+  options: T,
+): Pick<T, keyof ConnectionOptions & keyof T> {
+  const given = Object.entries(options).filter(
+    ([name, value]) => Object.hasOwn(CONNECTION_FIELDS, name) && value !== undefined,
+  )
+  return Object.fromEntries(given) as Pick<T, keyof ConnectionOptions & keyof T>
+}

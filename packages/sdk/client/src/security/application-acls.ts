@@ -1,0 +1,223 @@
+// The ACLs of each kind of application. `aclsFor`, `millrace acl add --for` and docs/reference/acls.md all come from this table.
+import { argument, MillraceError } from '@millrace/base'
+import type { NewAcl } from '../admin/acls.ts'
+import { check, nonEmpty } from '../options.ts'
+
+const { listOf, objectOf, oneOf, optional } = argument
+
+/** A row of the table of ACLs. */
+export type ApplicationKind =
+  | 'producer'
+  | 'consumer'
+  | 'queue'
+  | 'send-back'
+  | 'streams'
+  | 'connector'
+  | 'registry'
+  | 'console'
+  | 'monitor'
+  | 'migration'
+
+/** An application and the resources that it uses. A name that ends with `*` is a prefix, and `*` alone stands for all names. */
+export interface Application {
+  /** The user that the application authenticates as. A name with a type, such as `Group:ops`, is used as the principal. */
+  readonly user: string
+  readonly kind: ApplicationKind
+  /** The topics that it reads. For a producer and for `send-back`, those that it writes. */
+  readonly topics?: readonly string[]
+  /** The topics to which it writes its results. */
+  readonly outputs?: readonly string[]
+  readonly group?: string
+  readonly transactionalId?: string
+  readonly deadLetterTopic?: string
+  /** The name of a streams application or a connector. */
+  readonly name?: string
+}
+
+type Parameter = Exclude<keyof Application, 'user' | 'kind'>
+
+/** Operations on the resources that a template names. It applies only if the application gives every `{parameter}` of the template. */
+type Grant = readonly [
+  resourceType: NewAcl['resourceType'],
+  template: string,
+  operations: readonly NewAcl['operation'][],
+  purpose: string,
+]
+
+interface Row {
+  readonly description: string
+  readonly required: readonly Parameter[]
+  readonly grants: readonly Grant[]
+}
+
+const CLUSTER = 'kafka-cluster'
+const OUTPUTS: Grant = ['topic', '{outputs}', ['write'], 'Results']
+const DEAD_LETTERS: Grant = ['topic', '{deadLetterTopic}', ['write'], 'Dead letters']
+const TRANSACTIONS: Grant = ['transactional-id', '{transactionalId}', ['write'], 'Transactions']
+const DESCRIBE_ALL: readonly Grant[] = [
+  ['cluster', CLUSTER, ['describe', 'describe-configs'], 'Brokers, their settings and their metrics'],
+  ['topic', '*', ['describe', 'describe-configs'], 'Partitions, offsets and settings'],
+  ['group', '*', ['describe'], 'Members and lag'],
+]
+
+/** The table behind `aclsFor`, for tools that print it. */
+export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
+  producer: {
+    description: 'A producer',
+    required: ['topics'],
+    grants: [['topic', '{topics}', ['write'], 'Records'], TRANSACTIONS],
+  },
+  consumer: {
+    description: 'A consumer, with or without a group',
+    required: ['topics'],
+    grants: [
+      ['topic', '{topics}', ['read'], 'Records'],
+      ['group', '{group}', ['read'], 'Membership and offsets'],
+      OUTPUTS,
+      DEAD_LETTERS,
+      TRANSACTIONS,
+    ],
+  },
+  queue: {
+    description: 'A queue worker',
+    required: ['topics', 'group'],
+    grants: [
+      ['topic', '{topics}', ['read'], 'Jobs'],
+      ['group', '{group}', ['read'], 'Membership and acknowledgements'],
+      ['group', '{group}', ['alter-configs'], 'The start position, the lock duration and the delivery limit'],
+      OUTPUTS,
+      DEAD_LETTERS,
+    ],
+  },
+  'send-back': {
+    description: 'Sending dead letters back',
+    required: ['topics', 'deadLetterTopic'],
+    grants: [
+      ['topic', '{deadLetterTopic}', ['read'], 'Dead letters'],
+      ['topic', '{deadLetterTopic}.sent-back', ['create', 'read', 'write'], 'Progress'],
+      ['topic', '{topics}', ['write', 'describe-configs'], 'The records that are sent back, and their limits'],
+      ['transactional-id', '{deadLetterTopic}.sent-back.*', ['write'], 'Transactions'],
+    ],
+  },
+  streams: {
+    description: 'A streams application',
+    required: ['name', 'topics'],
+    grants: [
+      ['topic', '{topics}', ['read'], 'Inputs'],
+      ['topic', '{outputs}', ['write', 'describe-configs'], 'Results, and their limits'],
+      ['topic', '{deadLetterTopic}', ['write', 'describe-configs'], 'Dead letters, and their limits'],
+      ['topic', '{name}-*', ['create', 'read', 'write', 'delete', 'alter', 'alter-configs'], 'Internal topics'],
+      ['group', '{name}', ['read'], 'Membership and offsets'],
+      ['transactional-id', '{name}-*', ['write'], 'Transactions'],
+    ],
+  },
+  connector: {
+    description: 'A connector with its worker',
+    required: ['group'],
+    grants: [
+      ['group', '{group}', ['read'], 'Membership of the worker'],
+      ['topic', '{group}-*', ['create', 'read', 'write', 'describe-configs'], 'Configurations, offsets and statuses'],
+      ['transactional-id', '{group}-*', ['write'], 'Transactions of sources'],
+      ['topic', '{topics}', ['read'], 'The input of a sink'],
+      ['group', 'connect-{name}', ['read'], 'Membership and offsets of a sink'],
+      ['topic', '{outputs}', ['write'], 'The output of a source'],
+      DEAD_LETTERS,
+    ],
+  },
+  registry: {
+    description: 'A standalone schema registry',
+    required: [],
+    grants: [
+      ['cluster', CLUSTER, ['describe', 'describe-configs'], 'The ACLs of its users'],
+      ['topic', '_schemas', ['create', 'read', 'write', 'describe-configs'], 'Schemas'],
+      ['transactional-id', 'schema-registry-schema-registry', ['write'], 'Transactions'],
+    ],
+  },
+  console: { description: 'A standalone console', required: [], grants: DESCRIBE_ALL },
+  monitor: { description: '`millrace doctor`, `group lag` and `/metrics`', required: [], grants: DESCRIBE_ALL },
+  migration: {
+    description: 'A migration, on its source cluster',
+    required: ['topics'],
+    grants: [
+      ['topic', '{topics}', ['read', 'describe-configs'], 'Records and settings'],
+      ['group', '*', ['describe'], 'Offsets'],
+      ['cluster', CLUSTER, ['describe', 'describe-configs'], 'ACLs and quotas'],
+    ],
+  },
+}
+
+const names = optional(listOf(nonEmpty, 'a list of topic names'))
+const PARAMETERS: Readonly<Record<Parameter, argument.Kind>> = {
+  topics: names,
+  outputs: names,
+  group: optional(nonEmpty),
+  transactionalId: optional(nonEmpty),
+  deadLetterTopic: optional(nonEmpty),
+  name: optional(nonEmpty),
+}
+const APPLICATION = objectOf<Application>(
+  "an application, as in { user: 'billing', kind: 'consumer', topics: ['orders'], group: 'billing' }",
+  { user: nonEmpty, kind: oneOf(...Object.keys(APPLICATION_ACLS)), ...PARAMETERS },
+  { refusal: () => ({ why: 'it would grant nothing.', fix: `Use ${Object.keys(PARAMETERS).join(', ')}.` }) },
+)
+const PLACEHOLDER = /\{(\w+)\}/
+
+/**
+ * The ACLs that an application needs, for `admin.acls.create` or the option `acls` of a test cluster. Throws `MillraceError` CONFIG_INVALID if a
+ * parameter that the kind requires is missing, or if one is given that the kind does not use.
+ */
+export function aclsFor(application: Application): Required<NewAcl>[] {
+  check('aclsFor', APPLICATION, application)
+  checkParameters(application)
+  const { user, kind } = application
+  const principal = /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
+  const acls = APPLICATION_ACLS[kind].grants.flatMap(([resourceType, template, operations]) =>
+    expand(template, application).flatMap((name) =>
+      operations.map((operation): Required<NewAcl> => ({
+        resourceType,
+        ...resourcePattern(name),
+        principal,
+        host: '*',
+        operation,
+        permission: 'allow',
+      })),
+    ),
+  )
+  return [...new Map(acls.map((acl) => [JSON.stringify(acl), acl])).values()]
+}
+
+function checkParameters(application: Application): void {
+  const { kind } = application
+  const { required, grants } = APPLICATION_ACLS[kind]
+  const all = Object.keys(PARAMETERS) as Parameter[]
+  const used = all.filter((parameter) => grants.some(([, template]) => template.includes(`{${parameter}}`)))
+  const isGiven = (parameter: Parameter): boolean => values(application, parameter).length > 0
+  const fix = used.length === 0 ? 'Give only the user.' : `The parameters of this kind are ${used.join(', ')}.`
+  const missing = required.find((parameter) => !isGiven(parameter))
+  if (missing !== undefined)
+    throw new MillraceError('CONFIG_INVALID', `The ACLs for "${kind}" require ${missing}.`, { fix })
+  const unused = all.find((parameter) => isGiven(parameter) && !used.includes(parameter))
+  if (unused !== undefined)
+    throw new MillraceError('CONFIG_INVALID', `The ACLs for "${kind}" do not use ${unused}.`, { fix })
+}
+
+function values(application: Application, parameter: Parameter): readonly string[] {
+  return [application[parameter] ?? []].flat()
+}
+
+/** The names that a template stands for. A value that is a prefix already covers the rest of the template. */
+function expand(template: string, application: Application): readonly string[] {
+  const found = PLACEHOLDER.exec(template)
+  if (found === null) return [template]
+  const before = template.slice(0, found.index)
+  const rest = expand(template.slice(found.index + found[0].length), application)
+  return values(application, found[1] as Parameter).flatMap((value) =>
+    rest.map((after) => (value.endsWith('*') ? before + value : before + value + after)),
+  )
+}
+
+function resourcePattern(name: string): Pick<Required<NewAcl>, 'resourceName' | 'patternType'> {
+  return name !== '*' && name.endsWith('*')
+    ? { resourceName: name.slice(0, -1), patternType: 'prefixed' }
+    : { resourceName: name, patternType: 'literal' }
+}
