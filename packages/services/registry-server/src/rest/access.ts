@@ -106,17 +106,16 @@ export class Permissions {
   /** The subject that a request resolves to. If the request names an alias, the permission on this subject applies. */
   checked(permission: Permission, asked: string): string {
     const subject = withoutAlias(this.state, asked)
-    this.check(permission, subject)
+    if (!this.has(permission, subject)) throw this.refusal(permission, subject, asked)
     return subject
   }
 
   /** For operations that affect all subjects, or those of a context. */
   checkCluster(): void {
     if (!this.user.may(Operation.ALTER_CONFIGS, ResourceType.CLUSTER, 'kafka-cluster'))
-      throw new RegistryRefusal(
-        40301,
-        403,
-        `${this.user.name} needs the ALTER_CONFIGS permission on the cluster for this request.`,
+      throw this.forbidden(
+        'alter the settings of the cluster, which this request requires',
+        '--cluster --allow alter-configs',
       )
   }
 
@@ -147,9 +146,10 @@ export class Permissions {
     return false
   }
 
-  checkReading(subject: string, version: number | 'latest'): void {
+  /** `asked` is the name in the request, which may be an alias of `subject`. */
+  checkReading(subject: string, version: number | 'latest', asked = subject): void {
     if (version === 'latest' ? !this.sees(subject) : !this.reads({ subject, version }))
-      throw this.refusal('DESCRIBE', subject)
+      throw this.refusal('DESCRIBE', subject, asked)
   }
 
   /** A schema discloses what it references. */
@@ -169,17 +169,45 @@ export class Permissions {
       index.usesOf(schema).some(this.reads)
     const [first, ...others] = schemas.filter(isReadable)
     if (first !== undefined) return [first, ...others]
-    const message = `${this.user.name} needs the DESCRIBE permission on the topic of a subject that has this schema.`
-    throw new RegistryRefusal(40301, 403, message)
+    if (parseSubject(asked).name !== '' && !this.sees(asked)) throw this.refusal('DESCRIBE', asked)
+    // The subjects of the schema are not named, because the user may not know that they exist.
+    const { id } = schemas[0] ?? { id: 'ID' }
+    throw this.forbidden(
+      `describe the topic of any subject that has the schema ${id} (an administrator finds its subject with "millrace schema show --id ${id}")`,
+      '--topic TOPIC --allow describe',
+    )
   }
 
   private has(permission: Permission, subject: string): boolean {
     return this.user.may(Operation[permission], ResourceType.TOPIC, parseSubject(subject).name)
   }
 
-  private refusal(permission: Permission, subject: string): RegistryRefusal {
+  /** The same whether or not the subject exists. Only a user with the permission on an alias learns which subject is behind it. */
+  private refusal(permission: Permission, resolved: string, asked = resolved): RegistryRefusal {
+    const subject = this.has(permission, asked) ? resolved : asked
     const topic = topicOf(parseSubject(subject).name)
-    const message = `${this.user.name} needs the ${permission} permission on the topic '${topic}' for this request to subject '${subject}'.`
-    return new RegistryRefusal(40301, 403, message)
+    const operation = permission.toLowerCase().replace('_', '-')
+    return this.forbidden(
+      `${VERBS[permission]} the topic ${topic}, which this request to the subject ${subject} requires`,
+      `--topic ${shellWord(topic)} --allow ${operation}`,
+    )
   }
+
+  private forbidden(action: string, aclOptions: string): RegistryRefusal {
+    const { name } = this.user
+    const command = `millrace acl add --user ${shellWord(name)} ${aclOptions}`
+    return new RegistryRefusal(40301, 403, `User:${name} is not authorized to ${action}. Grant it with: ${command}`)
+  }
+}
+
+const VERBS: Readonly<Record<Permission, string>> = {
+  DESCRIBE: 'describe',
+  WRITE: 'write to',
+  DELETE: 'delete',
+  DESCRIBE_CONFIGS: 'describe the settings of',
+  ALTER_CONFIGS: 'alter the settings of',
+}
+
+function shellWord(text: string): string {
+  return /^[\w.:@/=+-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
 }

@@ -96,7 +96,7 @@ function versionFor(requests: Requests, request: FastifyRequest): Promise<Versio
   const deleted = parameters.flag('deleted')
   const find = (): Version => {
     const subject = withoutAlias(requests.state, parameters.subject)
-    permissionsOf(request).checkReading(subject, version)
+    permissionsOf(request).checkReading(subject, version, parameters.subject)
     return versionOf(requests.state, { subject, version, deleted })
   }
   return version === 'latest' ? requests.latest(find) : requests.known(find)

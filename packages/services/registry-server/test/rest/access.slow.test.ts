@@ -57,7 +57,12 @@ async function opened(...rules: readonly string[]) {
   }
   const register = async (subject: string, schema: object, references: readonly object[] = []): Promise<unknown> =>
     as('admin', `POST /subjects/${subject}/versions`, { schema: JSON.stringify(schema), references })
-  return { registry, as, register, [Symbol.asyncDispose]: () => registry.close() }
+  const refusal = async (user: string, request: string, body?: unknown): Promise<string> => {
+    const answer = await registry.send(request, body, { authorization: `Basic ${btoa(`${user}:x`)}` })
+    expect(answer).toMatchObject({ status: 403, body: { error_code: 40301 } })
+    return (answer.body as { readonly message: string }).message
+  }
+  return { registry, as, register, refusal, [Symbol.asyncDispose]: () => registry.close() }
 }
 
 const DENIED = '403 40301'
@@ -260,10 +265,32 @@ test('settings of subjects belong to their topics, and those of all to the clust
   expect(await as('ops', 'PUT /config/orders-value', level)).toBe(DENIED)
 })
 
-test('a refusal says who needs which right on what', async () => {
+test.each([
+  ['GET /subjects/:.test:orders-value/versions', 'describe the topic orders', '--topic orders --allow describe'],
+  ['POST /subjects/orders-key/versions', 'write to the topic orders', '--topic orders --allow write'],
+  ['DELETE /subjects/a%20b', 'delete the topic a b', "--topic 'a b' --allow delete"],
+  ['GET /mode/orders-value', 'the topic orders', '--topic orders --allow describe-configs'],
+  ['DELETE /config', 'the cluster', '--cluster --allow alter-configs'],
+  ['GET /schemas/ids/1?subject=orders-value', 'describe the topic orders', '--topic orders --allow describe'],
+  ['GET /schemas/ids/1', 'schema show --id 1', '--topic TOPIC --allow describe'],
+])('the refusal of %s names the user, the operation, the resource and the command', async (request, action, acl) => {
   await using cluster = await opened()
-  const login = { authorization: `Basic ${btoa('bob:x')}` }
-  expect(await cluster.registry.send('GET /subjects/:.test:orders-value/versions', undefined, login)).toMatchObject({
-    body: { error_code: 40301, message: expect.stringMatching(/bob .* DESCRIBE permission on the topic 'orders'/) },
-  })
+  await cluster.register('secret-value', record('S', 'x'))
+  const message = await cluster.refusal('bob', request, request.startsWith('POST') ? INT : undefined)
+  expect(message).toMatch(/^User:bob is not authorized to /)
+  expect(message).toContain(action)
+  expect(message.split('. Grant it with: ')[1]).toBe(`millrace acl add --user bob ${acl}`)
+  expect(message).not.toContain('secret')
+})
+
+test('a refusal is the same for a missing subject, an existing one and an alias', async () => {
+  await using cluster = await opened('eve READ a')
+  const refusals = (user: string) =>
+    Promise.all(['versions', 'versions/1'].map((path) => cluster.refusal(user, `GET /subjects/a/${path}`)))
+  const whileMissing = await refusals('bob')
+  await cluster.register('a', record('A', 'x'))
+  expect(await refusals('bob')).toStrictEqual(whileMissing)
+  await cluster.as('admin', 'PUT /config/a', { alias: 'secret' })
+  expect(await refusals('bob')).toStrictEqual(whileMissing)
+  for (const message of await refusals('eve')) expect(message).toContain('--user eve --topic secret --allow describe')
 })
