@@ -18,6 +18,7 @@ export const DEFAULTS = {
   readyMs: 20_000,
 }
 
+const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null && !Array.isArray(value)
 const records: argument.Kind = { expected: 'a list of records', fits: (value) => Array.isArray(value) }
 const TOPIC = objectOf<TestTopic>('a topic, as in { partitions: 3, records: [{ value: 1 }] }', {
   partitions: optional(wholeFrom(1)),
@@ -38,6 +39,8 @@ export const OPTIONS = objectOf<TestClusterOptions>(
     registry: optional(flag),
     console: optional(flag),
     users: optional(valuesOf(argument.secret, 'an object of passwords by user')),
+    acls: optional(argument.listOf({ expected: 'an ACL', fits: isObject }, 'a list of ACLs, such as aclsFor returns')),
+    secured: optional(flag),
     log: optional({ expected: 'a function', fits: (value) => typeof value === 'function' }),
     timeoutMs: optional(numberFrom(0)),
   },

@@ -81,6 +81,14 @@ export class ClusterStates {
     })
   }
 
+  /** Waits until `behind` returns no more nodes. */
+  applied(behind: () => readonly number[]): Promise<void> {
+    return this.until('all nodes to apply a change', {}, () => {
+      const nodes = behind()
+      return nodes.length === 0 ? { result: undefined } : { missing: `Behind: ${list(nodes)}.` }
+    })
+  }
+
   inSync(topic: string | undefined, options: WaitOptions): Promise<void> {
     return this.until(
       topic === undefined ? 'all replicas in sync' : `the replicas of ${topic} in sync`,

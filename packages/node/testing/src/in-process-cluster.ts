@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Disk, MillraceError } from '@millrace/base'
 import {
+  type Admin,
   type Client,
-  type ClientOptions,
   type ConsumedRecord,
   createClient,
   type GroupDescription,
@@ -15,9 +15,10 @@ import { check, CLUSTER, DEFAULTS } from './arguments.ts'
 import { ClusterNode, notRunning } from './cluster-node.ts'
 import { type ClusterConsole, openClusterConsole } from './cluster-console.ts'
 import { type ClusterRegistry, startClusterRegistry } from './cluster-registry.ts'
+import type { ClusterSecurity, TestApplication, TestLogin } from './cluster-security.ts'
 import { ClusterStates, type ReadOptions, type StableOptions, type WaitOptions } from './cluster-states.ts'
 import type { ReservedPorts } from './ports.ts'
-import type { ListenerAccess } from './secured-listener.ts'
+import { caCertificate } from './secured-listener.ts'
 import { type Duration, durationMs, steadyNow, TestClock } from './test-clock.ts'
 import type { Delays, End, TestCluster, TestClusterOptions } from './test-cluster.ts'
 import { createTopics, sendAll, type TestRecord } from './test-topics.ts'
@@ -30,10 +31,8 @@ const REQUEST_TIMEOUT_MS = 1_500
 const SERVING_TIMEOUT_MS = 1_000
 const POLL_INTERVAL_MS = 5
 
-const MECHANISMS = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
-
 interface InProcessOptions extends TestClusterOptions {
-  readonly access: ListenerAccess | null
+  readonly security: ClusterSecurity
 }
 
 /** The nodes of a test cluster, the connections between them, and their clock. */
@@ -41,6 +40,8 @@ export class InProcessCluster implements TestCluster {
   readonly bootstrap: string[]
   readonly http: readonly string[]
   readonly authority: string | null
+  readonly connection: TestLogin['connection']
+  readonly clientProperties: TestLogin['clientProperties']
   readonly client: Client
   readonly network = new DirectNetwork()
   private readonly clock = new TestClock()
@@ -49,27 +50,28 @@ export class InProcessCluster implements TestCluster {
   /** For the functions of the test cluster. */
   private readonly observer: Client
   private readonly states: ClusterStates
-  private readonly access: Pick<ClientOptions, 'tls' | 'sasl'> | undefined
+  private readonly security: ClusterSecurity
   private schemas: ClusterRegistry | null = null
   private pages: ClusterConsole | null = null
 
   constructor(configs: readonly NodeConfig[], reserved: ReservedPorts, options: InProcessOptions) {
-    const { access } = options
-    this.authority = access?.authority ?? null
-    this.access = access?.client
-    const scheme = access === null ? 'http' : 'https'
-    this.bootstrap = reserved.ports.slice(0, configs.length).map((port) => `127.0.0.1:${port}`)
+    const { security } = options
+    const { connection, clientProperties } = security.defaultLogin
+    this.security = security
+    this.authority = security.isSecured ? caCertificate() : null
+    this.connection = connection
+    this.clientProperties = clientProperties
+    this.bootstrap = connection.bootstrap
+    const scheme = security.isSecured ? 'https' : 'http'
     this.http = configs.flatMap(({ http }) => (http === null ? [] : [`${scheme}://127.0.0.1:${http.bind.port}`]))
     this.reserved = reserved
     const shared = { network: this.network, clock: this.clock, objects: new Map() }
     this.nodes = configs.map(
       (config) => new ClusterNode(config, options.log?.(config.nodeId) ?? new MemoryLogger(), shared),
     )
-    const { bootstrap } = this
-    this.client = createClient({ ...access?.client, bootstrap, clientId: 'test-cluster' })
+    this.client = createClient({ ...connection, clientId: 'test-cluster' })
     this.observer = createClient({
-      ...access?.client,
-      bootstrap,
+      ...security.superUser.connection,
       clientId: 'test-cluster-observer',
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
     })
@@ -87,19 +89,15 @@ export class InProcessCluster implements TestCluster {
     return this.pages?.url ?? ''
   }
 
-  async startAll({ topics = {}, users = {}, registry = false, console = false }: TestClusterOptions): Promise<void> {
+  async startAll({ topics = {}, registry = false, console = false }: TestClusterOptions): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.start()))
+    if (this.security.isSecured) await this.asSuperUser((admin) => this.security.provision(admin))
     await this.client.admin.waitForBrokers(this.nodes.length)
-    // Kafka's protocol allows one mechanism of a user in a request.
-    const credentials = Object.entries(users).map(([user, password]) => ({ user, password }))
-    for (const mechanism of credentials.length === 0 ? [] : MECHANISMS)
-      await this.client.admin.scram.set(credentials.map((one) => ({ ...one, mechanism })))
     await createTopics(this.client, topics)
-    const { access, bootstrap } = this
-    if (registry) this.schemas = await startClusterRegistry({ ...access, bootstrap }, CLIENT_CLOSE_TIMEOUT_MS)
+    const { connection } = this
+    if (registry) this.schemas = await startClusterRegistry(connection, CLIENT_CLOSE_TIMEOUT_MS)
     const running = (): Node => this.anyNode()
-    if (console)
-      this.pages = await openClusterConsole({ options: { ...access, bootstrap }, registry: this.registry, running })
+    if (console) this.pages = await openClusterConsole({ options: connection, registry: this.registry, running })
   }
 
   node(id: number): Node {
@@ -110,6 +108,14 @@ export class InProcessCluster implements TestCluster {
 
   disk(id: number): Disk {
     return this.member(id).disk.disk
+  }
+
+  login(user: string): TestLogin {
+    return this.security.login(user)
+  }
+
+  addApplication(application: TestApplication): Promise<TestLogin> {
+    return this.asSuperUser((admin) => this.security.addApplication(admin, application))
   }
 
   async send(
@@ -236,6 +242,20 @@ export class InProcessCluster implements TestCluster {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
+  }
+
+  /** Changes users or ACLs, and waits until every node that serves clients has applied the change. */
+  private async asSuperUser<T>(change: (admin: Admin) => Promise<T>): Promise<T> {
+    await using client = createClient({ ...this.security.superUser.connection, clientId: 'test-cluster' })
+    const result = await change(client.admin)
+    const index = this.image()?.index ?? 0
+    await this.states.applied(() =>
+      this.active().flatMap(({ id, node }) => {
+        const status = node?.broker?.status()
+        return status?.serving === true && !status.fenced && status.metadataIndex < index ? [id] : []
+      }),
+    )
+    return result
   }
 
   private member(id: number): ClusterNode {

@@ -1,5 +1,6 @@
-export { json, text } from '@millrace/client'
+export { aclsFor, json, text } from '@millrace/client'
 export type { Cut } from '@millrace/runtime'
+export type { SecurityOptions, TestApplication, TestLogin } from './cluster-security.ts'
 export type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
 export { type MortalWorld, mortalWorld } from '@millrace/runtime'
 export { freePorts } from './ports.ts'

@@ -3,15 +3,15 @@ import type { Client, ConsumedRecord, Data, GroupDescription, RecordFormats } fr
 import type { Cut, DirectNetwork } from '@millrace/runtime'
 import type { Node } from '@millrace/server'
 import { check, OPTIONS } from './arguments.ts'
+import { ClusterSecurity, type SecurityOptions, type TestApplication, type TestLogin } from './cluster-security.ts'
 import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
 import { InProcessCluster } from './in-process-cluster.ts'
 import { configOf, TIERED_STORAGE } from './node-settings.ts'
 import { reservePorts } from './ports.ts'
-import { securedListener } from './secured-listener.ts'
 import type { Duration } from './test-clock.ts'
 import type { TestRecord, TestTopic } from './test-topics.ts'
 
-export interface TestClusterOptions {
+export interface TestClusterOptions extends SecurityOptions {
   /** Default 1. Every node is controller and broker. */
   readonly nodes?: number
   /** Topics that exist when the cluster is ready, by name, with their first records. */
@@ -26,8 +26,6 @@ export interface TestClusterOptions {
   readonly console?: boolean
   /** Whether the cluster has a bucket in memory, so that topics can set `remote.storage.enable`. */
   readonly tieredStorage?: boolean
-  /** Passwords by user name. Clients must then use TLS, trust the CA in `cluster.authority`, and authenticate with SASL PLAIN or SCRAM. */
-  readonly users?: Readonly<Record<string, string>>
   /** Creates the logger of a node. By default, log messages are kept in memory. */
   readonly log?: (node: number) => Logger
   /**
@@ -52,9 +50,13 @@ export interface Delays {
 export interface TestCluster extends AsyncDisposable {
   /** `host:port` of every node, for any Kafka client. */
   readonly bootstrap: string[]
-  /** The CA certificate of the nodes, in PEM format, for the option `tls.ca`; null without `users`. */
+  /** The CA certificate of the nodes, in PEM format, for the option `tls.ca`; null on a cluster without TLS. */
   readonly authority: string | null
-  /** `http://host:port` of every node's HTTP endpoint, or `https://…` with `users`; empty without the option `http`. */
+  /** The connection options of `client`, for the code under test: the addresses, and on a secured cluster the CA and the credentials. */
+  readonly connection: TestLogin['connection']
+  /** `connection` as Kafka's client settings, for a properties file. */
+  readonly clientProperties: TestLogin['clientProperties']
+  /** `http://host:port` of every node's HTTP endpoint, or `https://…` on a secured cluster; empty without the option `http`. */
   readonly http: readonly string[]
   /**
    * `http://host:port` of the schema registry, whose schemas are in the topic `_schemas`; empty without the option `registry`. It stays up when nodes are killed, as
@@ -63,13 +65,21 @@ export interface TestCluster extends AsyncDisposable {
   readonly registry: string
   /** `http://host:port` of the console; empty without the option `console`. It stays up when nodes are killed, and requires no authentication, even with `users`. */
   readonly console: string
-  /** A client of the cluster, closed together with it. */
+  /** A client of the cluster, closed together with it. No ACL restricts it, except with the option `secured`. */
   readonly client: Client
   readonly network: DirectNetwork
   /** The running node with this id; ids begin at 1. Throws if the node is not running. */
   node(id: number): Node
   /** A node's disk, with its files under `/data`. */
   disk(id: number): Disk
+
+  /** How a user of the option `users` or of `addApplication` connects. */
+  login(user: string): TestLogin
+  /**
+   * Creates a user with exactly the ACLs that `aclsFor` returns, or grants them to an existing user. Resolves when all running nodes know both. On an
+   * open cluster it only returns the addresses.
+   */
+  addApplication(application: TestApplication): Promise<TestLogin>
 
   /** Writes records to a topic, with the formats of a producer if they are given. Resolves when all in-sync replicas have them. */
   send<K = Data, V = unknown>(
@@ -139,12 +149,13 @@ export interface TestCluster extends AsyncDisposable {
 export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   check('createTestCluster', OPTIONS, options)
   const count = options.nodes ?? 1
-  const { users, properties = {} } = options
-  const access = users === undefined ? null : securedListener(users, properties)
+  const { properties = {} } = options
   const reserved = await reservePorts(options.http === true ? 2 * count : count)
   const ports = reserved.ports.slice(0, count)
   let cluster: InProcessCluster | null = null
   try {
+    const bootstrap = ports.map((port) => `127.0.0.1:${port}`)
+    const security = new ClusterSecurity(bootstrap, options, properties)
     const configs = ports.map((_, at) => {
       const httpPort = reserved.ports[count + at]
       const http = httpPort === undefined ? {} : { 'http.listener': `127.0.0.1:${httpPort}` }
@@ -152,11 +163,11 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
         ...http,
         ...(options.tieredStorage === true && TIERED_STORAGE),
         ...properties,
-        ...access?.properties,
+        ...security.nodeProperties,
       }
-      return configOf(at + 1, ports, own, { isSecured: access !== null })
+      return configOf(at + 1, ports, own, security)
     })
-    cluster = new InProcessCluster(configs, reserved, { ...options, access })
+    cluster = new InProcessCluster(configs, reserved, { ...options, security })
     await cluster.startAll(options)
     return cluster
   } catch (error) {

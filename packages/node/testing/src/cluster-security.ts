@@ -1,0 +1,155 @@
+import { randomBytes } from 'node:crypto'
+import { MillraceError } from '@millrace/base'
+import { type Admin, type Application, aclsFor, type ConnectionOptions, type NewAcl } from '@millrace/client'
+import { caCertificate, jaasText, securedListener } from './secured-listener.ts'
+
+/** The security options of a test cluster. */
+export interface SecurityOptions {
+  /** Passwords by user name. Clients must then use TLS, trust the CA in `cluster.authority`, and authenticate with SASL PLAIN or SCRAM. */
+  readonly users?: Readonly<Record<string, string>>
+  /** Enables authorization, with these ACLs, for example from `aclsFor`. Like `users`, it requires TLS and SASL. */
+  readonly acls?: readonly NewAcl[]
+  /**
+   * Whether the cluster requires TLS, SASL and ACLs, and `cluster.client` and `cluster.connection` are not those of a super user. Default: true if the
+   * variable `MILLRACE_TEST_SECURED` is 1, and the test gives no `users`, `acls` or security settings.
+   */
+  readonly secured?: boolean
+}
+
+/** How one user connects to a test cluster. */
+export interface TestLogin {
+  readonly user: string
+  /** For `createClient`, `app.run` and everything else that takes connection options. */
+  readonly connection: ConnectionOptions & { readonly bootstrap: string[] }
+  /** The same as Kafka's client settings, for a properties file. */
+  readonly clientProperties: Readonly<Record<string, string>>
+}
+
+/** An application of a test. Its user gets a new name by default. */
+export type TestApplication = Omit<Application, 'user'> & { readonly user?: string }
+
+type Properties = Readonly<Record<string, string>>
+
+/** The cluster's own methods authenticate as this user, so that they work whatever the ACLs are. */
+const SUPER_USER = 'test-cluster'
+/** The user of `cluster.connection` with the option `secured`. */
+const ORDINARY_USER = 'test-application'
+const ORDINARY_ACLS = (['topic', 'group', 'transactional-id', 'cluster'] as const).map((resourceType): NewAcl => ({
+  resourceType,
+  resourceName: resourceType === 'cluster' ? 'kafka-cluster' : '*',
+  principal: `User:${ORDINARY_USER}`,
+  operation: 'all',
+}))
+
+const AUTHORIZER = 'authorizer.class.name'
+const STANDARD_AUTHORIZER = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+const SECURITY_SETTING = /^(authorizer\.|super\.users|allow\.everyone|ssl\.|sasl\.|listener|advertised\.listeners)/
+const SCRAM_MECHANISMS = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
+
+/** The users and ACLs of a test cluster, and the settings with which its nodes enforce them. */
+export class ClusterSecurity {
+  /** Whether clients need TLS and SASL. */
+  readonly isSecured: boolean
+  /** The settings of every node. They override those of the test. */
+  readonly nodeProperties: Properties
+  private readonly bootstrap: string[]
+  private readonly users: Properties
+  private readonly acls: readonly NewAcl[]
+  private readonly hasAuthorizer: boolean
+  private readonly defaultUser: string
+  private readonly passwords: Map<string, string>
+  private applications = 0
+
+  constructor(bootstrap: string[], options: SecurityOptions, properties: Properties) {
+    const { users, acls } = options
+    const isDefault = users === undefined && acls === undefined && !Object.keys(properties).some(isSecuritySetting)
+    const secured = options.secured ?? (isDefault && process.env['MILLRACE_TEST_SECURED'] === '1')
+    this.bootstrap = bootstrap
+    this.users = users ?? {}
+    this.acls = [...(secured ? ORDINARY_ACLS : []), ...(acls ?? [])]
+    this.isSecured = secured || users !== undefined || acls !== undefined
+    this.hasAuthorizer = secured || acls !== undefined || (this.isSecured && Boolean(properties[AUTHORIZER]))
+    this.defaultUser = secured ? ORDINARY_USER : SUPER_USER
+    const passwords = { ...users, [SUPER_USER]: newPassword(), [this.defaultUser]: newPassword() }
+    this.passwords = new Map(Object.entries(passwords))
+    const superUsers = [properties['super.users'] ?? '', `User:${SUPER_USER}`].filter((one) => one !== '').join(';')
+    this.nodeProperties = {
+      ...(this.isSecured && securedListener(passwords)),
+      ...(this.hasAuthorizer && {
+        [AUTHORIZER]: properties[AUTHORIZER] || STANDARD_AUTHORIZER,
+        'super.users': superUsers,
+      }),
+    }
+  }
+
+  get superUser(): TestLogin {
+    return this.loginOf(SUPER_USER, 'PLAIN')
+  }
+
+  /** The login of `cluster.client`. */
+  get defaultLogin(): TestLogin {
+    return this.loginOf(this.defaultUser, 'PLAIN')
+  }
+
+  login(user: string): TestLogin {
+    if (this.passwords.has(user)) return this.loginOf(user, Object.hasOwn(this.users, user) ? 'PLAIN' : 'SCRAM-SHA-512')
+    throw new MillraceError('REQUEST_REFUSED', `The test cluster has no user ${user}.`, {
+      fix: 'Add it to the option users, or call cluster.addApplication.',
+    })
+  }
+
+  /** Stores the users and ACLs of the options in a new cluster. */
+  async provision(admin: Admin): Promise<void> {
+    await storeUsers(admin, this.users)
+    if (this.acls.length > 0) await admin.acls.create(this.acls)
+  }
+
+  /** Creates the user if it is new, and grants it the ACLs, as far as the cluster has either. */
+  async addApplication(admin: Admin, application: TestApplication): Promise<TestLogin> {
+    const { user = `${application.kind}-${++this.applications}` } = application
+    const acls = aclsFor({ ...application, user })
+    if (!this.passwords.has(user)) {
+      const password = newPassword()
+      this.passwords.set(user, password)
+      if (this.isSecured) await storeUsers(admin, { [user]: password })
+    }
+    if (this.hasAuthorizer) await admin.acls.create(acls)
+    return this.login(user)
+  }
+
+  private loginOf(user: string, mechanism: 'PLAIN' | 'SCRAM-SHA-512'): TestLogin {
+    const { bootstrap } = this
+    const addresses = { 'bootstrap.servers': bootstrap.join() }
+    if (!this.isSecured) return { user, connection: { bootstrap }, clientProperties: addresses }
+    const password = this.passwords.get(user) as string
+    const ca = caCertificate()
+    const module = mechanism === 'PLAIN' ? 'plain.PlainLoginModule' : 'scram.ScramLoginModule'
+    return {
+      user,
+      connection: { bootstrap, tls: { ca }, sasl: { mechanism, username: user, password } },
+      clientProperties: {
+        ...addresses,
+        'security.protocol': 'SASL_SSL',
+        'ssl.truststore.type': 'PEM',
+        'ssl.truststore.certificates': ca.trim().replaceAll(/\s+/g, ' '),
+        'sasl.mechanism': mechanism,
+        'sasl.jaas.config': `org.apache.kafka.common.security.${module} required username=${jaasText(user)} password=${jaasText(password)};`,
+      },
+    }
+  }
+}
+
+function isSecuritySetting(key: string): boolean {
+  return SECURITY_SETTING.test(key)
+}
+
+function newPassword(): string {
+  return randomBytes(16).toString('hex')
+}
+
+async function storeUsers(admin: Admin, passwords: Properties): Promise<void> {
+  const credentials = Object.entries(passwords).map(([user, password]) => ({ user, password }))
+  // Kafka's protocol allows one mechanism of a user in a request.
+  for (const mechanism of credentials.length === 0 ? [] : SCRAM_MECHANISMS)
+    await admin.scram.set(credentials.map((one) => ({ ...one, mechanism })))
+}
