@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { countText } from '@millrace/base'
+import type { ConnectionOptions } from '@millrace/client'
 import { causeFaults, jsonReporter, type Reporter, RideCompany, TextReporter } from '@millrace/demo'
 import { withClient } from '../connect.ts'
 import type { DevCluster, DevOptions } from '../dev/cluster.ts'
@@ -18,6 +19,8 @@ import { untilServing } from './dev.ts'
 
 export interface DemoOptions {
   readonly bootstrap?: string
+  /** A properties file with the connection settings of an existing cluster. */
+  readonly commandConfig?: string
   readonly port: number
   readonly drivers: number
   readonly seed: number
@@ -30,7 +33,7 @@ export interface DemoOptions {
 
 /** Where the ride company runs. */
 interface Place {
-  readonly bootstrap: readonly string[]
+  readonly connection: ConnectionOptions
   /** Null for a cluster of the user. */
   readonly own: DevCluster | null
 }
@@ -44,7 +47,7 @@ const SUMMARY_INTERVAL_MS = 1_000
 export async function demo(options: DemoOptions): Promise<void> {
   check(options)
   watchReader({ outlivesReader: false })
-  const place = options.bootstrap === undefined ? await startCluster(options) : await clusterAt(options.bootstrap)
+  const place = hasCluster(options) ? await clusterAt(options) : await startCluster(options)
   const ending = new AbortController()
   onEndSignal(
     () => ending.abort(),
@@ -63,7 +66,12 @@ export async function demo(options: DemoOptions): Promise<void> {
   if (ending.signal.aborted) process.exit()
 }
 
-function check({ bootstrap, port, drivers, break: faults }: DemoOptions): void {
+function hasCluster({ bootstrap, commandConfig }: DemoOptions): boolean {
+  return bootstrap !== undefined || commandConfig !== undefined
+}
+
+function check(options: DemoOptions): void {
+  const { bootstrap, port, drivers, break: faults } = options
   if (drivers < 1 || drivers > MAX_DRIVERS)
     throw new UsageError(`--drivers: ${drivers} is not allowed.`, `Choose 1 to ${MAX_DRIVERS} drivers.`)
   if (port < 1 || port + NODES > 65_536)
@@ -71,9 +79,9 @@ function check({ bootstrap, port, drivers, break: faults }: DemoOptions): void {
       `--port: ${port} is not allowed.`,
       `Choose a port from 1 to ${65_536 - NODES}: the nodes use consecutive ports.`,
     )
-  if (bootstrap !== undefined && faults !== undefined)
+  if (hasCluster(options) && faults !== undefined)
     throw new UsageError(
-      '--break and --bootstrap cannot be combined: the demo kills only nodes that it has started.',
+      `--break and ${bootstrap === undefined ? '--command-config' : '--bootstrap'} cannot be combined: the demo kills only nodes that it has started.`,
       'Use one of them.',
     )
 }
@@ -82,20 +90,23 @@ async function startCluster({ port }: DemoOptions): Promise<Place> {
   const options: DevOptions = { nodes: NODES, port, registry: false }
   const ports = await portsOf(options, null)
   const bootstrap = ports.map(({ client }) => `127.0.0.1:${client}`)
-  return { bootstrap, own: withConsole(await startProcesses(options, ports), { bootstrap, verbose: false }) }
+  return {
+    connection: { bootstrap },
+    own: withConsole(await startProcesses(options, ports), { bootstrap, verbose: false }),
+  }
 }
 
 /** An existing cluster, which must be reachable. */
-async function clusterAt(bootstrap: string): Promise<Place> {
-  return withClient({ bootstrap }, async ({ admin }, connection) => {
+async function clusterAt(options: DemoOptions): Promise<Place> {
+  return withClient(options, async ({ admin }, connection) => {
     await admin.describeCluster()
-    return { own: null, bootstrap: connection.bootstrap }
+    return { own: null, connection }
   })
 }
 
-async function untilReady({ bootstrap }: Place, { json }: DemoOptions, signal: AbortSignal): Promise<void> {
+async function untilReady({ connection }: Place, { json }: DemoOptions, signal: AbortSignal): Promise<void> {
   const waiting = json === true ? null : new WaitingLine(`Starting ${NODES} nodes`)
-  const serving = untilServing(bootstrap, (count) => {
+  const serving = untilServing(connection.bootstrap, (count) => {
     if (waiting !== null) waiting.state = `${count} of ${NODES} serve clients`
   })
   const interrupted = new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }))
@@ -103,14 +114,14 @@ async function untilReady({ bootstrap }: Place, { json }: DemoOptions, signal: A
   waiting?.end()
 }
 
-async function runCompany({ bootstrap, own }: Place, options: DemoOptions, ending: AbortSignal): Promise<void> {
+async function runCompany({ connection, own }: Place, options: DemoOptions, ending: AbortSignal): Promise<void> {
   const { drivers, seed, seconds } = options
   const stateDir = mkdtempSync(join(tmpdir(), 'millrace-demo-'))
   process.once('exit', () => rmSync(stateDir, { recursive: true, force: true, maxRetries: 10 }))
-  const company = await RideCompany.start({ bootstrap, drivers, seed, stateDir })
+  const company = await RideCompany.start({ ...connection, drivers, seed, stateDir })
   const signal = seconds === undefined ? ending : AbortSignal.any([ending, AbortSignal.timeout(1_000 * seconds)])
   const console = (await own?.openConsole?.()) ?? null
-  const reporter = announced({ bootstrap, console }, options)
+  const reporter = announced({ bootstrap: connection.bootstrap, console }, options)
   try {
     const faults =
       options.break === undefined ? null : faultsIn(own, options.break, { company, console, reporter, signal })
@@ -155,13 +166,14 @@ async function faultsIn(own: DevCluster | null, pause: true | number, telling: N
 /** Says where the company can be watched. */
 function announced(
   { bootstrap, console }: { readonly bootstrap: readonly string[]; readonly console: string | null },
-  { drivers, json }: DemoOptions,
+  { drivers, json, commandConfig }: DemoOptions,
 ): Reporter {
   if (json === true) {
     printJson({ ready: true, bootstrap: bootstrap.join(','), ...(console !== null && { console }) })
     return jsonReporter(process.stdout)
   }
-  const at = bootstrap[0] === '127.0.0.1:9092' ? '' : ` -b ${bootstrap[0]}`
+  const address = bootstrap[0] === '127.0.0.1:9092' ? '' : ` -b ${bootstrap[0]}`
+  const at = commandConfig === undefined ? address : `${address} --command-config ${commandConfig}`
   const lines = [
     `A ride company with ${countText(drivers)} drivers runs on Millrace.`,
     '',

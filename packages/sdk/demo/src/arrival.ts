@@ -15,8 +15,8 @@ export interface Arrival {
 const TOLERANCE_MS = 5_000
 
 /** Notifies riders of the estimated pickup time, and then of the arrival time. */
-export async function arrival({ bootstrap, signal, onRead }: ServiceOptions): Promise<void> {
-  await using client = createClient({ bootstrap, clientId: 'arrival', signal })
+export async function arrival({ signal, onRead, ...connection }: ServiceOptions): Promise<void> {
+  await using client = createClient({ ...connection, clientId: 'arrival', signal })
   const arrivals = client.producer({ key: text, value: json<Arrival>() })
   const told = new Map<string, Arrival>()
 

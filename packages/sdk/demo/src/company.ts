@@ -1,5 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Client, createClient, json, type PartitionMetadata } from '@millrace/client'
+import {
+  type Client,
+  type ConnectionOptions,
+  createClient,
+  json,
+  type PartitionMetadata,
+  pickConnection,
+} from '@millrace/client'
 import { arrival } from './arrival.ts'
 import { City, type CityOptions, wayOf } from './city.ts'
 import { dispatch } from './dispatch.ts'
@@ -13,8 +20,7 @@ import { POSITIONS, type ServiceOptions, SURGE } from './topics.ts'
 export const READERS = ['dispatch', 'arrival', 'surge'] as const
 export type Reader = (typeof READERS)[number]
 
-export interface CompanyOptions extends CityOptions {
-  readonly bootstrap: readonly string[]
+export interface CompanyOptions extends CityOptions, ConnectionOptions {
   /** The state directory of the stream. */
   readonly stateDir: string
 }
@@ -91,7 +97,8 @@ export class RideCompany {
 
   /** Creates the topics and starts the services. Rejects if the cluster has such topics already. */
   static async start(options: CompanyOptions): Promise<RideCompany> {
-    const client = createClient({ bootstrap: options.bootstrap, clientId: CLIENT_ID })
+    const { drivers: _drivers, seed: _seed, stateDir: _stateDir, ...connection } = options
+    const client = createClient({ ...connection, clientId: CLIENT_ID })
     try {
       await createTopics(client.admin)
     } catch (error) {
@@ -210,7 +217,7 @@ export class RideCompany {
 
   private run(name: string, program: (options: ServiceOptions) => Promise<void>): void {
     const ending = new AbortController()
-    const ended = program({ bootstrap: this.options.bootstrap, signal: ending.signal }).catch(this.fail)
+    const ended = program({ ...pickConnection(this.options), signal: ending.signal }).catch(this.fail)
     this.programs.set(name, { ending, ended })
   }
 
@@ -221,7 +228,7 @@ export class RideCompany {
   }
 
   private async followPrices(signal: AbortSignal): Promise<void> {
-    await using client = createClient({ bootstrap: this.options.bootstrap, clientId: CLIENT_ID, signal })
+    await using client = createClient({ ...pickConnection(this.options), clientId: CLIENT_ID, signal })
     const prices = client.consumer({ assign: [{ topic: SURGE }], value: json<Price>() })
     for await (const { value } of prices) if (value !== null) this.prices.set(value.district, value)
   }

@@ -4,8 +4,8 @@ import { distance, type Place } from './streets.ts'
 import { POSITIONS, type ServiceOptions, REQUESTS, RIDES } from './topics.ts'
 
 /** Gives each rider the nearest free driver. */
-export async function dispatch({ bootstrap, signal, onRead }: ServiceOptions): Promise<void> {
-  await using client = createClient({ bootstrap, clientId: 'dispatch', signal })
+export async function dispatch({ signal, onRead, ...connection }: ServiceOptions): Promise<void> {
+  await using client = createClient({ ...connection, clientId: 'dispatch', signal })
   const drivers = new FreeDrivers()
 
   // A position that is read twice does no harm.

@@ -13,8 +13,8 @@ const TICK_MS = 1_000 / TICKS
 const MAX_DUE = 2 * TICKS
 
 /** The phones of the city. At shutdown they still wait for pending responses. */
-export async function drivers({ bootstrap, signal, city, onDelivery }: DriversOptions): Promise<void> {
-  await using client = createClient({ bootstrap, clientId: 'drivers' })
+export async function drivers({ signal, city, onDelivery, ...connection }: DriversOptions): Promise<void> {
+  await using client = createClient({ ...connection, clientId: 'drivers' })
   const positions = client.producer({ key: text, value: json<Position>(), onDelivery })
   // Riders can wait for half a second, and dispatch needs one transaction for each batch. Without keys, a batch has the requests of all riders.
   const requests = client.producer({ value: json<RideRequest>(), lingerMs: 500 })

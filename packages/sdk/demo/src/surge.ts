@@ -54,8 +54,8 @@ export interface SurgeOptions extends ServiceOptions {
 }
 
 /** Runs the stream. Prices may be slightly off after a crash, so it does not use transactions. */
-export async function surge({ bootstrap, signal, onRead, stateDir }: SurgeOptions): Promise<void> {
-  const worker = await surgeApp(onRead).run({ brokers: bootstrap, stateDir, guarantee: 'atLeastOnce' })
+export async function surge({ signal, onRead, stateDir, ...connection }: SurgeOptions): Promise<void> {
+  const worker = await surgeApp(onRead).run({ ...connection, clientId: 'surge', stateDir, guarantee: 'atLeastOnce' })
   if (!signal.aborted) await Promise.race([once(signal, 'abort'), worker.finished])
   await worker.close()
 }

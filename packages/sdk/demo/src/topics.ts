@@ -1,3 +1,4 @@
+import type { ConnectionOptions } from '@millrace/client'
 import type { Position } from './city.ts'
 
 /** What drivers send every second, by driver. */
@@ -12,8 +13,7 @@ export const ARRIVALS = 'city.arrivals'
 export const SURGE = 'city.surge'
 
 /** The options of each service. */
-export interface ServiceOptions {
-  readonly bootstrap: readonly string[]
+export interface ServiceOptions extends ConnectionOptions {
   /** Stops the service when it is aborted. */
   readonly signal: AbortSignal
   /** Called with each position that the service has read, to check that none is lost. */

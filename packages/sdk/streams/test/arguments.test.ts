@@ -44,13 +44,9 @@ it.each([
 })
 
 it('warns of options of a worker, and tells what to use instead', async () => {
-  await expect(app.run(loose({ bootstrap: ['127.0.0.1:1'] }))).rejects.toThrow('app.run: brokers must be a list')
   const options = { brokers: ['127.0.0.1:1'], stateDir: '', signal: AbortSignal.abort() }
   await expect(app.run(options)).rejects.toThrow('stateDir must be')
-  expect(warnings).toEqual([
-    'app.run: bootstrap has no effect: use brokers.',
-    'app.run: signal has no effect: call close() of the worker.',
-  ])
+  expect(warnings).toEqual(['app.run: signal has no effect: call close() of the worker.'])
   await expect(app.run(loose(undefined))).rejects.toThrow('app.run needs an object with options, not undefined')
 })
 

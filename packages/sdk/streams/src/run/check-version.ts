@@ -1,11 +1,12 @@
 import { MillraceError } from '@millrace/base'
-import { type Client, createClient } from '@millrace/client'
+import type { Client } from '@millrace/client'
 import type { Description } from '../graph/describe.ts'
 import { compareTopologies, differenceAsText, fingerprintOf } from '../graph/difference.ts'
 import { versionOf } from '../graph/history.ts'
 import { outlineOf } from '../graph/outline.ts'
 import type { Refusal } from '../graph/refusals.ts'
 import type { Topology } from '../graph/topology.ts'
+import { openClient } from './connection.ts'
 import { type CheckOptions, checkSettings } from './options.ts'
 import { checkNames, type Comparison, compareWithStored, refusalsAtStart, successorOf } from './stored-topology.ts'
 import { checkTopics } from './topics.ts'
@@ -52,9 +53,9 @@ export async function checkVersion(
 
 /** See `app.check`. */
 export async function checkApp(program: Description, options: CheckOptions): Promise<VersionCheck> {
-  const { brokers, dropState } = checkSettings(options)
-  await using client = createClient({ bootstrap: brokers, clientId: program.application })
-  return await checkVersion(client, program, { dropState })
+  const { connection, dropState } = checkSettings(options)
+  const { client, release } = openClient(connection, program.application)
+  return checkVersion(client, program, { dropState }).finally(release)
 }
 
 async function refusalsOfTopics(client: Client, topology: Topology): Promise<Refusal[]> {

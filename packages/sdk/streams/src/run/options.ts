@@ -1,6 +1,8 @@
 import { type Logger, MillraceError } from '@millrace/base'
+import { refusedSecurity } from '@millrace/client'
 import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
+import { type Connection, resolveConnection, STREAMS_CONNECTION_FIELDS, type StreamsConnection } from './connection.ts'
 import { DirectoryStorage, type SnapshotStorage } from './snapshot-storage.ts'
 
 /** Snapshots of the state, so that a worker without local state replays only the tail of the changelog. */
@@ -12,9 +14,7 @@ export interface SnapshotOptions {
 }
 
 /** Options of `app.run`. */
-export interface RunOptions {
-  /** `host:port` of one or more brokers of the cluster. */
-  readonly brokers: readonly string[]
+export interface RunOptions extends StreamsConnection {
   /** The state directory. Each task has a subdirectory in it. Workers on one machine can share it. */
   readonly stateDir: string
   /**
@@ -55,11 +55,15 @@ export interface RunOptions {
 }
 
 /** Options of `app.check`. It accepts and ignores the other options of `app.run`. */
-export type CheckOptions = Pick<RunOptions, 'brokers' | 'dropState'>
+export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState'>
 
 export interface RunSettings extends Required<
-  Omit<RunOptions, 'commitInterval' | 'sessionTimeout' | 'closeTimeout' | 'queryTimeout' | 'snapshots'>
+  Omit<
+    RunOptions,
+    keyof StreamsConnection | 'commitInterval' | 'sessionTimeout' | 'closeTimeout' | 'queryTimeout' | 'snapshots'
+  >
 > {
+  readonly connection: Connection
   readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null
   readonly commitMs: number
   readonly sessionTimeoutMs: number
@@ -69,7 +73,7 @@ export interface RunSettings extends Required<
 
 const RUN = optionsOf<RunOptions>(
   {
-    brokers: any,
+    ...STREAMS_CONNECTION_FIELDS,
     stateDir: any,
     guarantee: any,
     commitInterval: any,
@@ -84,7 +88,10 @@ const RUN = optionsOf<RunOptions>(
     closeTimeout: any,
     log: any,
   },
-  { instead: { bootstrap: 'use brokers', signal: 'call close() of the worker' } },
+  {
+    refusal: refusedSecurity,
+    instead: { signal: 'call close() of the worker' },
+  },
 )
 
 const CHOICES = {
@@ -94,11 +101,11 @@ const CHOICES = {
 
 /** Throws `MillraceError` CONFIG_INVALID for invalid options. */
 export function runSettings(options: RunOptions): RunSettings {
-  const { brokers, dropState } = checkSettings(options, 'app.run')
+  const { connection, dropState } = checkSettings(options, 'app.run')
   const { stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options
   if (typeof stateDir !== 'string' || stateDir === '') throw invalid('stateDir', 'the path of a directory', stateDir)
   const settings = {
-    brokers,
+    connection,
     stateDir,
     guarantee: options.guarantee ?? 'exactlyOnce',
     onError: options.onError ?? 'fail',
@@ -125,12 +132,13 @@ export function runSettings(options: RunOptions): RunSettings {
 }
 
 /** Throws as `runSettings` does. */
-export function checkSettings(options: CheckOptions, call = 'app.check'): Required<CheckOptions> {
+export function checkSettings(
+  options: CheckOptions,
+  call = 'app.check',
+): Pick<RunSettings, 'connection' | 'dropState'> {
   checkOptions(call, RUN, options)
-  const { brokers, dropState = [] } = options
-  if (!Array.isArray(brokers) || brokers.length === 0)
-    throw invalid('brokers', "a list of addresses, such as ['localhost:9092']", brokers, call)
-  return { brokers, dropState: [dropState].flat() }
+  const { dropState = [] } = options
+  return { connection: resolveConnection(options, call), dropState: [dropState].flat() }
 }
 
 const MAX_BETWEEN_SNAPSHOTS_MS = 12 * 3_600_000
@@ -146,8 +154,8 @@ function snapshotSettings(given: SnapshotOptions): NonNullable<RunSettings['snap
   return { storage: typeof to === 'string' ? new DirectoryStorage(to) : to, everyMs }
 }
 
-function invalid(name: string, expected: string, given: unknown, call = 'app.run'): MillraceError {
-  return new MillraceError('CONFIG_INVALID', `${call}: ${name} must be ${expected}, not ${JSON.stringify(given)}`)
+function invalid(name: string, expected: string, given: unknown): MillraceError {
+  return new MillraceError('CONFIG_INVALID', `app.run: ${name} must be ${expected}, not ${JSON.stringify(given)}`)
 }
 
 const ignore = (): void => undefined

@@ -73,7 +73,7 @@ const CLOCK_MS = 50
 const PURGE_MS = 30_000
 
 /** Runs a task from one commit to the next. After an error it is discarded, and a new loop resumes from the last commit. */
-export class TaskLoop {
+export class TaskLoop implements Disposable {
   readonly counts: LoopCounts = { records: 0, commits: 0, failedRecords: 0 }
   private readonly parts: LoopParts
   private readonly task: Task
@@ -165,9 +165,13 @@ export class TaskLoop {
       if (!dropped.aborted) await this.commit()
     } finally {
       ending.removeEventListener('abort', stop)
-      inputs.close()
-      task.end()
     }
+  }
+
+  /** Closes the consumers, and ignores the results of pending calls. */
+  [Symbol.dispose](): void {
+    this.inputs.close()
+    this.task.end()
   }
 
   /** The offsets after the records that were processed, with the watermarks of their topics. */

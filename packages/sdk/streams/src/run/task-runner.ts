@@ -208,7 +208,7 @@ export class TaskRunner {
     }
     const ending = AbortSignal.any([signal, this.restarting.signal])
     const dropped = this.dropping.signal
-    const loop = await TaskLoop.create({
+    using loop = await TaskLoop.create({
       ...this.parts,
       written: this.written,
       lates,

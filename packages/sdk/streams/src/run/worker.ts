@@ -1,7 +1,8 @@
 import { mkdir } from 'node:fs/promises'
 import { ErrorCode, MillraceError, isRetriable } from '@millrace/base'
-import { createClient, KafkaError, type WorkGroup, type WorkPart } from '@millrace/client'
+import { KafkaError, type WorkGroup, type WorkPart } from '@millrace/client'
 import { nameOfPart, type Part, type Topology } from '../graph/topology.ts'
+import { type ClientHandle, openClient } from './connection.ts'
 import { GlobalTables } from './global-tables.ts'
 import { GrowthWatch } from './growth-watch.ts'
 import { LocalCopies } from './local-copies.ts'
@@ -20,12 +21,14 @@ import { stateDirOf } from './task-state.ts'
 import { completeConfigs, prepareTopics, tasksOf } from './topics.ts'
 import type { WorkerStore } from './worker-store.ts'
 
-type WorkerParts = Omit<TaskSurroundings, 'global' | 'counts'> & Versions & { readonly counts: Map<string, number> }
+type WorkerParts = Omit<TaskSurroundings, 'global' | 'counts'> &
+  Versions &
+  ClientHandle & { readonly counts: Map<string, number> }
 
 /** Starts a worker of an application. See `app.run`. */
 export async function startWorker(given: Topology, idleMs: number, options: RunOptions): Promise<Worker> {
   const settings = runSettings(options)
-  const client = createClient({ bootstrap: settings.brokers, clientId: given.name })
+  const { client, release } = openClient(settings.connection, given.name)
   let worker: Worker | null = null
   try {
     await checkNames(client, given)
@@ -38,11 +41,11 @@ export async function startWorker(given: Topology, idleMs: number, options: RunO
     const folder = stateDirOf(settings, given.name)
     await mkdir(folder, { recursive: true })
     const copies = await LocalCopies.open(folder, settings.log)
-    worker = new Worker({ ...versions, client, counts, settings, idleMs }, copies)
+    worker = new Worker({ ...versions, client, release, counts, settings, idleMs }, copies)
     await worker.join()
     return worker
   } catch (error) {
-    await (worker ?? client).close()
+    await (worker?.close() ?? release())
     throw error
   }
 }
@@ -58,6 +61,8 @@ export class Worker implements AsyncDisposable {
   private readonly queries: Queries
   private readonly watch: GrowthWatch
   private readonly runners = new Map<string, TaskRunner>()
+  /** The tasks that are stopping. The group does not wait for those that it has dropped. */
+  private readonly stopping = new Set<Promise<void>>()
   private readonly assigned = Promise.withResolvers<void>()
   private readonly end = Promise.withResolvers<void>()
   private ended: Promise<void> = this.end.promise
@@ -218,7 +223,7 @@ export class Worker implements AsyncDisposable {
     this.closing ??= Promise.all([this.group.close(), this.standbys.close()])
       .then(() => this.globals?.close())
       .then(() => this.copies.close())
-      .then(() => this.parts.client.close())
+      .then(async () => void (await Promise.all([this.parts.release(), ...this.stopping])))
     return this.closing
   }
 
@@ -264,7 +269,10 @@ export class Worker implements AsyncDisposable {
     const runner = this.runners.get(name)
     if (runner === undefined) return
     this.runners.delete(name)
-    await end(runner)
+    const ended = end(runner)
+    this.stopping.add(ended)
+    await ended
+    this.stopping.delete(ended)
     // It may have restarted in the meantime.
     if (!this.runners.has(name)) this.copies.leave(name, runner.changes)
   }

@@ -11,7 +11,7 @@ const TOPIC = 'app-between-repartition'
 
 it('deletes records between two parts only as far as the group has passed them', async () => {
   await using cluster = await startCluster({ topics: { in: {}, out: {}, [TOPIC]: {} } })
-  const { client, bootstrap } = cluster
+  const { client } = cluster
   await using producer = client.producer({ transactionalId: 'writer' })
   // The end of the transaction takes an offset after that of the record.
   await producer.transaction((transaction) => transaction.sendAll([{ topic: TOPIC, value: 'tea' }]))
@@ -25,14 +25,14 @@ it('deletes records between two parts only as far as the group has passed them',
   await using state = await State.open(join(stateDir, 'task'))
   const ending = new AbortController()
   const commits: (readonly NewOffset[])[] = []
-  const loop: TaskLoop = await TaskLoop.create({
+  using loop: TaskLoop = await TaskLoop.create({
     client,
     topology,
     part,
     partition: 0,
     counts: new Map([['in', 1]]),
     lates: {},
-    settings: runSettings({ brokers: bootstrap, stateDir, commitInterval: 1 }),
+    settings: runSettings({ client, stateDir, commitInterval: 1 }),
     idleMs: app.idleMs,
     state,
     progress: {

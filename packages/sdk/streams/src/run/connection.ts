@@ -1,0 +1,67 @@
+import { argument, MillraceError } from '@millrace/base'
+import { type Client, CONNECTION_FIELDS, type ConnectionOptions, createClient, pickConnection } from '@millrace/client'
+import { any } from '../arguments.ts'
+
+/** How a worker reaches its cluster: with the options of `createClient`, or with a ready `client`. */
+export interface StreamsConnection extends Partial<ConnectionOptions> {
+  /** The earlier name of `bootstrap`. */
+  readonly brokers?: readonly string[]
+  /** A client to use instead of the connection options. It stays open when the worker closes. */
+  readonly client?: Client
+}
+
+/** Validated connection options. */
+export type Connection = ConnectionOptions | { readonly client: Client }
+
+/** A client, and the function that closes it unless it belongs to the caller. */
+export interface ClientHandle {
+  readonly client: Client
+  readonly release: () => Promise<void>
+}
+
+/** The application can have another copy of the client library, so `instanceof` would fail. */
+function isClient(value: unknown): boolean {
+  return typeof (value as Partial<Client> | null)?.workGroup === 'function'
+}
+
+/** The argument checks of `StreamsConnection`. */
+export const STREAMS_CONNECTION_FIELDS = {
+  ...CONNECTION_FIELDS,
+  bootstrap: argument.optional(CONNECTION_FIELDS.bootstrap),
+  brokers: any,
+  // What is passed by mistake may be options with a password.
+  client: { expected: 'the result of createClient', fits: isClient, optional: true, secret: true },
+}
+
+/** Throws `MillraceError` CONFIG_INVALID if the options name no cluster, or contradict each other. */
+export function resolveConnection(options: StreamsConnection, call: string): Connection {
+  const { client, brokers, bootstrap = brokers } = options
+  const given = pickConnection(options)
+  if (client !== undefined) {
+    const others = [...Object.keys(given), ...(brokers === undefined ? [] : ['brokers'])].join(', ')
+    if (others === '') return { client }
+    throw new MillraceError('CONFIG_INVALID', `${call}: ${others} cannot be combined with client`, {
+      fix: 'Pass the connection options to createClient, or leave out client.',
+    })
+  }
+  if (!Array.isArray(bootstrap) || bootstrap.length === 0) {
+    const name = options.bootstrap === undefined && brokers !== undefined ? 'brokers' : 'bootstrap'
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `${call}: ${name} must be a list of addresses, such as ['localhost:9092'], not ${JSON.stringify(bootstrap)}`,
+      { fix: 'Set bootstrap, or pass a client.' },
+    )
+  }
+  if (brokers !== undefined && JSON.stringify(brokers) !== JSON.stringify(bootstrap))
+    throw new MillraceError('CONFIG_INVALID', `${call}: bootstrap and brokers have different addresses`, {
+      fix: 'Remove brokers, which is the earlier name of bootstrap.',
+    })
+  return { ...given, bootstrap }
+}
+
+/** The default client ID is the name of the application. */
+export function openClient(connection: Connection, application: string): ClientHandle {
+  if ('client' in connection) return { client: connection.client, release: () => Promise.resolve() }
+  const client = createClient({ clientId: application, ...connection })
+  return { client, release: () => client.close() }
+}
