@@ -8,7 +8,8 @@ import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { CLI, MILLRACE } from '../../harness/cluster/node-program.ts'
 import { commandOf } from './page.ts'
 import { idsOf, type Procedure, voters } from './procedure.ts'
-import { PARTITIONS, type Site, TOPIC } from './site.ts'
+import { PARTITIONS } from './record-load.ts'
+import { type Site, TOPIC } from './site.ts'
 
 /** Lets node 3 run as several nodes from its next start on, or as one again. */
 function runAs(site: Site, count: number): void {

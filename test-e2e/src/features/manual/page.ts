@@ -2,7 +2,17 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-export type Page = 'scale' | 'failures' | 'topics-and-groups' | 'security' | 'users-and-acls'
+export type Page =
+  | 'scale'
+  | 'failures'
+  | 'topics-and-groups'
+  | 'security'
+  | 'users-and-acls'
+  | 'replace-a-broker'
+  | 'from-kafka'
+  | 'disaster-recovery'
+  | '../develop/schemas'
+  | '../develop/dead-letters'
 
 const textOf = (page: Page): string =>
   readFileSync(fileURLToPath(new URL(`../../../../docs/operate/${page}.md`, import.meta.url)), 'utf8')

@@ -8,7 +8,7 @@ export interface Procedure {
   readonly site?: Omit<SiteOptions, 'cut'>
   /** Whether it may run on the cluster that the procedure before it has left, which saves starting one. */
   readonly follows?: true
-  readonly run: (site: Site, context: TestContext) => Promise<void>
+  readonly run: (site: Site, context: Pick<TestContext, 'skip'>) => Promise<void>
 }
 
 export const idsOf = (nodes: readonly { readonly id: number }[]): number[] =>

@@ -130,7 +130,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
   },
   {
     name: 'renew the certificates of the nodes',
-    site: { secured: true },
+    site: { security: 'optional' },
     run: async (site) => {
       const certificates = (): string[] =>
         site.cluster.nodes.map(({ id }) => readFileSync(site.file(`secure/node-${id}.properties`), 'utf8'))
@@ -143,7 +143,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
   },
   {
     name: 'add a user, give access, and remove both',
-    site: { secured: true },
+    site: { security: 'optional' },
     follows: true,
     run: async (site) => {
       writeFileSync(site.file('password'), 'secret')
@@ -157,7 +157,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
   },
   {
     name: "replace the administrator's password",
-    site: { secured: true },
+    site: { security: 'optional' },
     follows: true,
     run: async (site) => {
       const settings = site.file('secure/admin.properties')
@@ -175,7 +175,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
   },
   {
     name: 'regain access when no user is left',
-    site: { secured: true },
+    site: { security: 'optional' },
     run: async (site) => {
       const settings = site.file('secure/admin.properties')
       const old = readFileSync(settings, 'utf8')

@@ -1,29 +1,27 @@
-// A running cluster with writers and readers, on which the procedures of the manual are carried out.
+// A running cluster with a load, on which the procedures of the manual are carried out.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Client, createClient } from '@millrace/client'
+import { type Client, type ClientOptions, connectionOptions, createClient } from '@millrace/client'
 import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
-import { pathWithMillrace } from '../../harness/cluster/node-program.ts'
+import { type NodeProgram, pathWithMillrace } from '../../harness/cluster/node-program.ts'
 import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import { readBack } from '../../harness/cluster/clients/read-back.ts'
-import { compare, KafkaJsWriter, progress } from '../../harness/cluster/clients/writers.ts'
 import { commandOf, type Page } from './page.ts'
-import { secureNodes } from './secured-nodes.ts'
+import { secureNodes, type Security } from './secured-nodes.ts'
 
-/** The topic of the writer and the reader. Its first partition is written to. */
+/** The topic that every load has, and that the examples of the manual name. */
 export const TOPIC = 'orders'
-export const PARTITIONS = 6
+/** The administrator's settings on a secured site. */
+export const ADMIN_CONFIG = 'secure/admin.properties'
 const VOTERS = 3
 /** Fewer partitions than usual start faster. */
 const QUICK = [
   'offsets.topic.num.partitions=2',
   'transaction.state.log.num.partitions=2',
+  'share.coordinator.state.topic.num.partitions=2',
   'group.initial.rebalance.delay.ms=0',
-  // Each check writes an open transaction again, also one that a procedure has removed from the log to make it hang.
-  'transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000',
 ]
 /** After this time the start of a node is interrupted, as is a command that has never run to completion. */
 const CUT_MS = 500
@@ -42,13 +40,32 @@ export interface Running {
   readonly kill: () => void
 }
 
+/** The applications that use a site while its procedures are carried out. */
+export interface Load {
+  /** The topics whose replicas must be in sync before the next node is stopped. */
+  topics(): Promise<readonly string[]>
+  /** Resolves when more records are written. */
+  more(): Promise<void>
+  close(): Promise<void>
+}
+
+const NO_LOAD: Load = {
+  topics: () => Promise.resolve([]),
+  more: () => Promise.resolve(),
+  close: () => Promise.resolve(),
+}
+
 export interface SiteOptions {
   /** Nodes that begin the cluster; the first three are its controllers. */
   readonly nodes?: number
   /** Nodes that exist, but are not started yet. */
   readonly later?: number
-  /** Whether the nodes have the settings that `millrace security init` writes, in the directory `secure`. */
-  readonly secured?: boolean
+  /** If set, the nodes have the settings that `millrace security init` writes, in the directory `secure`. */
+  readonly security?: Security
+  /** Further settings of a node. */
+  readonly settings?: (node: NodeProcess, folder: string) => readonly string[]
+  /** What the nodes that begin the cluster run, if not this checkout. */
+  readonly program?: NodeProgram
   /** Whether each command and each start of a node is first interrupted, then repeated. */
   readonly cut: boolean
 }
@@ -68,38 +85,46 @@ function commandWith(page: Page, words: string, changes: Readonly<Record<string,
 
 export class Site {
   readonly cluster: ProcessCluster
+  /** Needs a listener without security. */
   readonly view: ClusterView
   readonly client: Client
   readonly cut: boolean
-  private readonly writer: KafkaJsWriter
-  private readonly seen = new Set<string>()
-  private readonly env: NodeJS.ProcessEnv
+  /** The environment of the commands. */
+  readonly env: NodeJS.ProcessEnv
+  /** It is closed with the site. */
+  load = NO_LOAD
 
-  private constructor(cluster: ProcessCluster, cut: boolean, secured: boolean) {
+  private constructor(cluster: ProcessCluster, connection: ClientOptions, { cut, security }: SiteOptions) {
     this.cluster = cluster
     this.cut = cut
     this.view = new ClusterView(cluster)
-    this.client = createClient({ bootstrap: cluster.bootstrap })
-    this.writer = new KafkaJsWriter(cluster.bootstrap, TOPIC).leisurely()
-    const connection = secured
-      ? { MILLRACE_COMMAND_CONFIG: 'secure/admin.properties' }
-      : { MILLRACE_BOOTSTRAP: cluster.bootstrap.join() }
-    this.env = { ...process.env, PATH: pathWithMillrace(cluster.folder), ...connection }
+    this.client = createClient(connection)
+    const variables =
+      security === undefined
+        ? { MILLRACE_BOOTSTRAP: cluster.bootstrap.join() }
+        : { MILLRACE_COMMAND_CONFIG: ADMIN_CONFIG }
+    this.env = { ...process.env, PATH: pathWithMillrace(cluster.folder), ...variables }
   }
 
-  static async open({ nodes = VOTERS, later = 0, secured = false, cut }: SiteOptions): Promise<Site> {
+  static async open(options: SiteOptions): Promise<Site> {
+    const { nodes = VOTERS, later = 0, security, settings, program } = options
     const cluster = await ProcessCluster.prepare(nodes + later, QUICK)
     const controllers = cluster.nodes.slice(0, VOTERS)
     const voters = controllers.map(({ id, peerPort }) => `${id}@127.0.0.1:${peerPort}`).join()
     for (const { configFile } of cluster.nodes) appendFileSync(configFile, `controller.quorum.voters=${voters}\n`)
-    if (secured) await secureNodes(cluster, QUICK)
-    const site = new Site(cluster, cut, secured)
+    if (security !== undefined) await secureNodes(cluster, { security, voters: VOTERS, lines: QUICK })
+    const connection =
+      security === 'required'
+        ? await connectionOptions(join(cluster.folder, ADMIN_CONFIG))
+        : { bootstrap: cluster.bootstrap }
+    const site = new Site(cluster, connection, options)
     try {
+      for (const node of cluster.nodes)
+        for (const line of settings?.(node, cluster.folder) ?? []) appendFileSync(node.configFile, `${line}\n`)
       const first = cluster.nodes.slice(0, nodes)
-      for (const node of first) node.start()
+      for (const node of first) node.start(program)
       await Promise.all(first.map((node) => node.listening()))
       await site.client.admin.waitForBrokers(nodes)
-      await site.begin(first.map(({ id }) => id))
     } catch (error) {
       await site.close()
       throw error
@@ -107,29 +132,18 @@ export class Site {
     return site
   }
 
-  /** Creates the topic, with replicas on all nodes, and begins to write and read. */
-  private async begin(ids: readonly number[]): Promise<void> {
-    const replicas = (at: number): number[] => [0, 1, 2].map((next) => ids[(at + next) % ids.length] as number)
-    const assignments = Array.from({ length: PARTITIONS }, (_, at) => replicas(at))
-    await this.view.createTopic(TOPIC, assignments, { 'min.insync.replicas': '2' })
-    await this.view.inSync(TOPIC, 3)
-    await this.writer.start()
-    void this.read()
-    await this.more()
-  }
-
-  private async read(): Promise<void> {
-    for await (const { value } of this.client.consumer({ group: 'billing', topics: [TOPIC], from: 'earliest' }))
-      this.seen.add(Buffer.from(value ?? []).toString())
-  }
-
   node(id: number): NodeProcess {
     return this.cluster.node(id)
   }
 
+  running(): NodeProcess[] {
+    return this.cluster.nodes.filter(({ running }) => running)
+  }
+
   /** Starts a node, and waits until it serves clients. */
-  async start(id: number): Promise<void> {
+  async start(id: number, program?: NodeProgram): Promise<void> {
     const node = this.node(id)
+    node.program = program ?? node.program
     if (this.cut) {
       node.start()
       await sleep(CUT_MS)
@@ -143,11 +157,11 @@ export class Site {
     await this.node(id).kill('SIGTERM')
   }
 
-  /** Restarts one node after the other, each when all replicas are in sync again. */
-  async restartInTurn(): Promise<void> {
-    for (const { id } of this.cluster.nodes) {
+  /** Restarts one node after the other, each when all replicas are in sync again. A `program` upgrades them. */
+  async restartInTurn(program?: NodeProgram): Promise<void> {
+    for (const { id } of this.running()) {
       await this.stop(id)
-      await this.start(id)
+      await this.start(id, program)
       await this.whole()
     }
   }
@@ -162,17 +176,18 @@ export class Site {
     appendFileSync(this.node(id).configFile, `${key}=${value}\n`)
   }
 
-  /** Resolves when more records are written. The timeout detects a hang, also on a busy machine. */
+  /** Resolves when more records are written. */
   async more(): Promise<void> {
-    await progress(this.writer, 50, 120_000)
+    await this.load.more()
   }
 
-  /** Resolves when all partitions of a topic have all their replicas in sync. */
-  async whole(topic = TOPIC): Promise<void> {
-    await waitFor(`all replicas of ${topic} in sync`, 60_000, async () => {
-      const { partitions } = await this.client.admin.describeTopic(topic)
-      return partitions.every(({ isr, replicas }) => isr.length === replicas.length) ? true : null
-    })
+  /** Resolves when all partitions of a topic, by default of all topics of the load, have all their replicas in sync. */
+  async whole(topic?: string): Promise<void> {
+    for (const name of topic === undefined ? await this.load.topics() : [topic])
+      await waitFor(`all replicas of ${name} in sync`, 120_000, async () => {
+        const { partitions } = await this.client.admin.describeTopic(name)
+        return partitions.every(({ isr, replicas }) => isr.length === replicas.length) ? true : null
+      })
   }
 
   /** The brokers that have replicas of the topic. */
@@ -240,24 +255,11 @@ export class Site {
     })
   }
 
-  /** Returns the acknowledged records that the topic lacks. Rejects if the reader lacks some. */
-  async lost(): Promise<readonly string[]> {
-    await this.more()
-    const acknowledged = [...this.writer.acknowledged]
-    const { values } = await readBack(this.bootstrap(), TOPIC, 0)
-    const { lost } = compare(acknowledged, values, this.writer.prefix)
-    await waitFor('the reader', 60_000, () => (acknowledged.every((value) => this.seen.has(value)) ? true : null))
-    return lost
-  }
-
-  private bootstrap(): string[] {
-    return this.cluster.nodes.filter(({ running }) => running).map(({ port }) => `127.0.0.1:${port}`)
-  }
-
-  async close(): Promise<void> {
-    // After a failure there may be no cluster to which they could write or send a leave request.
-    await Promise.race([this.writer.stop(), sleep(5_000)])
+  /** With `keep`, the files and logs remain. */
+  async close(keep?: boolean): Promise<void> {
+    await this.load.close()
+    // After a failure there may be no cluster to which it could send a leave request.
     await this.client.close({ timeoutMs: 5_000 })
-    await this.cluster.stop()
+    await this.cluster.stop(keep)
   }
 }

@@ -1,7 +1,11 @@
 // Tests procedures of the guides in docs/operate on a cluster that is written to and read from.
 import { afterAll, describe, expect, inject, it } from 'vitest'
 import type { Procedure } from './procedure.ts'
+import { RecordLoad } from './record-load.ts'
 import { Site } from './site.ts'
+
+/** Each check writes an open transaction again, also one that a procedure has removed from the log to make it hang. */
+const SETTINGS = ['transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000']
 
 const UNDISTURBED = ['undisturbed', false] as const
 const REPEATED = ['interrupted and repeated', true] as const
@@ -10,6 +14,7 @@ const REPEATED = ['interrupted and repeated', true] as const
 export function testProcedures(procedures: readonly Procedure[]): void {
   const isDeep = inject('depth') > 1
   let site: Site | undefined
+  let load: RecordLoad
   /** The procedure that has left `site` in order. */
   let passed: Procedure | undefined
 
@@ -22,10 +27,13 @@ export function testProcedures(procedures: readonly Procedure[]): void {
       if (follows && site !== undefined) await site.allVote()
       else {
         await site?.close()
-        site = await Site.open({ ...procedure.site, cut })
+        site = await Site.open({ ...procedure.site, settings: () => SETTINGS, cut })
+        load = new RecordLoad(site)
+        site.load = load
+        await load.start()
       }
       await procedure.run(site, context)
-      expect(await site.lost()).toEqual([])
+      expect(await load.lost()).toEqual([])
       passed = procedure
     })
   })

@@ -40,7 +40,9 @@ export class NodeProcess extends KillableProcess {
   readonly peerPort: number
   /** The port for metrics and the state of groups. */
   readonly httpPort: number
-  readonly configFile: string
+  configFile: string
+  /** Settings that take precedence over those in the file, evaluated at each start. Only for Millrace. */
+  overrides: () => readonly string[] = () => []
   /** The standard output of all its processes. */
   readonly logFile: string
   /** The standard error of all its processes. */
@@ -65,8 +67,9 @@ export class NodeProcess extends KillableProcess {
   /** Starts the node with its existing files. A new `program` upgrades it. */
   start(program = this.program): void {
     this.program = program
+    const flags = this.overrides().flatMap((line) => ['--override', line])
     // The node exits when its channel is closed, so it cannot outlive this process.
-    this.spawnWithFiles(this.program.command(this.configFile), this.logFile, this.errorFile)
+    this.spawnWithFiles([...this.program.command(this.configFile), ...flags], this.logFile, this.errorFile)
   }
 
   /** Resolves when the node accepts connections of clients. */
