@@ -181,11 +181,8 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.COORDINATOR_NOT_AVAILABLE]:
     'Check that the brokers are running and that the partitions of __consumer_offsets have leaders.',
   [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS]: 'Retry shortly: the coordinator is still loading its groups.',
-  [ErrorCode.GROUP_AUTHORIZATION_FAILED]: 'Ask the operator of the cluster for access to this group.',
   [ErrorCode.UNSUPPORTED_COMPRESSION_TYPE]: 'Use another codec, such as lz4: this broker does not support this one.',
   [ErrorCode.UNSUPPORTED_VERSION]: 'Use brokers of Apache Kafka 2.8 or newer, or of the same version as this client.',
-  [ErrorCode.TOPIC_AUTHORIZATION_FAILED]: 'Ask the operator of the cluster for access to this topic.',
-  [ErrorCode.CLUSTER_AUTHORIZATION_FAILED]: 'Ask the operator of the cluster for this permission.',
   [ErrorCode.SASL_AUTHENTICATION_FAILED]:
     'Check the user name and the password, or the token, and that the user has credentials for this mechanism: millrace user list.',
   [ErrorCode.UNSUPPORTED_SASL_MECHANISM]:

@@ -81,6 +81,14 @@ export {
   SendAllError,
   TimeoutError,
 } from './errors.ts'
+export {
+  AuthorizationError,
+  findAuthorizationError,
+  grantCommand,
+  isAccessError,
+  isAuthorizationError,
+} from './security/authorization-error.ts'
+export type { Denial, MissingPermission } from './security/authorization-error.ts'
 export { CertificateError } from './security/certificate-error.ts'
 export type { CertificateProblem } from './security/certificate-error.ts'
 export { aclsFor, APPLICATION_ACLS } from './security/application-acls.ts'

@@ -66,7 +66,7 @@ export class GroupAdmin {
 
   constructor(calls: AdminCalls) {
     this.calls = calls
-    this.coordinators = new Coordinators(calls.cluster, calls.pool)
+    this.coordinators = new Coordinators(calls.cluster, calls.pool, { kind: 'group', operation: 'describe' })
   }
 
   /** The groups of all brokers, sorted by name. */

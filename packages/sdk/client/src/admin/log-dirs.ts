@@ -1,6 +1,6 @@
 import { argument, ErrorCode } from '@millrace/base'
 import { AlterReplicaLogDirsApi, DescribeLogDirsApi, type DescribeLogDirsResponse } from '@millrace/protocol'
-import { checkResponse } from '../cluster/check-response.ts'
+import { checkResponse, responseError } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
 import { byTopic, nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
@@ -133,7 +133,7 @@ function toLogDir(broker: number, result: DescribeLogDirsResponse['results'][num
   return {
     broker,
     path: logDir,
-    error: errorCode === ErrorCode.NONE ? null : new KafkaError(errorCode as ErrorCode, `log directory ${logDir}`),
+    error: errorCode === ErrorCode.NONE ? null : responseError(result, `log directory ${logDir}`),
     totalBytes: totalBytes < 0 ? null : totalBytes,
     usableBytes: usableBytes < 0 ? null : usableBytes,
     cordoned: isCordoned,

@@ -40,7 +40,7 @@ export class ShareGroupAdmin {
 
   constructor(calls: AdminCalls) {
     this.calls = calls
-    this.coordinators = new Coordinators(calls.cluster, calls.pool)
+    this.coordinators = new Coordinators(calls.cluster, calls.pool, { kind: 'group', operation: 'describe' })
   }
 
   /** The start offsets of a group with its lag, sorted; empty if the group does not exist. Partitions that it has never fetched are left out. */

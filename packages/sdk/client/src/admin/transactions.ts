@@ -57,7 +57,7 @@ export class TransactionAdmin {
 
   constructor(calls: AdminCalls) {
     this.calls = calls
-    this.coordinators = new Coordinators(calls.cluster, calls.pool, 'transactional id')
+    this.coordinators = new Coordinators(calls.cluster, calls.pool, { kind: 'transactional id', operation: 'describe' })
   }
 
   /** The transactional ids of all brokers, sorted. */

@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import type { FetchResponse } from '@millrace/protocol'
+import { responseError } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
@@ -226,12 +227,8 @@ export class BatchReader {
         this.askAgain(pending, what)
         continue
       }
-      const code = (data?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode
-      if (data === undefined || code !== ErrorCode.NONE) {
-        this.refuse(
-          pending,
-          new KafkaError(code, what, data === undefined ? 'the broker omitted it from its response' : null),
-        )
+      if (data?.errorCode !== ErrorCode.NONE) {
+        this.refuse(pending, responseError(data, what))
         continue
       }
       const { records, highWatermark, lastStableOffset, logStartOffset: logStart } = data

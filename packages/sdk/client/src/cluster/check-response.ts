@@ -1,18 +1,29 @@
 import { ErrorCode } from '@millrace/base'
 import { KafkaError } from '../errors.ts'
+import { AuthorizationError, type Denial } from '../security/authorization-error.ts'
+import { unknownDenial } from './denials.ts'
 
 /** The error fields of a response. */
 export interface ErrorFields {
   readonly errorCode: number
   readonly errorMessage?: string | null
+  /** See `markDenials`. */
+  readonly denial?: Denial | undefined
+}
+
+/** The error for a part of a response that has one, or that the broker omitted. Every error code of a broker becomes an error here. */
+export function responseError(response: ErrorFields | undefined, what: string): KafkaError {
+  if (response === undefined)
+    return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
+  const { errorCode, errorMessage, denial } = response
+  const unknown = unknownDenial(errorCode)
+  if (unknown !== null) return new AuthorizationError(what, denial ?? unknown)
+  return new KafkaError(errorCode as ErrorCode, what, errorMessage || null)
 }
 
 /** Throws `KafkaError` if the response has an error, or if the broker omitted it. */
 export function checkResponse(response: ErrorFields | undefined, what: string): void {
-  if (response === undefined)
-    throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
-  const { errorCode, errorMessage = null } = response
-  if (errorCode !== ErrorCode.NONE) throw new KafkaError(errorCode as ErrorCode, what, errorMessage)
+  if (response?.errorCode !== ErrorCode.NONE) throw responseError(response, what)
 }
 
 /** As `checkResponse`, for topics that must exist already: an unknown topic is not retried. */

@@ -1,7 +1,7 @@
 import { argument, COPIED_OFFSET_EPOCH, ErrorCode, ZERO_UUID } from '@millrace/base'
 import { OffsetCommitApi, type OffsetCommitRequest, OffsetFetchApi, type OffsetFetchResponse } from '@millrace/protocol'
 import { byTopic, type TopicPartition } from '../records/topic-partition.ts'
-import { checkResponse } from './check-response.ts'
+import { checkResponse, type ErrorFields } from './check-response.ts'
 import { type Connection, upTo } from './connection.ts'
 
 const { listOf, objectOf, optional, text, whole, wholeFrom } = argument
@@ -72,7 +72,7 @@ const STABLE_OFFSETS = 7
 /** From this version on one request can have several groups, in another field. */
 const MANY_GROUPS = 8
 
-type FetchedOffset = CommittedOffset & { readonly errorCode: number }
+type FetchedOffset = CommittedOffset & { readonly result: ErrorFields }
 
 export interface WantedOffsets {
   /** Null for all partitions for which the group has committed an offset. */
@@ -114,13 +114,13 @@ export async function askCommittedOffsets(
   const group = response.groups.length > 0 ? response.groups.find((one) => one.groupId === groupId) : response
   checkResponse(group, `offsets of group ${groupId}`)
   return (group?.topics ?? []).flatMap((topic) =>
-    topic.partitions.map(({ partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode }) => ({
+    topic.partitions.map(({ partitionIndex, committedOffset, committedLeaderEpoch, metadata, ...result }) => ({
       topic: topic.name === '' && 'topicId' in topic ? (names.get(topic.topicId as string) ?? '') : topic.name,
       partition: partitionIndex,
       offset: committedOffset,
       leaderEpoch: committedLeaderEpoch,
       metadata: metadata ?? '',
-      errorCode,
+      result,
     })),
   )
 }
@@ -147,14 +147,14 @@ export function epochOfCopy({ copies = 1 }: OffsetCopy): number {
 }
 
 function marked(response: FetchedOffset): MarkedOffset {
-  const isPending = response.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT
-  const offset = checked(isPending ? { ...response, errorCode: ErrorCode.NONE } : response)
+  const isPending = response.result.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT
+  const offset = checked(isPending ? { ...response, result: { errorCode: ErrorCode.NONE } } : response)
   const copies = Math.max(0, COPIED_OFFSET_EPOCH + 1 - offset.leaderEpoch)
   return { ...offset, leaderEpoch: Math.max(-1, offset.leaderEpoch), copies, isPending }
 }
 
-function checked({ errorCode, ...offset }: FetchedOffset): CommittedOffset {
-  checkResponse({ errorCode }, `offset of topic ${offset.topic} partition ${offset.partition}`)
+function checked({ result, ...offset }: FetchedOffset): CommittedOffset {
+  checkResponse(result, `offset of topic ${offset.topic} partition ${offset.partition}`)
   return offset
 }
 
@@ -200,9 +200,9 @@ function offsetsIn<T>(
   try {
     checkResponse(group, `offsets of group ${groupId}`)
     return (group as GroupResponse).topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode }) => {
+      partitions.map(({ partitionIndex, committedOffset, committedLeaderEpoch, metadata, ...result }) => {
         const place = { topic: name, partition: partitionIndex, offset: committedOffset }
-        return convert({ ...place, leaderEpoch: committedLeaderEpoch, metadata: metadata ?? '', errorCode })
+        return convert({ ...place, leaderEpoch: committedLeaderEpoch, metadata: metadata ?? '', result })
       }),
     )
   } catch (error) {

@@ -2,10 +2,12 @@ import { type Address, addressText, ErrorCode, isRetriable, VERSION } from '@mil
 import { type Api, ApiVersionsApi, encodeRequest, responseCorrelationId } from '@millrace/protocol'
 import { ClosedError, ConnectionError, KafkaError, ProtocolError, TimeoutError } from '../errors.ts'
 import { authenticate } from '../security/authentication.ts'
+import { principal } from '../security/principal.ts'
 import type { Authenticator } from '../security/sasl.ts'
 import type { TlsConnector } from '../security/tls.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import { type ClientSocket, type ClientTimer, type ClientWorld, afterPendingIo } from '../world.ts'
+import { markDenials } from './denials.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import { ResponseDecoder } from './response-decoder.ts'
 import { closedEarly, socketError } from './socket-errors.ts'
@@ -166,7 +168,9 @@ export class Connection {
   async send<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs = this.options.requestTimeoutMs): Promise<R> {
     const version = this.version(api)
     const asked = typeof request === 'function' ? (request as (version: number) => Q)(version) : request
-    return (await this.sendAs(api, version, asked, { timeoutMs })) as R
+    const response = (await this.sendAs(api, version, asked, { timeoutMs })) as R
+    markDenials({ api, request: asked, response, principal: () => principal(this.options) })
+    return response
   }
 
   /** Like `send` with a short timeout, which applies only on an idle connection: otherwise it would abort the slow request ahead of this one. */

@@ -2,7 +2,8 @@ import { addressText, ErrorCode, isRetriable } from '@millrace/base'
 import { type Api, FindCoordinatorApi } from '@millrace/protocol'
 import { ClosedError, KafkaError } from '../errors.ts'
 import { type RetryPolicy, retrying } from '../retry.ts'
-import { type ErrorFields, checkResponse } from './check-response.ts'
+import { type MissingPermission, needing } from '../security/authorization-error.ts'
+import { checkResponse, type ErrorFields, responseError } from './check-response.ts'
 import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection, Versioned } from './connection.ts'
@@ -45,6 +46,15 @@ const MANY_KEYS = 4
 /** The cached coordinator of a group that was unused for this long may be evicted. */
 const IDLE_MS = 60_000
 
+/** What the coordinators are looked up for. */
+interface Purpose {
+  readonly kind: keyof typeof KINDS
+  /** The permission that a denied lookup asks for. */
+  readonly operation: MissingPermission['operation']
+}
+
+const GROUP_MEMBER: Purpose = { kind: 'group', operation: 'read' }
+
 /** Another broker coordinates the group, or soon will: the request is retried there. */
 export const COORDINATOR_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -56,14 +66,16 @@ export const COORDINATOR_ERRORS: ReadonlySet<number> = new Set([
 export class Coordinators {
   private readonly cluster: Cluster
   private readonly pool: ConnectionPool
-  private readonly kind: keyof typeof KINDS
+  private readonly kind: Purpose['kind']
+  private readonly operation: Purpose['operation']
   private readonly known = new Map<string, Coordinator>()
   private readonly idle = new IdleNames(IDLE_MS, (groupId) => this.known.delete(groupId))
 
-  constructor(cluster: Cluster, pool: ConnectionPool, kind: keyof typeof KINDS = 'group') {
+  constructor(cluster: Cluster, pool: ConnectionPool, { kind, operation }: Purpose = GROUP_MEMBER) {
     this.cluster = cluster
     this.pool = pool
     this.kind = kind
+    this.operation = operation
   }
 
   /** Caches a coordinator that is known from another response. */
@@ -110,7 +122,7 @@ export class Coordinators {
       )
       const failed = failures.filter((failure) => failure !== null)
       const worst = failed.find((failure) => !isRetriable(failure)) ?? failed[0]
-      if (worst !== undefined) throw worst
+      if (worst !== undefined) throw needing(this.operation, worst)
     })
     return responses
   }
@@ -178,8 +190,9 @@ export class Coordinators {
     )
     const single = response.coordinators.length === 0
     const found = single ? response : response.coordinators.find(({ key }) => key === groupId)
-    checkResponse(found, `coordinator of ${this.kind} ${groupId}`)
-    const { nodeId, host, port } = found as typeof response
+    if (found?.errorCode !== ErrorCode.NONE)
+      throw needing(this.operation, responseError(found, `coordinator of ${this.kind} ${groupId}`))
+    const { nodeId, host, port } = found
     return { id: nodeId, host, port }
   }
 }

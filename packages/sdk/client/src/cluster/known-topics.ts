@@ -1,7 +1,8 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { MetadataResponse } from '@millrace/protocol'
-import { KafkaError } from '../errors.ts'
+import type { KafkaError } from '../errors.ts'
 import type { ClientWorld } from '../world.ts'
+import { responseError } from './check-response.ts'
 import { IdleNames } from './idle-names.ts'
 
 /** The metadata of a partition. */
@@ -111,7 +112,7 @@ export class KnownTopics {
     const name = topic.name ?? ''
     this.idle.used(name, this.world.now())
     if (topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.remove(name)
-    else if (topic.errorCode !== ErrorCode.NONE) return new KafkaError(topic.errorCode as ErrorCode, `topic ${name}`)
+    else if (topic.errorCode !== ErrorCode.NONE) return responseError(topic, `topic ${name}`)
     else if (!this.update(name, toMetadata(topic, this.world.now()))) return null
     this.sources.set(name, broker)
     return null

@@ -2,6 +2,7 @@ import { argument, ErrorCode, isRetriable } from '@millrace/base'
 import { ListOffsetsApi, type ListOffsetsResponse } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
 import { type RetryPolicy, retrying } from '../retry.ts'
+import { responseError } from './check-response.ts'
 import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection } from './connection.ts'
@@ -240,11 +241,9 @@ async function ask(cluster: Cluster, leader: number, { asked, rules, found }: As
   for (const query of asked) {
     const what = `topic ${query.topic} partition ${query.partition}`
     const partition = responses.get(`${query.topic}/${query.partition}`)
-    if (partition === undefined)
-      failure ??= new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
-    else if (partition.errorCode === ErrorCode.NONE)
+    if (partition?.errorCode === ErrorCode.NONE)
       found.set(query, { offset: partition.offset, timestamp: partition.timestamp })
-    else failure ??= new KafkaError(partition.errorCode as ErrorCode, what)
+    else failure ??= responseError(partition, what)
   }
   return failure
 }

@@ -1,11 +1,11 @@
-import { ErrorCode, LONG_MAX, timerMs, ZERO_UUID } from '@millrace/base'
+import { LONG_MAX, timerMs, ZERO_UUID } from '@millrace/base'
 import { FetchApi, type FetchRequest, type FetchResponse } from '@millrace/protocol'
+import { checkResponse } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { IdentifiedPartition } from '../cluster/committed-offsets.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import { upTo } from '../cluster/connection.ts'
 import { askLeader } from '../cluster/moved-work.ts'
-import { KafkaError } from '../errors.ts'
 
 export interface FetchSettings {
   readonly maxWaitMs: number
@@ -55,8 +55,7 @@ export async function fetchRecords(
       return connection.send(api, request, maxWaitMs + cluster.options.requestTimeoutMs)
     },
   )
-  if (response.errorCode !== ErrorCode.NONE)
-    throw new KafkaError(response.errorCode as ErrorCode, `fetch from broker ${leader}`)
+  checkResponse(response, `fetch from broker ${leader}`)
   return response
 }
 

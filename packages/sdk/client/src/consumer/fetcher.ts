@@ -1,5 +1,6 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { FetchResponse } from '@millrace/protocol'
+import { responseError } from '../cluster/check-response.ts'
 import { EARLIEST, LATEST, listOffsets, type OffsetOptions, readingRanges } from '../cluster/list-offsets.ts'
 import type { FoundOffset, ReadingRange, StartPosition } from '../cluster/list-offsets.ts'
 import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
@@ -7,6 +8,7 @@ import { KafkaError, mayContinue, ProtocolError } from '../errors.ts'
 import { BatchReader, extentOf } from '../records/batch-reader.ts'
 import { nameOf } from '../records/topic-partition.ts'
 import { backoff } from '../retry.ts'
+import { needing } from '../security/authorization-error.ts'
 import { type FetchPosition, fetchRecords, type FetchSettings } from './fetch-requests.ts'
 import { FOLLOWING, type Lease, UNCERTAIN } from './lease.ts'
 import type { Reading, ReadingContext } from './reading.ts'
@@ -133,7 +135,7 @@ export class Fetcher {
       else if (this.isFinished(lease)) this.leaveLog(lease, null)
     } else if (code !== ErrorCode.NONE) {
       const isNewLeader = cluster.updateLeader(lease, data.currentLeader)
-      this.retryLater(lease, new KafkaError(code, whatOf(lease)))
+      this.retryLater(lease, responseError(data, whatOf(lease)))
       if (isNewLeader && lease.failures === 1) lease.notBefore = 0
     } else if (endOffset >= 0) {
       // If the leader has no record of the last epoch, all records of that epoch are lost.
@@ -228,7 +230,7 @@ export class Fetcher {
     const { pool, signal } = this.place
     lease.isAsking = true
     await find({ pool, signal, committedOnly: this.rules.committedOnly }).catch((error: Error) => {
-      if (!signal.aborted) this.retryLater(lease, error)
+      if (!signal.aborted) this.retryLater(lease, needing('read', error))
     })
     lease.isAsking = false
     this.reading.changed()

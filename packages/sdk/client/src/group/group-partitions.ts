@@ -6,6 +6,7 @@ import { FOLLOWING, type Ownership } from '../consumer/lease.ts'
 import type { Reading } from '../consumer/reading.ts'
 import { KafkaError, mayContinue } from '../errors.ts'
 import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
+import { needing } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
 import type { PartitionReading } from './membership/assignment-reconciler.ts'
 import type { Committer } from './offsets/committer.ts'
@@ -182,7 +183,7 @@ export class GroupPartitions implements PartitionReading {
   /** The partitions of a deleted topic are revoked soon, unless it reappears. */
   private failUnlessPassing(error: unknown): void {
     const isUnknown = error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    if (!isUnknown && !mayContinue(error) && !this.parts.signal.aborted) this.parts.fail(error)
+    if (!isUnknown && !mayContinue(error) && !this.parts.signal.aborted) this.parts.fail(needing('read', error))
   }
 }
 

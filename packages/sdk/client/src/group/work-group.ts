@@ -1,6 +1,7 @@
 import { ErrorCode, MillraceError, ZERO_UUID } from '@millrace/base'
 import { HeartbeatApi, type HeartbeatRequest } from '@millrace/protocol'
 import { CLOSE_OPTIONS, CloseLimit, type CloseOptions, closingSignal } from '../closing.ts'
+import { responseError } from '../cluster/check-response.ts'
 import { type Cluster, needsCluster } from '../cluster/cluster.ts'
 import type { NewOffset } from '../cluster/committed-offsets.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
@@ -149,7 +150,7 @@ export class WorkGroup implements AsyncDisposable {
         return { ...this.member.identity, instanceId: null }
       },
     )
-    for (const [partition, code] of refused) throw new KafkaError(code, `offset of group ${group} for ${partition}`)
+    for (const [partition, result] of refused) throw responseError(result, `offset of group ${group} for ${partition}`)
   }
 
   /**

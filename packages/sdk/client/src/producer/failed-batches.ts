@@ -1,8 +1,10 @@
 import { ErrorCode, isRetriable } from '@millrace/base'
+import { responseError } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { KafkaError } from '../errors.ts'
 import { backoff } from '../retry.ts'
+import { AuthorizationError } from '../security/authorization-error.ts'
 import type { ProducerBatch } from './batch.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { MAYBE_WRITTEN, type PartitionResponse, type SentBatch, WRONG_SEQUENCE } from './requests.ts'
@@ -46,7 +48,7 @@ export class FailedBatches {
     for (const batch of others) batch.failures++
     queue.putBack(others)
     const sent = { queue, batch: first.batch }
-    if (first.outcome instanceof Error) this.handleError(sent, first.outcome)
+    if (first.outcome instanceof Error) this.handleError(sent, forTopic(queue.topic, first.outcome))
     else this.handleRejection(sent, first.outcome)
     for (const { batch } of failed) if (queue.has(batch)) this.withdrawRecords(queue, batch)
   }
@@ -68,7 +70,7 @@ export class FailedBatches {
     const { queue, batch } = sent
     const { topic, partition } = queue
     const code = response.errorCode as ErrorCode
-    const error = new KafkaError(code, `topic ${topic} partition ${partition}`, response.errorMessage)
+    const error = responseError(response, `topic ${topic} partition ${partition}`)
     const isTooLarge = code === ErrorCode.MESSAGE_TOO_LARGE || code === ErrorCode.RECORD_LIST_TOO_LARGE
     if (this.parts.canRenumber && batch.numbers !== null && WRONG_SEQUENCE.has(code)) return this.renumber(sent, error)
     if (isTooLarge && batch.count > 1) return this.splitBatch(sent)
@@ -156,4 +158,12 @@ export class FailedBatches {
     queue.putBack([batch])
     refresher.ask(queue.topic)
   }
+}
+
+/** Write permission on any topic is enough to get a producer id (KIP-679), so a producer that is denied one lacks it on its own topic. */
+function forTopic(topic: string, error: Error): Error {
+  if (!(error instanceof AuthorizationError) || error.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return error
+  const { code, codeName } = error
+  const denied = error.with({ resourceType: 'topic', resourceNames: [topic], operation: 'write' })
+  return Object.assign(denied, { code, codeName })
 }

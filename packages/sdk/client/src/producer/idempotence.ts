@@ -1,10 +1,12 @@
 import { ErrorCode } from '@millrace/base'
 import { InitProducerIdApi, ProduceApi } from '@millrace/protocol'
+import { responseError } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { KafkaError } from '../errors.ts'
 import type { BatchNumbers, ProducerEpoch } from '../records/batch-writer.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { retrying } from '../retry.ts'
+import { isAccessError } from '../security/authorization-error.ts'
 
 /** The maximum epoch of a producer id. */
 const LAST_EPOCH = 0x7ffe
@@ -57,11 +59,11 @@ export class ProducerIdentity implements ProducerIds {
   private request(): Promise<ProducerEpoch> {
     const { cluster } = this
     return retrying('producer id', cluster.retryPolicy(), async () => {
-      const { errorCode, producerId } = await cluster
+      const response = await cluster
         .sendToAny(InitProducerIdApi, NO_IDENTITY)
         .catch((error: Error) => Promise.reject(explained(error)))
-      if (errorCode !== ErrorCode.NONE) throw explained(new KafkaError(errorCode as ErrorCode, 'producer id'))
-      return { producerId, producerEpoch: 0 }
+      if (response.errorCode !== ErrorCode.NONE) throw explained(responseError(response, 'producer id'))
+      return { producerId: response.producerId, producerEpoch: 0 }
     })
   }
 }
@@ -69,10 +71,7 @@ export class ProducerIdentity implements ProducerIds {
 const NO_IDENTITY = { transactionalId: null, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }
 
 function explained(error: Error): Error {
-  if (!(error instanceof KafkaError) || error.retriable) return error
-  // Write permission on any topic is enough to get an id (KIP-679), so a non-idempotent producer would be rejected, too.
-  if (error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-    return new KafkaError(error.code, 'producer id', 'this user is not authorized to write to any topic')
+  if (!(error instanceof KafkaError) || error.retriable || isAccessError(error)) return error
   const detail = `${error.message}; without it (idempotent: false) a retry may write a record twice`
   return new KafkaError(error.code, 'the producer cannot be idempotent', detail)
 }

@@ -5,6 +5,7 @@ import { AbortError, KafkaError, sendError, TimeoutError } from '../errors.ts'
 import { approximateBytes, ownRecord } from '../records/encoder.ts'
 import type { ProducerRecord } from '../records/record.ts'
 import { before } from '../retry.ts'
+import { needing } from '../security/authorization-error.ts'
 import type { ClientTimer } from '../world.ts'
 import { type Accepted, RECORD_OVERHEAD_BYTES } from './batch.ts'
 import type { Flushes } from './flushes.ts'
@@ -125,7 +126,7 @@ export class ProducerIntake {
     const { cluster, signal } = this.parts
     return cluster.topicWith(record.partition ?? 0, record.topic, signal).then(
       () => encoding ?? record,
-      (error: Error) => error,
+      (error: Error) => needing('write', error),
     )
   }
 
@@ -220,7 +221,7 @@ export class ProducerIntake {
   /** Resolves with the topic, or an error for all its records. Expired records fail first; null when none is left. */
   private async lookUp(name: string, waiting: Fifo<Held>): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.parts
-    const looking = cluster.topic(name, signal).catch((error: Error) => error)
+    const looking = cluster.topic(name, signal).catch((error: Error) => needing('write', error))
     for (;;) {
       const { deadline } = (waiting.first as Held).accepted
       const problem = `topic ${name}: no broker returned its metadata within deliveryTimeoutMs`

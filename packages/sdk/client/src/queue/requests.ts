@@ -1,7 +1,8 @@
 import { ErrorCode } from '@millrace/base'
 import { ShareAcknowledgeApi, ShareFetchApi, type ShareFetchRequest } from '@millrace/protocol'
-import type { ErrorFields } from '../cluster/check-response.ts'
-import { KafkaError } from '../errors.ts'
+import { type ErrorFields, responseError } from '../cluster/check-response.ts'
+import type { KafkaError } from '../errors.ts'
+import { AuthorizationError } from '../security/authorization-error.ts'
 import { keyOf, type SharePartition } from './job.ts'
 import type { PartitionAcknowledgements } from './locks.ts'
 
@@ -62,8 +63,8 @@ export function partitionsOf<P extends { readonly partitionIndex: number }>(
 /** The error of a partition in a response. It is an error, too, if the broker omitted the partition. */
 export function errorOf({ topic, partition }: SharePartition, result: ErrorFields | undefined): KafkaError | null {
   if (result?.errorCode === ErrorCode.NONE) return null
-  const what = `topic ${topic} partition ${partition}`
-  return result === undefined
-    ? new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
-    : new KafkaError(result.errorCode as ErrorCode, what, result.errorMessage || null)
+  const error = responseError(result, `topic ${topic} partition ${partition}`)
+  // Requests of share groups have only the ids of topics.
+  const isTopicDenied = error instanceof AuthorizationError && error.code === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  return isTopicDenied ? error.with({ resourceNames: [topic] }) : error
 }

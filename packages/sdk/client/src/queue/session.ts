@@ -334,5 +334,5 @@ function keepsLocks(error: KafkaError): boolean {
 }
 
 function acknowledgementResult(data: PartitionData | undefined): ErrorFields | undefined {
-  return data && { errorCode: data.acknowledgeErrorCode, errorMessage: data.acknowledgeErrorMessage }
+  return data && { ...data, errorCode: data.acknowledgeErrorCode, errorMessage: data.acknowledgeErrorMessage }
 }

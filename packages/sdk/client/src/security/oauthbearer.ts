@@ -23,3 +23,13 @@ export async function* oauthbearer({ token, extensions = {} }: TokenOptions): Sa
   yield Buffer.from(SEPARATOR)
   throw new Error(`it rejected the token: ${Buffer.from(problem).toString()}`)
 }
+
+/** The claim `sub` of a JWT; null for any other token. */
+export function tokenSubject(token: string): string | null {
+  try {
+    const { sub } = JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()) as { sub?: unknown }
+    return typeof sub === 'string' && sub !== '' ? sub : null
+  } catch {
+    return null
+  }
+}

@@ -1,5 +1,5 @@
 import { noText } from './authentication.ts'
-import { oauthbearer, type TokenOptions } from './oauthbearer.ts'
+import { oauthbearer, type TokenOptions, tokenSubject } from './oauthbearer.ts'
 import { scram } from './scram.ts'
 
 /** Authentication with a user name and a password. */
@@ -21,14 +21,34 @@ export interface Authenticator {
   readonly mechanism: string
   /** For messages, such as `as alice with PLAIN`. */
   readonly name: string
+  /** The user name, or the subject of the last token; null if that has none. */
+  user(): string | null
   begin(): SaslExchange
 }
 
 export function authenticatorOf(options: SaslOptions): Authenticator {
   const { mechanism } = options
-  if (mechanism === 'OAUTHBEARER')
-    return { mechanism, name: 'with a token (OAUTHBEARER)', begin: () => oauthbearer(options) }
-  return { mechanism, name: `as ${options.username} with ${mechanism}`, begin: () => withPassword(options) }
+  if (mechanism !== 'OAUTHBEARER') {
+    const { username } = options
+    return {
+      mechanism,
+      name: `as ${username} with ${mechanism}`,
+      user: () => username,
+      begin: () => withPassword(options),
+    }
+  }
+  let subject: string | null = null
+  const token = async (): Promise<string> => {
+    const value = await options.token()
+    subject = tokenSubject(value)
+    return value
+  }
+  return {
+    mechanism,
+    name: 'with a token (OAUTHBEARER)',
+    user: () => subject,
+    begin: () => oauthbearer({ ...options, token }),
+  }
 }
 
 async function* withPassword({ mechanism, username, password: given }: PasswordOptions): SaslExchange {

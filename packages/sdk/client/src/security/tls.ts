@@ -1,7 +1,15 @@
 import { type Address, MillraceError, pemText } from '@millrace/base'
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
-import { type ConnectionOptions, createSecureContext, type SecureContextOptions } from 'node:tls'
+import { PassThrough } from 'node:stream'
+import {
+  type ConnectionOptions,
+  createSecureContext,
+  type SecureContext,
+  type SecureContextOptions,
+  // oxlint-disable-next-line no-restricted-imports -- it reads a certificate, and is never connected
+  TLSSocket,
+} from 'node:tls'
 
 /** The client's TLS options, including the trusted CAs. They are those of `tls.connect` in Node. */
 export interface TlsOptions extends Pick<
@@ -20,6 +28,8 @@ export interface TlsOptions extends Pick<
 export interface TlsConnector {
   /** Whether a client certificate is configured. */
   readonly hasCertificate: boolean
+  /** The subject of the client certificate, as brokers write it; null without one. */
+  subject(): string | null
   to(address: Address): ConnectionOptions
 }
 
@@ -27,7 +37,9 @@ export interface TlsConnector {
 export function tlsConnector(options: TlsOptions): TlsConnector {
   const { servername, checkName = true, rejectUnauthorized = true, ...certificates } = options
   const secureContext = contextOf(certificates)
+  let subject: string | null | undefined
   return {
+    subject: () => (subject ??= ownSubject(secureContext)),
     hasCertificate: certificates.cert !== undefined || certificates.pfx !== undefined,
     to: ({ host }) => {
       const name = servername ?? host
@@ -40,6 +52,14 @@ export function tlsConnector(options: TlsOptions): TlsConnector {
       }
     },
   }
+}
+
+/** Only a socket gives access to the certificate of a PKCS12 keystore. This one is never connected. */
+function ownSubject(secureContext: SecureContext): string | null {
+  const socket = new TLSSocket(new PassThrough(), { secureContext })
+  const certificate = socket.getX509Certificate()
+  socket.destroy()
+  return certificate?.subject?.split('\n').toReversed().join(',') ?? null
 }
 
 function contextOf(options: SecureContextOptions): ReturnType<typeof createSecureContext> {

@@ -158,7 +158,7 @@ describe('an idempotent producer', () => {
     const refused = { throttleTimeMs: 0, producerId: -1, producerEpoch: -1 }
     cluster.script(InitProducerIdApi, () => ({ ...refused, errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED }))
     const failed = cluster.client().producer({ lingerMs: 0 }).send({ topic: 't', value: 'a' })
-    await expect(failed).rejects.toThrow('producer id: this user is not authorized to write to any topic')
+    await expect(failed).rejects.toThrow('millrace acl add --user ANONYMOUS --topic t --allow write')
   })
 
   it('requires acks all, and is off by default with other acks', async () => {

@@ -284,7 +284,7 @@ test.each(['DescribeConfigs', 'IncrementalAlterConfigs'])('a worker that is deni
 test.each([
   ['ShareGroupHeartbeat', 'GROUP_ID_NOT_FOUND', 'another group'],
   ['ShareGroupHeartbeat', 'UNSUPPORTED_VERSION', 'share.version'],
-  ['ShareFetch', 'GROUP_AUTHORIZATION_FAILED', 'access'],
+  ['ShareFetch', 'GROUP_AUTHORIZATION_FAILED', 'administrator'],
 ] as const)('run rejects when %s fails with %s', async (api, codeName, fix) => {
   const model = new ShareModel()
   model.errors.set(api, ErrorCode[codeName])

@@ -8,7 +8,7 @@ import {
   SyncGroupApi,
   type SyncGroupResponse,
 } from '@millrace/protocol'
-import { checkResponse } from '../../cluster/check-response.ts'
+import { checkResponse, type ErrorFields } from '../../cluster/check-response.ts'
 import type { Coordinators } from '../../cluster/coordinators.ts'
 import { reactionTo } from '../../error-reactions.ts'
 import { mayContinue } from '../../errors.ts'
@@ -171,23 +171,23 @@ export class ClassicMember implements Membership {
   }
 
   private async heartbeat(): Promise<void> {
-    const { errorCode, sentMs } = await this.beat()
-    this.joinsAgainAfter(errorCode)
-    if (reactionTo(errorCode) !== 'join') this.place.session.confirmed(sentMs, this.sessionMs)
+    const response = await this.beat()
+    this.joinsAgainAfter(response)
+    if (reactionTo(response.errorCode) !== 'join') this.place.session.confirmed(response.sentMs, this.sessionMs)
     if (this.divided !== null) this.lookForPartitions(this.divided)
   }
 
-  private async beat(): Promise<{ readonly errorCode: number; readonly sentMs: number }> {
+  private async beat(): Promise<ErrorFields & { readonly sentMs: number }> {
     const { memberId, generation: generationId } = this
     const { group: groupId, instanceId: groupInstanceId } = this.rules
     const { coordinators, signal, session } = this.place
     const request = { groupId, generationId, memberId, groupInstanceId }
     const sentMs = session.look()
-    const { errorCode } = await coordinators.send(groupId, HeartbeatApi, request, {
+    const response = await coordinators.send(groupId, HeartbeatApi, request, {
       timeoutMs: responseTimeoutMs(this.place.cluster),
       signal,
     })
-    return { errorCode, sentMs }
+    return { ...response, sentMs }
   }
 
   /** A member keeps consuming while it waits for the others, so it must confirm that it is still in the group. Never rejects. */
@@ -221,10 +221,10 @@ export class ClassicMember implements Membership {
     void this.beatUntil(waiting.signal)
     try {
       const joined = await this.askToJoin()
-      if (this.joinsAgainAfter(joined.errorCode)) return
+      if (this.joinsAgainAfter(joined)) return
       const sentMs = this.place.session.look()
       const synced = await this.sync(joined)
-      if (this.joinsAgainAfter(synced.errorCode)) return
+      if (this.joinsAgainAfter(synced)) return
       this.reason = null
       const { partitions, userData } = decodeAssignment(synced.assignment)
       this.place.session.confirmed(sentMs, this.sessionMs)
@@ -240,10 +240,11 @@ export class ClassicMember implements Membership {
   }
 
   /** Whether an error requires this member to rejoin, which it then does. Throws other errors. */
-  private joinsAgainAfter(errorCode: number): boolean {
+  private joinsAgainAfter(response: ErrorFields): boolean {
+    const { errorCode } = response
     if (reactionTo(errorCode) === 'join') this.fenced()
     else if (JOINS_AGAIN.has(errorCode)) this.mustJoin = true
-    else checkResponse({ errorCode }, `group ${this.rules.group}`)
+    else checkResponse(response, `group ${this.rules.group}`)
     return errorCode !== ErrorCode.NONE
   }
 

@@ -1,4 +1,5 @@
 import { ErrorCode } from '@millrace/base'
+import { responseError } from '../../cluster/check-response.ts'
 import type { NewOffset } from '../../cluster/committed-offsets.ts'
 import { type Ownership, UNCERTAIN } from '../../consumer/lease.ts'
 import { reactionTo } from '../../error-reactions.ts'
@@ -106,10 +107,11 @@ export class Committer {
       let passing: KafkaError | null = null
       let failure: KafkaError | null = null
       for (const open of sent) {
-        const code = refused.get(nameOf(open)) ?? ErrorCode.NONE
+        const result = refused.get(nameOf(open))
+        const code = result?.errorCode ?? ErrorCode.NONE
         if (code === ErrorCode.NONE) this.committed(open)
         if (code === ErrorCode.NONE || UNKNOWN_TOPIC_ERRORS.has(code)) continue
-        const error = new KafkaError(code, whatOf(open))
+        const error = responseError(result, whatOf(open))
         // The group may have started a generation that this member is about to learn of. If the member was removed, the next heartbeat reports that.
         const reaction = code === ErrorCode.ILLEGAL_GENERATION ? 'rebalance' : reactionTo(code)
         if (reaction === 'join' && open.owner.isHeld) member().fenced()

@@ -1,6 +1,6 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { OffsetCommitApi } from '@millrace/protocol'
-import { checkResponse } from '../../cluster/check-response.ts'
+import { checkResponse, type ErrorFields, responseError } from '../../cluster/check-response.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import {
   askCommittedOffsets,
@@ -13,13 +13,14 @@ import {
 } from '../../cluster/committed-offsets.ts'
 import type { Connection } from '../../cluster/connection.ts'
 import { COORDINATOR_ERRORS, type Coordinators } from '../../cluster/coordinators.ts'
-import { KafkaError } from '../../errors.ts'
+import type { KafkaError } from '../../errors.ts'
 import { nameOf } from '../../records/topic-partition.ts'
+import { needing } from '../../security/authorization-error.ts'
 
 /** An offset in a specific topic. */
 export type OffsetInTopic = ReadOffset & IdentifiedPartition
 
-type Refused = Map<string, ErrorCode>
+type Refused = Map<string, ErrorFields>
 
 /** Reads and commits the offsets of a group as one of its members. */
 export class GroupOffsets {
@@ -47,9 +48,9 @@ export class GroupOffsets {
     )
     const what = (place: string): string => `offset of group ${groupId} for ${place}`
     const responses = new Map<string, CommittedOffset | KafkaError>(
-      found.map(({ errorCode, ...offset }) => {
+      found.map(({ result, ...offset }) => {
         const name = nameOf(offset)
-        return [name, errorCode === ErrorCode.NONE ? offset : new KafkaError(errorCode as ErrorCode, what(name))]
+        return [name, result.errorCode === ErrorCode.NONE ? offset : needing('read', responseError(result, what(name)))]
       }),
     )
     for (const place of partitions) if (!responses.has(nameOf(place))) checkResponse(undefined, what(nameOf(place)))
@@ -60,7 +61,10 @@ export class GroupOffsets {
    * Resolves with the error of each partition whose offset was not committed. Rejects when no coordinator responded within the client's retry
    * timeout. The functions are called for each attempt.
    */
-  async commit(open: () => readonly OffsetInTopic[], member: () => Committer): Promise<ReadonlyMap<string, ErrorCode>> {
+  async commit(
+    open: () => readonly OffsetInTopic[],
+    member: () => Committer,
+  ): Promise<ReadonlyMap<string, ErrorFields>> {
     const { telemetry } = this.cluster.options
     let offsets = open()
     const report = (error: Error | null): void => telemetry.committed({ group: this.groupId, offsets, error })
@@ -70,7 +74,7 @@ export class GroupOffsets {
         return this.send(connection, offsets, member)
       })
       const [first] = refused
-      report(first === undefined ? null : new KafkaError(first[1], `commit for ${first[0]}`))
+      report(first === undefined ? null : responseError(first[1], `commit for ${first[0]}`))
       return refused
     } catch (error) {
       report(error as Error)
@@ -88,17 +92,17 @@ export class GroupOffsets {
     const api = hasIds ? OffsetCommitApi : OffsetCommitByNameApi
     if (connection.version(api) <= OffsetCommitByNameApi.versions[1])
       for (const offset of offsets)
-        if (this.cluster.isReplaced(offset)) refused.set(nameOf(offset), ErrorCode.UNKNOWN_TOPIC_ID)
+        if (this.cluster.isReplaced(offset)) refused.set(nameOf(offset), { errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
     const own = refused.size === 0 ? offsets : offsets.filter((offset) => !refused.has(nameOf(offset)))
     if (own.length === 0) return refused
     const names = new Map(own.map(({ topicId, topic }) => [topicId, topic]))
     const response = await connection.send(api, commitRequest(this.groupId, member(), own))
     for (const { name, topicId, partitions } of response.topics)
-      for (const { partitionIndex, errorCode } of partitions) {
-        if (COORDINATOR_ERRORS.has(errorCode)) checkResponse({ errorCode }, `commit of group ${this.groupId}`)
+      for (const result of partitions) {
+        const { partitionIndex, errorCode } = result
+        if (COORDINATOR_ERRORS.has(errorCode)) checkResponse(result, `commit of group ${this.groupId}`)
         const topic = name === '' ? (names.get(topicId) ?? '') : name
-        if (errorCode !== ErrorCode.NONE)
-          refused.set(nameOf({ topic, partition: partitionIndex }), errorCode as ErrorCode)
+        if (errorCode !== ErrorCode.NONE) refused.set(nameOf({ topic, partition: partitionIndex }), result)
       }
     return refused
   }

@@ -8,7 +8,7 @@ import {
   ProduceApi,
   TxnOffsetCommitApi,
 } from '@millrace/protocol'
-import { checkResponse } from '../../cluster/check-response.ts'
+import { checkResponse, responseError } from '../../cluster/check-response.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { type Committer, type NewOffset, offsetsByTopic } from '../../cluster/committed-offsets.ts'
 import { ConnectionPool } from '../../cluster/connection-pool.ts'
@@ -116,7 +116,7 @@ export class TransactionalId implements ProducerIds {
     this.place = place
     this.transactionalId = place.transactionalId
     this.pool = new ConnectionPool(place.cluster.options)
-    this.coordinators = new Coordinators(place.cluster, this.pool, 'transactional id')
+    this.coordinators = new Coordinators(place.cluster, this.pool, { kind: 'transactional id', operation: 'write' })
     this.groups = new Coordinators(place.cluster, this.pool)
     // Immediately, because an open transaction of an earlier instance blocks consumers. `begin` retries it after an error.
     this.first = this.init().catch(() => undefined)
@@ -180,12 +180,13 @@ export class TransactionalId implements ProducerIds {
     await Promise.allSettled(this.asked)
     if (!this.isBegun) return true
     this.unanswered = outcome
-    const { errorCode, producerId, producerEpoch } = await this.askToEnd(outcome === 'commit')
+    const response = await this.askToEnd(outcome === 'commit')
+    const { errorCode, producerId, producerEpoch } = response
     this.unanswered = null
     this.isUnused = errorCode === ErrorCode.NONE && this.protocol.raisesEpoch
     if (this.isUnused) this.producer = { producerId, producerEpoch }
     if (errorCode === ErrorCode.NONE) return true
-    if (!NOT_OPEN.has(errorCode)) checkResponse({ errorCode }, this.name)
+    if (!NOT_OPEN.has(errorCode)) checkResponse(response, this.name)
     if (outcome === 'commit') {
       await this.end('abort').catch(() => undefined)
       if (this.fenced === null) return false
@@ -304,9 +305,10 @@ export class TransactionalId implements ProducerIds {
           groupInstanceId: instanceId,
           topics: offsetsByTopic(committed.offsets),
         })
-        for (const { errorCode } of topics.flatMap(({ partitions }) => partitions)) {
+        for (const result of topics.flatMap(({ partitions }) => partitions)) {
+          const { errorCode } = result
           if (errorCode === ErrorCode.NONE) continue
-          const error = new KafkaError(errorCode as ErrorCode, what)
+          const error = responseError(result, what)
           // The member has a new epoch, and has kept these partitions.
           throw STALE.has(errorCode) && member().epoch > epoch ? Object.assign(error, { retriable: true }) : error
         }

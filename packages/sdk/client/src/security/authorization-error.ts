@@ -1,0 +1,149 @@
+import { ErrorCode } from '@millrace/base'
+import { BatchError, KafkaError } from '../errors.ts'
+
+/** An operation on a resource that no ACL allows. It can be spread into a `NewAcl`. */
+export interface MissingPermission {
+  readonly resourceType: 'topic' | 'group' | 'cluster' | 'transactional-id'
+  /** `kafka-cluster` for the cluster. */
+  readonly resourceName: string
+  readonly operation:
+    | 'read'
+    | 'write'
+    | 'create'
+    | 'delete'
+    | 'alter'
+    | 'describe'
+    | 'describe-configs'
+    | 'alter-configs'
+    | 'idempotent-write'
+}
+
+/** What a broker has denied, and to whom. */
+export interface Denial extends Omit<MissingPermission, 'resourceName'> {
+  readonly principal: string | null
+  /** Empty if the broker does not reveal them. */
+  readonly resourceNames: readonly string[]
+}
+
+/** The error code with which brokers deny access to each type of resource. */
+export const DENIAL_CODES = {
+  topic: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  group: ErrorCode.GROUP_AUTHORIZATION_FAILED,
+  cluster: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+  'transactional-id': ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+} as const
+
+/** A message names at most this many resources. */
+const MAX_NAMED = 5
+/** Causes can form a cycle. */
+const MAX_DEPTH = 16
+const FIX =
+  'Ask an administrator to run the command in the message. If the ACL exists, look for one that denies the operation (millrace acl list), and check that the brokers map these credentials to this principal.'
+
+/** The principal lacks an ACL. The message has the command that grants it. `name` is `KafkaError`, and `code` is one of the `*_AUTHORIZATION_FAILED`. */
+export class AuthorizationError extends KafkaError {
+  override readonly fix: string = FIX
+  /** Derived from the client's credentials, e.g. `User:billing`. Null if they do not reveal it, as with an opaque token. */
+  readonly principal: string | null
+  /** Empty if the broker does not reveal the resource. */
+  readonly missing: readonly MissingPermission[]
+  readonly #what: string
+  readonly #denial: Denial
+
+  constructor(what: string, denial: Denial) {
+    const { principal, resourceType, resourceNames, operation } = denial
+    super(DENIAL_CODES[resourceType], what, explanation(denial))
+    this.principal = principal
+    this.missing = resourceNames.map((resourceName) => ({ resourceType, resourceName, operation }))
+    this.#what = what
+    this.#denial = denial
+  }
+
+  /** The same error with details that only the caller knows. */
+  with(details: Partial<Denial>): AuthorizationError {
+    return new AuthorizationError(this.#what, { ...this.#denial, ...details })
+  }
+
+  /**
+   * The error for a caller that looked a resource up in order to do `operation`. Brokers deny the lookup as `describe`, which `read`, `write`, `delete`
+   * and `alter` imply, so the command in the result suffices for both.
+   */
+  needing(operation: MissingPermission['operation']): AuthorizationError {
+    return this.#denial.operation === 'describe' ? this.with({ operation }) : this
+  }
+}
+
+/** Applies `AuthorizationError.needing`, and returns other errors as they are. */
+export function needing<E>(operation: MissingPermission['operation'], error: E): E | AuthorizationError {
+  return error instanceof AuthorizationError ? error.needing(operation) : error
+}
+
+/** Whether the error is, or was caused by, an `AuthorizationError` or a 401 or 403 of the schema registry. Also looks at each item of a `BatchError`. */
+export function isAuthorizationError(error: unknown): boolean {
+  return findAuthorizationError(error) !== null
+}
+
+/** The error for which `isAuthorizationError` is true, whose message names the missing ACL; null if there is none. */
+export function findAuthorizationError(error: unknown): Error | null {
+  return findCause(error, isDenial)
+}
+
+/** Whether the error is about the application's permissions or credentials, so that it says nothing about the record that was being handled. */
+export function isAccessError(error: unknown): boolean {
+  const isRejectedLogin = (one: Error): boolean =>
+    one instanceof KafkaError && one.code === ErrorCode.SASL_AUTHENTICATION_FAILED
+  return findCause(error, (one) => isDenial(one) || isRejectedLogin(one)) !== null
+}
+
+/** Errors of other packages, such as `RegistryError`, mark themselves with `accessDenied`. */
+function isDenial(error: Error): boolean {
+  if (error instanceof KafkaError) return Object.values<number>(DENIAL_CODES).includes(error.code)
+  return (error as { readonly accessDenied?: unknown }).accessDenied === true
+}
+
+function findCause(error: unknown, matches: (error: Error) => boolean): Error | null {
+  let level = new Set([error])
+  for (let depth = 0; depth < MAX_DEPTH && level.size > 0; depth++) {
+    const errors = [...level].filter((one) => one instanceof Error)
+    const found = errors.find(matches)
+    if (found !== undefined) return found
+    level = new Set(errors.flatMap(causes))
+  }
+  return null
+}
+
+function causes(error: Error): readonly unknown[] {
+  if (error instanceof BatchError) return error.outcomes
+  return error instanceof AggregateError ? [...(error.errors as unknown[]), error.cause] : [error.cause]
+}
+
+function explanation({ principal, resourceType, resourceNames, operation }: Denial): string {
+  const noun = resourceType.replace('-', ' ')
+  const named = resourceNames.slice(0, MAX_NAMED)
+  const others = resourceNames.length > named.length ? ` and ${resourceNames.length - named.length} more` : ''
+  const resources =
+    resourceType === 'cluster'
+      ? 'the cluster'
+      : named.length === 0
+        ? `a ${noun} that the broker does not name`
+        : `the ${noun}${named.length > 1 ? 's' : ''} ${named.join(', ')}${others}`
+  const verb = operation.endsWith('-configs') ? operation.replace('-', ' the ') + ' of' : operation
+  const commands = (named.length === 0 ? ['NAME'] : named).map((resourceName) =>
+    grantCommand(principal, { resourceType, resourceName, operation }),
+  )
+  return `${principal ?? 'this user'} is not authorized to ${verb} ${resources}. Grant it with: ${commands.join(' && ')}`
+}
+
+/** The `millrace acl add` command that grants a permission, quoted for a POSIX shell. An unknown principal is written as `USER`. */
+export function grantCommand(principal: string | null, permission: MissingPermission): string {
+  const { resourceType, resourceName, operation } = permission
+  // The command takes a name that has a type of its own as the whole principal.
+  const user = principal?.replace(/^User:(?![A-Za-z]+:.)/, '') ?? 'USER'
+  const resource = resourceType === 'cluster' ? '--cluster' : option(resourceType, resourceName)
+  return `millrace acl add ${option('user', user)} ${resource} --allow ${operation}`
+}
+
+function option(name: string, value: string): string {
+  const quoted = /^[\w.@:/+-]+$/.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`
+  return `--${name}${value.startsWith('-') ? '=' : ' '}${quoted}`
+}

@@ -1,0 +1,16 @@
+import type { Authenticator } from './sasl.ts'
+import type { TlsConnector } from './tls.ts'
+
+/**
+ * The principal that brokers with default settings derive from these credentials; null if the credentials do not reveal it. No API reports it, so
+ * it is used only in messages.
+ */
+export function principal(credentials: {
+  readonly authenticator: Authenticator | null
+  readonly tls: TlsConnector | null
+}): string | null {
+  const { authenticator, tls } = credentials
+  const user =
+    authenticator !== null ? authenticator.user() : tls?.hasCertificate === true ? tls.subject() : 'ANONYMOUS'
+  return user === null ? null : `User:${user}`
+}
