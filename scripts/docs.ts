@@ -1,13 +1,17 @@
 // The documentation check: every file that a page names, and every link between pages, must exist. A code block that names a file after its
 // language, as in ```ts packages/sdk/client/src/index.ts, must be that file; `--write` copies it there. ```ts part of FILE must be lines of it.
-// The references of commands and settings must be what the code generates; `--write` updates them, too.
+// The references of commands, settings and ACLs must be what the code generates; `--write` updates them, too.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
+import { aclTable } from './references/acls.ts'
 import { commandReference } from './references/commands.ts'
+import { withGenerated } from './references/markdown.ts'
 import { settingsReference } from './references/settings.ts'
 import { ROOT, workspacePackages } from './workspace.ts'
 
-const GENERATED: Readonly<Record<string, () => string>> = {
+/** Each function gets the current text of its page. */
+const GENERATED: Readonly<Record<string, (text: string) => string>> = {
+  'docs/reference/acls.md': (text) => withGenerated(text, aclTable()),
   'docs/reference/cli.md': commandReference,
   'docs/reference/settings.md': settingsReference,
 }
@@ -63,7 +67,7 @@ for (const page of pages) {
   const path = join(ROOT, page)
   if (!existsSync(path)) continue
   let text = readFileSync(path, 'utf8')
-  const current = GENERATED[page.replaceAll(sep, '/')]?.() ?? withSources(page, text)
+  const current = GENERATED[page.replaceAll(sep, '/')]?.(text) ?? withSources(page, text)
   if (text !== current && process.argv.includes('--write')) writeFileSync(path, (text = current))
   else if (text !== current) problems.push(`${page} is out of date; run node scripts/docs.ts --write`)
   checkParts(page, text)

@@ -2,6 +2,12 @@
 
 export const GENERATED_NOTICE = '<!-- Generated from the code. To update it, run: node scripts/docs.ts --write -->'
 
+/** Replaces what a page has between the notice and the end marker. */
+export function withGenerated(text: string, generated: string): string {
+  const start = text.indexOf(GENERATED_NOTICE) + GENERATED_NOTICE.length
+  return `${text.slice(0, start)}\n\n${generated}\n\n${text.slice(text.indexOf('<!-- End of generated text -->'))}`
+}
+
 export function code(text: string): string {
   return `\`${text}\``
 }

@@ -1,3 +1,4 @@
+import { aclsFor, APPLICATION_ACLS } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Ended, jsonLines, run } from './command.ts'
@@ -31,6 +32,41 @@ describe('millrace acl', () => {
     const none = ['list', '--user', 'ann']
     expect(await acl(...none)).toEqual({ code: 0, stdout: '', stderr: 'No ACLs were found.\n' })
     expect(await acl(...none, '--json')).toEqual({ code: 0, stdout: '', stderr: '' })
+  })
+
+  it('grants and revokes the ACLs of a kind of application', async () => {
+    const billing = '--for consumer --user billing --topic orders,returns,refunds-* --group billing'.split(' ')
+    const listed = async () => jsonLines(await acl('list', '--user', 'billing', '--json'))
+    const expected = aclsFor({
+      user: 'billing',
+      kind: 'consumer',
+      topics: ['orders', 'returns', 'refunds-*'],
+      group: 'billing',
+    })
+    expect(jsonLines(await acl('add', ...billing, '--dry-run', '--json'))).toEqual(expected)
+    expect(await listed()).toEqual([])
+    expect((await acl('add', ...billing)).stdout).toMatch(
+      /topic +refunds-… +User:billing +allow +read[^]*4 ACLs were added/,
+    )
+    expect(new Set(await listed())).toEqual(new Set(expected))
+    expect((await acl('remove', ...billing)).stdout).toBe('4 ACLs were removed.\n')
+  })
+
+  it.each([
+    ['--for queue --topic jobs', 'The ACLs for "queue" require --group.'],
+    [
+      '--for producer --topic a --group g',
+      'do not use --group.\nThe parameters of this kind are --topic, --transactional-id.',
+    ],
+    ['--for producer --topic a --allow read', 'cannot be used with'],
+    ['--for producer --topic a --prefixed', "'orders-*'"],
+    ['--for producer --topic a,', 'non-empty'],
+    ['--topic a --output b --allow read', 'require --for'],
+    ['--for everything', Object.keys(APPLICATION_ACLS).join(', ')],
+  ])('refuses %s', async (args, message) => {
+    const { code, stderr } = await acl('add', '--user', 'ann', ...args.split(' '))
+    expect(stderr).toContain(message)
+    expect(code).toBe(2)
   })
 
   it('says what is missing or wrong in an ACL', async () => {

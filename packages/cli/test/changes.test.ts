@@ -1,11 +1,11 @@
 import { createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 
 let cluster: TestCluster
 
-const changes = (...args: string[]): Promise<Ended> => run(['changes', ...args, '-b', cluster.bootstrap.join(',')])
+const changes = (...args: string[]): Promise<Ended> => run(['changes', ...args, ...connectTo(cluster)])
 
 beforeAll(async () => {
   cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' } })
@@ -35,7 +35,7 @@ describe('millrace changes', () => {
   })
 
   it('still lists the changes when a program has written something else into the topic', async () => {
-    const client = createClient({ bootstrap: cluster.bootstrap, clientId: '__admin_client' })
+    const client = createClient({ ...cluster.connection, clientId: '__admin_client' })
     const time = '2026-01-31T12:00:00.000Z'
     const others = ['text', { time, changes: [null] }, { time, changes: [{ settings: 1 }] }, { time: '?', changes: [] }]
     for (const value of others) await client.producer().send({ topic: '__changes', value: JSON.stringify(value) })

@@ -1,7 +1,7 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run, start } from './command.ts'
+import { connectTo, type Ended, jsonLines, run, start } from './command.ts'
 
 const PROPERTIES = { 'offsets.topic.num.partitions': '4', 'offsets.topic.replication.factor': '2' }
 const LEADER_RATE = 'leader.replication.throttled.rate'
@@ -12,7 +12,7 @@ async function until(look: () => Promise<boolean> | boolean): Promise<void> {
 }
 
 function commandsFor(cluster: TestCluster): (...args: string[]) => Promise<Ended> {
-  return (...args) => run(['cluster', ...args, '-b', cluster.bootstrap.join(',')])
+  return (...args) => run(['cluster', ...args, ...connectTo(cluster)])
 }
 
 /** A producer that writes and a group that reads, until `end`. */
@@ -109,7 +109,7 @@ describe('millrace cluster', () => {
       { type: 'broker', name: '1', changes: { [LEADER_RATE]: '1000' } },
       { type: 'topic', name: 't', changes: { [THROTTLED]: '0:1' } },
     ])
-    const drain = start(['cluster', 'drain', '1', '--json', '-b', cluster.bootstrap.join()])
+    const drain = start(['cluster', 'drain', '1', '--json', ...connectTo(cluster)])
     await until(async () => (await admin.reassignments()).length > 0)
     drain.kill('SIGINT')
     const stopped = await drain.ended
@@ -214,7 +214,7 @@ describe('millrace cluster', () => {
   it('removes the active controller, and takes it back with its old disk and with a new one', async () => {
     await using cluster = await createTestCluster({ nodes: 3 })
     const { admin } = cluster.client
-    const at = ['-b', cluster.bootstrap.join(',')]
+    const at = connectTo(cluster)
     const voters = async () => (await admin.quorum.describe()).voters.map(({ id }) => id).toSorted((a, b) => a - b)
     const { leaderId } = await admin.quorum.describe()
     for (const wipe of [false, true]) {
@@ -239,7 +239,7 @@ describe('millrace cluster', () => {
     await using cluster = await createTestCluster({ nodes: 4 })
     const { admin } = cluster.client
     const command = commandsFor(cluster)
-    const removal = start(['cluster', 'drain', '4', '--remove', '-b', cluster.bootstrap.join()])
+    const removal = start(['cluster', 'drain', '4', '--remove', ...connectTo(cluster)])
     await until(async () => !(await admin.quorum.describe()).voters.some(({ id }) => id === 4))
     removal.kill('SIGINT')
     await removal.ended

@@ -1,9 +1,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
-import { createReadStream, openSync } from 'node:fs'
+import { createReadStream, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { PassThrough, Readable, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
+import { propertyText } from '@millrace/base'
+import type { TestLogin } from '@millrace/testing'
 import { runCommandLine } from '../src/command-line.ts'
 import { type CommandProcess, withCommandProcess } from '../src/command-process.ts'
 
@@ -20,6 +24,37 @@ for (const name of ['MILLRACE_BOOTSTRAP', 'npm_package_name', 'npm_lifecycle_eve
 
 /** Commands ask the system whether their input is a file. Like a pipe, this is not one. */
 const NO_FILE = openSync('/dev/null', 'r')
+
+/** A test cluster, or one of its users. */
+type Login = Pick<TestLogin, 'connection' | 'clientProperties'>
+
+const files = new Map<Login['clientProperties'], string>()
+let filesDirectory: string | undefined
+
+/** The path of a client properties file, which is removed when the process exits. */
+export function propertiesFile({ clientProperties }: Login): string {
+  const known = files.get(clientProperties)
+  if (known !== undefined) return known
+  if (filesDirectory === undefined) {
+    const directory = (filesDirectory = mkdtempSync(join(tmpdir(), 'millrace-logins-')))
+    process.on('exit', () => rmSync(directory, { recursive: true, force: true }))
+  }
+  const path = join(filesDirectory, `${files.size}.properties`)
+  writeFileSync(
+    path,
+    Object.entries(clientProperties)
+      .map(([key, value]) => `${key}=${propertyText(value)}\n`)
+      .join(''),
+  )
+  files.set(clientProperties, path)
+  return path
+}
+
+/** The arguments with which a command connects, whether the cluster is secured or not. */
+export function connectTo(login: Login): string[] {
+  const { bootstrap, sasl } = login.connection
+  return ['-b', bootstrap.join(), ...(sasl === undefined ? [] : ['--command-config', propertiesFile(login)])]
+}
 
 type Input = Readable & { readonly fd?: number }
 

@@ -1,6 +1,6 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { ended, input, jsonLines, run, start, startProcess, watchOutput } from './command.ts'
+import { connectTo, ended, input, jsonLines, run, start, startProcess, watchOutput } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]
@@ -8,7 +8,7 @@ let topics = 0
 
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1 })
-  at = ['-b', cluster.bootstrap.join(',')]
+  at = connectTo(cluster)
 })
 
 afterAll(async () => {
@@ -92,7 +92,7 @@ describe('millrace topic', () => {
 
   it('shows which partitions have no leader', async () => {
     await using broken = await createTestCluster({ properties: { 'log.dirs': '/data,/more' } })
-    const there = ['-b', broken.bootstrap.join(',')]
+    const there = connectTo(broken)
     await broken.client.admin.createTopic({ name: 't', partitions: 2 })
     const unavailable = (...args: string[]) => run(['topic', 'describe', '--unavailable-partitions', ...args, ...there])
     expect(await unavailable()).toEqual({ code: 0, stdout: '', stderr: 'Every partition has a leader.\n' })

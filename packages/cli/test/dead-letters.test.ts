@@ -5,7 +5,7 @@ import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test } from 'vitest'
 import { runSnippet } from '../../node/testing/test/client/snippets.ts'
 import { QUICK_COORDINATORS } from '../../node/testing/test/quick-groups.ts'
-import { type Ended, jsonLines, run, start } from './command.ts'
+import { connectTo, type Ended, jsonLines, run, start } from './command.ts'
 
 const cluster = await createTestCluster({ nodes: 1, properties: QUICK_COORDINATORS })
 afterAll(() => cluster.close())
@@ -13,7 +13,7 @@ afterAll(() => cluster.close())
 const PAGE = 'develop/dead-letters'
 const QUEUE_PAGE = 'develop/queues'
 const PATIENT = { timeout: 60_000 }
-const BOOTSTRAP = ['-b', cluster.bootstrap.join(',')]
+const BOOTSTRAP = connectTo(cluster)
 const millrace = (line: string): Promise<Ended> =>
   run([...(line.match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replaceAll('"', '')), ...BOOTSTRAP])
 
@@ -32,7 +32,7 @@ async function follow(heading: string, guide = PAGE): Promise<void> {
 
 /** Starts the worker of the guide, and returns the function that stops it. */
 function startWorker(env: object, log: (line: string) => void, guide = PAGE): () => Promise<unknown> {
-  const client: Client = createClient({ bootstrap: cluster.bootstrap })
+  const client: Client = createClient(cluster.connection)
   const scope = { createClient: () => client, text, process: { env, once: () => undefined }, console: { log } }
   const running = runSnippet(guide, 'Run a worker', { scope })
   return () => Promise.all([client.close(), running])

@@ -1,12 +1,12 @@
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 import { PATIENT_MEMBER, patientKafka } from '../../node/testing/test/patient-kafka.ts'
 
 const TOPIC = 'orders'
 let cluster: TestCluster
 
-const group = (...args: string[]): Promise<Ended> => run(['group', ...args, '-b', cluster.bootstrap.join(',')])
+const group = (...args: string[]): Promise<Ended> => run(['group', ...args, ...connectTo(cluster)])
 
 /** Ten records in partition 0, four of them read by `late`; `done` has read everything. */
 beforeAll(async () => {
@@ -89,7 +89,7 @@ describe('millrace group lag', () => {
     const odd = await run(['group', 'lag', '--http', ''])
     expect([odd.code, odd.stderr]).toEqual([2, expect.stringContaining('host:port')])
     await using without = await createTestCluster()
-    const none = await run(['group', 'lag', '-b', without.bootstrap.join(',')])
+    const none = await run(['group', 'lag', ...connectTo(without)])
     expect([none.code, none.stderr]).toEqual([
       1,
       expect.stringMatching(/Node 1 has no HTTP endpoint[^]*http\.listener/),

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 import { PATIENT_MEMBER, patientKafka } from '../../node/testing/test/patient-kafka.ts'
 
 const ORDERS = 'orders'
@@ -14,7 +14,7 @@ let cluster: TestCluster
 let consumer: Consumer
 let memberId: string
 
-const group = (...args: string[]): Promise<Ended> => run(['group', ...args, '-b', cluster.bootstrap.join(',')])
+const group = (...args: string[]): Promise<Ended> => run(['group', ...args, ...connectTo(cluster)])
 const committed = async (name: string): Promise<(string | number)[][]> =>
   (await cluster.client.admin.groups.offsets(name)).map(({ topic, partition, offset }) => [topic, partition, offset])
 

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { input, run } from './command.ts'
+import { connectTo, input, run } from './command.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-missing-'))
 let cluster: TestCluster
@@ -12,7 +12,7 @@ let at: string[]
 
 beforeAll(async () => {
   cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' } })
-  at = ['-b', cluster.bootstrap.join()]
+  at = connectTo(cluster)
 })
 
 afterAll(async () => {

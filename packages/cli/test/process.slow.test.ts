@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ended, MAIN, runProcess, startProcess } from './command.ts'
+import { connectTo, ended, MAIN, runProcess, startProcess } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]
@@ -12,7 +12,7 @@ let topics = 0
 
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1 })
-  at = ['-b', cluster.bootstrap.join(',')]
+  at = connectTo(cluster)
 })
 
 afterAll(async () => {
@@ -70,7 +70,7 @@ describe('millrace produce', () => {
   it('reports what was not written when the brokers do not answer, and ends at once at a second signal', async () => {
     await using mortal = await createTestCluster({ nodes: 1 })
     await mortal.client.admin.createTopic({ name: 'orders', partitions: 1 })
-    const child = startProcess('produce', 'orders', '--json', '-b', mortal.bootstrap.join(','))
+    const child = startProcess('produce', 'orders', '--json', ...connectTo(mortal))
     child.stdin.write('one\n')
     await once(child.stdout, 'data')
     mortal.kill(1)

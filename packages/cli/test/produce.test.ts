@@ -1,6 +1,6 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { input, jsonLines, openInput, run, start } from './command.ts'
+import { connectTo, input, jsonLines, openInput, run, start } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]
@@ -8,7 +8,7 @@ let topics = 0
 
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1 })
-  at = ['-b', cluster.bootstrap.join(',')]
+  at = connectTo(cluster)
 })
 
 afterAll(async () => {

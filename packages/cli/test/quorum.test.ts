@@ -1,10 +1,10 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 
 let cluster: TestCluster
 
-const quorum = (...args: string[]): Promise<Ended> => run(['quorum', ...args, '-b', cluster.bootstrap.join(',')])
+const quorum = (...args: string[]): Promise<Ended> => run(['quorum', ...args, ...connectTo(cluster)])
 
 beforeAll(async () => {
   const properties = { 'controller.quorum.voters': '1@node1:1' }

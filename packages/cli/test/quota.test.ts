@@ -1,10 +1,10 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 
 let cluster: TestCluster
 
-const quota = (...args: string[]): Promise<Ended> => run(['quota', ...args, '-b', cluster.bootstrap.join(',')])
+const quota = (...args: string[]): Promise<Ended> => run(['quota', ...args, ...connectTo(cluster)])
 
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1 })

@@ -1,13 +1,13 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]
 
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 3, properties: { 'min.insync.replicas': '1' } })
-  at = ['-b', cluster.bootstrap.join(',')]
+  at = connectTo(cluster)
 })
 
 afterAll(() => cluster.close())

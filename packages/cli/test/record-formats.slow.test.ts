@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, input, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, input, jsonLines, run } from './command.ts'
 
 let cluster: TestCluster
 let folder: string
@@ -30,12 +30,12 @@ function file(name: string, content: string): string {
 }
 
 function produce(topic: string, lines: string | Buffer, ...args: string[]): Promise<Ended> {
-  const at = ['-b', cluster.bootstrap.join(), '--registry', cluster.registry]
+  const at = [...connectTo(cluster), '--registry', cluster.registry]
   return run(['produce', topic, ...args, ...at], input([lines]))
 }
 
 async function consume(topic: string, ...args: string[]): Promise<string> {
-  const { stdout } = await run(['consume', topic, '-e', ...args, '-b', cluster.bootstrap.join()])
+  const { stdout } = await run(['consume', topic, '-e', ...args, ...connectTo(cluster)])
   return stdout
 }
 
@@ -173,7 +173,7 @@ describe('a record that cannot be decoded', () => {
     const topic = await newTopic()
     await produce(topic, '{"id":1}\n', '--schema', file('order.avsc', ORDER))
     const [port] = await freePorts(1)
-    const args = ['consume', topic, '-e', '--registry', `http://127.0.0.1:${port}`, '-b', cluster.bootstrap.join()]
+    const args = ['consume', topic, '-e', '--registry', `http://127.0.0.1:${port}`, ...connectTo(cluster)]
     const { code, stderr } = await run(args)
     expect(code).toBe(1)
     expect(stderr).toMatch(/cannot reach the schema registry at [^]*--registry/)
@@ -186,7 +186,7 @@ it.each([
   [['produce', 't', '--message', 'Order'], /--message needs a schema/],
   [['produce', 't', '--reference', 'a'], /--reference needs --schema/],
 ])('%j ends with 2', async (args, problem) => {
-  const { code, stderr } = await run([...args, '-b', cluster.bootstrap.join()])
+  const { code, stderr } = await run([...args, ...connectTo(cluster)])
   expect(stderr).toMatch(problem)
   expect(code).toBe(2)
 })

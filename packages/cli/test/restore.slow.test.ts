@@ -6,7 +6,7 @@ import { IoError } from '@millrace/base'
 import { createClient, type RestoreReport } from '@millrace/client'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { type Ended, ended, run, startProcess, watchOutput } from './command.ts'
+import { connectTo, type Ended, ended, run, startProcess, watchOutput } from './command.ts'
 
 const TIERED = { 'remote.storage.enable': 'true' }
 const QUICK = {
@@ -63,7 +63,7 @@ class Site {
   }
 
   restore(cluster: TestCluster, ...args: string[]): Promise<Ended> {
-    return run(['restore', this.url, '-b', cluster.bootstrap.join(), ...args])
+    return run(['restore', this.url, ...connectTo(cluster), ...args])
   }
 
   async report(cluster: TestCluster, ...args: string[]): Promise<RestoreReport> {
@@ -201,7 +201,7 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     await site.snapshot()
     expect((await site.report(owner, '--dry-run')).topics).toHaveLength(1)
     const next = await site.cluster({ topics: { mine: { partitions: 1 } } })
-    expect((await run(['restore', 'file:///other', '-b', next.bootstrap.join()])).stderr).toContain('not file:///other')
+    expect((await run(['restore', 'file:///other', ...connectTo(next)])).stderr).toContain('not file:///other')
     expect(await site.restore(next)).toMatchObject({ code: 1, stderr: expect.stringContaining('has 1 topic (mine)') })
     await next.client.admin.deleteTopic('mine')
     expect((await site.restore(next)).stderr).toContain('--max-replication-factor 1')
@@ -236,7 +236,7 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     const objects = site.files('{snapshots,topics}/**')
     next.kill(1)
     await next.start(1)
-    await using application = createClient({ bootstrap: next.bootstrap, retryTimeoutMs: 300 })
+    await using application = createClient({ ...next.connection, retryTimeoutMs: 300 })
     await expect(
       application.admin.groups.alterOffsets('early', [{ topic: 'orders', partition: 0, offset: 0 }]),
     ).rejects.toThrow(/closed/)
@@ -316,7 +316,7 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     lost.kill(1)
     const next = await site.cluster({ properties: { 'group.min.session.timeout.ms': '100' } })
     const group = { group: 'early', topics: [/^orders$/], protocol: 'classic', sessionTimeoutMs: 4000 } as const
-    await using client = createClient({ bootstrap: next.bootstrap, metadataMaxAgeMs: 300 })
+    await using client = createClient({ ...next.connection, metadataMaxAgeMs: 300 })
     await using consumer = client.consumer({ ...group, from: 'earliest' })
     const records = consumer[Symbol.asyncIterator]()
     const first = records.next()

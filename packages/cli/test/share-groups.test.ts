@@ -1,7 +1,7 @@
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test } from 'vitest'
 import { QUICK_COORDINATORS } from '../../node/testing/test/quick-groups.ts'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 
 const cluster = await createTestCluster({ nodes: 1, properties: QUICK_COORDINATORS })
 afterAll(() => cluster.close())
@@ -9,7 +9,7 @@ const { admin } = cluster.client
 
 const NOT_EMPTY = { codeName: 'NON_EMPTY_GROUP' }
 const PATIENT = { timeout: 60_000 }
-const millrace = (line: string): Promise<Ended> => run([...line.split(' '), '-b', cluster.bootstrap.join(',')])
+const millrace = (line: string): Promise<Ended> => run([...line.split(' '), ...connectTo(cluster)])
 const words = async (line: string): Promise<string> => (await millrace(line)).stdout.trim().replaceAll(/ +/g, ' ')
 
 /** A topic with three records, and a share group of the same name that starts at the second. */

@@ -1,7 +1,7 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import type { Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run, start } from './command.ts'
+import { connectTo, type Ended, jsonLines, run, start } from './command.ts'
 import { patientKafka } from '../../node/testing/test/patient-kafka.ts'
 
 /** It would clear the terminal, and print a line of its own. */
@@ -10,13 +10,13 @@ const SHOWN = String.raw`a'b\u001b[2J\nall is well`
 let cluster: TestCluster
 let producer: Producer
 
-const millrace = (...args: string[]): Promise<Ended> => run([...args, '-b', cluster.bootstrap.join(',')])
+const millrace = (...args: string[]): Promise<Ended> => run([...args, ...connectTo(cluster)])
 
 function onTerminal(
   args: readonly string[],
   terminal: readonly ('stdout' | 'stderr')[] = ['stdout', 'stderr'],
 ): Promise<Ended> {
-  return start([...args, '-b', cluster.bootstrap.join(',')], { terminal }).ended
+  return start([...args, ...connectTo(cluster)], { terminal }).ended
 }
 
 beforeAll(async () => {

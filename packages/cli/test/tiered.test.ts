@@ -1,6 +1,6 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 
 /** Each of these fills a segment. */
 const VALUES = ['a', 'b', 'c'].map((letter) => letter.repeat(600_000))
@@ -8,7 +8,7 @@ const PLACES = [{ topic: 'events', partition: 0 }]
 
 let cluster: TestCluster
 
-const topic = (...args: string[]): Promise<Ended> => run(['topic', ...args, '-b', cluster.bootstrap.join(',')])
+const topic = (...args: string[]): Promise<Ended> => run(['topic', ...args, ...connectTo(cluster)])
 
 beforeAll(async () => {
   cluster = await createTestCluster({ tieredStorage: true, http: true })

@@ -1,14 +1,13 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import type { Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 import { patientKafka } from '../../node/testing/test/patient-kafka.ts'
 
 let cluster: TestCluster
 let producer: Producer
 
-const transaction = (...args: string[]): Promise<Ended> =>
-  run(['transaction', ...args, '-b', cluster.bootstrap.join(',')])
+const transaction = (...args: string[]): Promise<Ended> => run(['transaction', ...args, ...connectTo(cluster)])
 
 /** `billing` has an open transaction in partition 1 of `orders`. */
 beforeAll(async () => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { run } from './command.ts'
+import { connectTo, run } from './command.ts'
 
 // The lines have the form that Apache Kafka 4.3.1 prints. The number of iterations stands for the password.
 const KEY = Buffer.alloc(32, 7).toString('base64')
@@ -29,7 +29,7 @@ it('a second import names the users that the source has removed since the first'
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const takeOver = (text: readonly string[]) => {
     writeFileSync(join(folder, 'users.txt'), text.join('\n'))
-    return run(['user', 'import', join(folder, 'users.txt'), '-b', cluster.bootstrap.join()])
+    return run(['user', 'import', join(folder, 'users.txt'), ...connectTo(cluster)])
   }
   expect((await takeOver(FIRST)).stdout).toBe('Took over 3 users: ann, bob, cyd\n')
   const { stdout, stderr } = await takeOver([...FIRST, ...SECOND])

@@ -1,3 +1,4 @@
+import type { ApplicationKind } from '@millrace/client'
 import { type Command, Option } from 'commander'
 import { unsigned, integer, collect, withCluster } from './options.ts'
 
@@ -124,12 +125,29 @@ function withEntity(command: Command): Command {
     .option('--ip-defaults', 'default quota for all IP addresses')
 }
 
+/** Listed here, so that the command line is parsed without loading the client. */
+const APPLICATION_KINDS: readonly ApplicationKind[] = [
+  'producer',
+  'consumer',
+  'queue',
+  'send-back',
+  'streams',
+  'connector',
+  'source-connector',
+  'sink-connector',
+  'registry',
+  'console',
+  'monitor',
+  'migration',
+  'chaos',
+]
+
 export function addAcl(program: Command): void {
   const acl = program.command('acl').description('list, add and remove ACLs')
   const load = () => import('../commands/acl.ts')
   const forResource = (command: Command): Command =>
     withCluster(command)
-      .option('--topic <name>', "topic name, or '*' for all topics")
+      .option('--topic <name,...>', "topic names, or '*' for all topics")
       .option('--group <id>', "group id, or '*' for all groups")
       .option('--transactional-id <id>', "transactional id, or '*' for all ids")
       .option('--cluster', 'the cluster resource')
@@ -140,11 +158,21 @@ export function addAcl(program: Command): void {
       .option('--allow <operations>', 'operations to allow, such as read,write or all')
       .option('--deny <operations>', 'operations to deny; deny takes precedence over allow')
       .option('--host <address>', 'client IP address the ACL applies to')
+      .addOption(
+        new Option('--for <kind>', 'all ACLs that this kind of application needs; a name that ends with * is a prefix')
+          .choices(APPLICATION_KINDS)
+          .conflicts(['allow', 'deny', 'cluster']),
+      )
+      .option('--table <name,...>', 'with --for: the topics that a streams application reads as tables')
+      .option('--output <name,...>', 'with --for: the topics to which the application writes results')
+      .option('--dead-letter-topic <name>', 'with --for: the dead letter topic')
+      .option('--name <name>', 'with --for: the name of the streams application or connector')
   forResource(acl.command('list'))
     .description('list all ACLs, those of a user, or those that apply to a resource')
     .action(async (options) => (await load()).listAcls(options))
   forAcl(acl.command('add'))
-    .description('add ACLs that allow or deny operations on a resource')
+    .description('add ACLs that allow or deny operations on a resource, or those of a kind of application')
+    .option('--dry-run', 'print the ACLs without adding them')
     .action(async (options) => (await load()).addAcls(options))
   forAcl(acl.command('remove'))
     .description('remove the ACLs that were added with the same options')

@@ -85,10 +85,8 @@ export function addDev(program: Command): void {
 export function addDemo(program: Command): void {
   alias(program.command('demo'), '--bootstrap-server <host:port,...>', 'bootstrap')
     .description('run a simulated ride-hailing workload on three nodes: thousands of records per second, three groups')
-    .option(
-      '-b, --bootstrap <host:port,...>',
-      'use an existing cluster without authentication; the demo topics are deleted on exit',
-    )
+    .option('-b, --bootstrap <host:port,...>', 'use an existing cluster; the demo topics are deleted on exit')
+    .option('--command-config <file>', 'Kafka client properties file for the existing cluster')
     .option('-p, --port <port>', 'client port of the first node; other nodes use consecutive ports', unsigned, 9092)
     .option('--drivers <count>', 'number of drivers; each sends one position per second', unsigned, 3_000)
     .option(
@@ -224,5 +222,11 @@ export function addChaos(program: Command): void {
     )
     .option('--containers <names>', 'containers of the existing cluster to kill, pause and restart')
     .option('--json', 'print the result as one line of JSON')
-    .action(async (options) => (await import('../commands/chaos.ts')).chaos(options))
+    .action(async (options, command: Command) => {
+      // The variable alone must not turn a local run into one against the user's cluster.
+      const isNamed = options.bootstrap !== undefined || command.getOptionValueSource('commandConfig') === 'cli'
+      await (
+        await import('../commands/chaos.ts')
+      ).chaos({ ...options, commandConfig: isNamed ? options.commandConfig : undefined })
+    })
 }

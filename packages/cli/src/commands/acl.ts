@@ -1,4 +1,5 @@
-import type { Acl, AclFilter, NewAcl } from '@millrace/client'
+import type { MillraceError } from '@millrace/base'
+import { type Acl, type AclFilter, aclsFor, type ApplicationKind, type NewAcl } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printError, printJson, printTable } from '../output.ts'
@@ -15,6 +16,12 @@ interface AclOptions extends ClusterOptions {
   readonly host?: string
   readonly allow?: string
   readonly deny?: string
+  readonly for?: ApplicationKind
+  readonly table?: string
+  readonly output?: string
+  readonly deadLetterTopic?: string
+  readonly name?: string
+  readonly dryRun?: boolean
 }
 
 interface Resource {
@@ -24,24 +31,37 @@ interface Resource {
 
 /** The name of the only resource of the type cluster. */
 const CLUSTER_NAME = 'kafka-cluster'
+/** The options of `--for`, by the parameter of `aclsFor`. */
+const APPLICATION_FLAGS: Readonly<Record<string, string>> = {
+  topics: '--topic',
+  tables: '--table',
+  outputs: '--output',
+  group: '--group',
+  transactionalId: '--transactional-id',
+  deadLetterTopic: '--dead-letter-topic',
+  name: '--name',
+}
 
 /** Lists ACLs. With a resource, lists all that apply to it, including prefixed and wildcard ACLs. */
 export async function listAcls(options: AclOptions): Promise<void> {
-  const resource = resourceOf(options)
+  const [resource, another] = resourcesOf(options)
+  if (another !== undefined) throw new UsageError('acl list takes one topic.', 'Run the command once for each topic.')
   const filter: AclFilter = {
-    ...(resource === null ? {} : { ...resource, patternType: 'match' }),
+    ...(resource === undefined ? {} : { ...resource, patternType: 'match' }),
     ...(options.user === undefined ? {} : { principal: principalOf(options.user) }),
   }
   await withClient(options, async ({ admin }) => printAcls(await admin.acls.list(filter), options))
 }
 
-/** Adds an ACL for each operation. */
+/** Adds an ACL for each resource and operation, or those of a kind of application. */
 export async function addAcls(options: AclOptions): Promise<void> {
   const acls = aclsOf(options)
+  if (options.dryRun === true) return printAcls(acls, options)
   await withClient(options, async ({ admin }) => {
     await admin.acls.create(acls)
-    if (options.json === true) acls.forEach(printJson)
-    else print(`${acls.length === 1 ? 'The ACL was' : `${acls.length} ACLs were`} added.\n`)
+    if (options.json === true) return acls.forEach(printJson)
+    if (options.for !== undefined) printAcls(acls, options)
+    print(`${acls.length === 1 ? 'The ACL was' : `${acls.length} ACLs were`} added.\n`)
   })
 }
 
@@ -56,23 +76,58 @@ export async function removeAcls(options: AclOptions): Promise<void> {
   })
 }
 
-function aclsOf(options: AclOptions): readonly Required<NewAcl>[] {
-  const { allow, deny, user, host = '*', prefixed = false } = options
-  const resource = resourceOf(options)
-  if (resource === null)
-    throw new UsageError('The resource is missing.', 'Use --topic, --group, --transactional-id or --cluster.')
+function aclsOf(options: AclOptions): readonly Acl[] {
+  const { user, host = '*' } = options
   if (user === undefined) throw new UsageError('The user is missing.', "Use --user ann, or --user '*' for all users.")
+  const acls = options.for === undefined ? listedAcls(options) : applicationAcls(options.for, user, options)
+  return acls.map((acl) => ({ ...acl, principal: principalOf(user), host }))
+}
+
+type Grant = Omit<Acl, 'principal' | 'host'>
+
+function listedAcls(options: AclOptions): readonly Grant[] {
+  const { allow, deny, prefixed = false, table, output, deadLetterTopic, name } = options
+  if ([table, output, deadLetterTopic, name].some((value) => value !== undefined))
+    throw new UsageError(
+      '--table, --output, --dead-letter-topic and --name require --for.',
+      'Add --for KIND, or use --topic.',
+    )
+  const resources = resourcesOf(options)
+  if (resources.length === 0)
+    throw new UsageError('The resource is missing.', 'Use --topic, --group, --transactional-id or --cluster.')
   if ((allow === undefined) === (deny === undefined))
-    throw new UsageError('Exactly one of --allow and --deny is required.', 'Use --allow read,write, for example.')
+    throw new UsageError(
+      'Exactly one of --allow, --deny and --for is required.',
+      'Use --allow read,write, for example.',
+    )
   const operations = (allow ?? deny ?? '').split(',').map((one) => one.trim().toLowerCase() as NewAcl['operation'])
-  return operations.map((operation) => ({
-    ...resource,
-    patternType: prefixed ? 'prefixed' : 'literal',
-    principal: principalOf(user),
-    host,
-    operation,
-    permission: allow === undefined ? 'deny' : 'allow',
-  }))
+  return resources.flatMap((resource) =>
+    operations.map((operation) => ({
+      ...resource,
+      patternType: prefixed ? 'prefixed' : 'literal',
+      operation,
+      permission: allow === undefined ? 'deny' : 'allow',
+    })),
+  )
+}
+
+function applicationAcls(kind: ApplicationKind, user: string, options: AclOptions): readonly Grant[] {
+  const { group, transactionalId, deadLetterTopic, name } = options
+  const [topics, tables, outputs] = [options.topic, options.table, options.output].map(topicNames)
+  if (options.prefixed === true)
+    throw new UsageError(
+      '--prefixed cannot be used with --for.',
+      "End a name with * instead, as in --topic 'orders-*'.",
+    )
+  const parameters = Object.entries({ topics, tables, outputs, group, transactionalId, deadLetterTopic, name })
+  try {
+    return aclsFor({ user, kind, ...Object.fromEntries(parameters.filter(([, value]) => value !== undefined)) })
+  } catch (error) {
+    const { message, fix } = error as MillraceError
+    const withFlags = (text: string): string =>
+      text.replaceAll(/\w+(?=[,.])/g, (word) => APPLICATION_FLAGS[word] ?? word)
+    throw new UsageError(withFlags(message), withFlags(fix ?? ''))
+  }
 }
 
 /** A name with a type, such as `Group:x`, is used as it is. */
@@ -80,9 +135,13 @@ function principalOf(user: string): string {
   return /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
 }
 
-function resourceOf({ topic, group, transactionalId, cluster }: AclOptions): Resource | null {
+function topicNames(list: string | undefined): readonly string[] {
+  return list?.split(',').map((name) => name.trim()) ?? []
+}
+
+function resourcesOf({ topic, group, transactionalId, cluster }: AclOptions): readonly Resource[] {
   const named: readonly (readonly [ResourceType, string | undefined])[] = [
-    ['topic', topic],
+    ...topicNames(topic).map((name) => ['topic', name] as const),
     ['group', group],
     ['transactional-id', transactionalId],
     ['cluster', cluster === true ? CLUSTER_NAME : undefined],
@@ -90,8 +149,9 @@ function resourceOf({ topic, group, transactionalId, cluster }: AclOptions): Res
   const found = named.flatMap(([resourceType, resourceName]) =>
     resourceName === undefined ? [] : [{ resourceType, resourceName }],
   )
-  if (found.length > 1) throw new UsageError('An ACL has one resource.', 'Run the command once for each resource.')
-  return found[0] ?? null
+  if (new Set(found.map(({ resourceType }) => resourceType)).size > 1)
+    throw new UsageError('An ACL has one resource.', 'Run the command once for each resource, or use --for.')
+  return found
 }
 
 function printAcls(acls: readonly Acl[], { json }: ClusterOptions): void {

@@ -39,7 +39,9 @@ const NODES = 3
 const OWN_FAULTS = 'Inject faults into your cluster now, and heal them before this run ends. Ctrl-C stops it early.\n'
 
 /** Runs a cluster and clients under faults, or only the clients against the user's own cluster. The exit code is 1 if something was violated. */
-export async function chaos(options: ChaosCommandOptions): Promise<void> {
+export async function chaos(given: ChaosCommandOptions): Promise<void> {
+  const isExisting = given.bootstrap !== undefined || given.commandConfig !== undefined
+  const options = isExisting ? { ...given, bootstrap: (await connectionSettings(given)).bootstrap.join() } : given
   checkCombination(options)
   const kinds = kindsOf(options.faults)
   const { seed = Math.floor(Math.random() * 1_000_000) } = options

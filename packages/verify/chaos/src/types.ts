@@ -1,4 +1,4 @@
-import type { ClientConfig } from '@millrace/client'
+import type { ConnectionOptions } from '@millrace/client'
 import type { Ledger, Operation, Violation } from '@millrace/history-checker'
 
 /** The kinds of faults. `docs/reference/chaos.md` describes each. */
@@ -60,7 +60,7 @@ export interface Environment {
   /** Where clients connect. */
   readonly bootstrap: readonly string[]
   /** The TLS and SASL options of the clients, if the cluster requires them. */
-  readonly connection?: ClientConfig
+  readonly connection?: Partial<ConnectionOptions>
   /** Why this environment cannot inject a kind of fault; null if it can. */
   cannot(kind: FaultKind): string | null
   /** Replaces the state of the network: packets on these links are blocked, delayed or lost. Links that are not named work. Clients reach every node. */

@@ -13,10 +13,13 @@ export type ApplicationKind =
   | 'send-back'
   | 'streams'
   | 'connector'
+  | 'source-connector'
+  | 'sink-connector'
   | 'registry'
   | 'console'
   | 'monitor'
   | 'migration'
+  | 'chaos'
 
 /** An application and the resources that it uses. A name that ends with `*` is a prefix, and `*` alone stands for all names. */
 export interface Application {
@@ -25,6 +28,8 @@ export interface Application {
   readonly kind: ApplicationKind
   /** The topics that it reads. For a producer and for `send-back`, those that it writes. */
   readonly topics?: readonly string[]
+  /** The topics that a streams application reads with `app.table`. */
+  readonly tables?: readonly string[]
   /** The topics to which it writes its results. */
   readonly outputs?: readonly string[]
   readonly group?: string
@@ -54,6 +59,12 @@ const CLUSTER = 'kafka-cluster'
 const OUTPUTS: Grant = ['topic', '{outputs}', ['write'], 'Results']
 const DEAD_LETTERS: Grant = ['topic', '{deadLetterTopic}', ['write'], 'Dead letters']
 const TRANSACTIONS: Grant = ['transactional-id', '{transactionalId}', ['write'], 'Transactions']
+const SOURCE: Grant = ['topic', '{outputs}', ['create', 'write'], 'The output of a source']
+const SINK: readonly Grant[] = [
+  ['topic', '{topics}', ['read'], 'The input of a sink'],
+  ['group', 'connect-{name}', ['read'], 'Membership and offsets of a sink'],
+  ['topic', '{deadLetterTopic}', ['create', 'write'], 'Dead letters of a sink'],
+]
 const DESCRIBE_ALL: readonly Grant[] = [
   ['cluster', CLUSTER, ['describe', 'describe-configs'], 'Brokers, their settings and their metrics'],
   ['topic', '*', ['describe', 'describe-configs'], 'Partitions, offsets and settings'],
@@ -63,12 +74,12 @@ const DESCRIBE_ALL: readonly Grant[] = [
 /** The table behind `aclsFor`, for tools that print it. */
 export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
   producer: {
-    description: 'A producer',
+    description: 'a producer',
     required: ['topics'],
     grants: [['topic', '{topics}', ['write'], 'Records'], TRANSACTIONS],
   },
   consumer: {
-    description: 'A consumer, with or without a group',
+    description: 'a consumer, with or without a group',
     required: ['topics'],
     grants: [
       ['topic', '{topics}', ['read'], 'Records'],
@@ -79,7 +90,7 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     ],
   },
   queue: {
-    description: 'A queue worker',
+    description: 'a queue worker',
     required: ['topics', 'group'],
     grants: [
       ['topic', '{topics}', ['read'], 'Jobs'],
@@ -90,7 +101,7 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     ],
   },
   'send-back': {
-    description: 'Sending dead letters back',
+    description: 'sending dead letters back',
     required: ['topics', 'deadLetterTopic'],
     grants: [
       ['topic', '{deadLetterTopic}', ['read'], 'Dead letters'],
@@ -100,32 +111,42 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     ],
   },
   streams: {
-    description: 'A streams application',
-    required: ['name', 'topics'],
+    description: 'a streams application',
+    required: ['name'],
     grants: [
-      ['topic', '{topics}', ['read'], 'Inputs'],
+      ['topic', '{topics}', ['read'], 'Streams and global tables'],
+      ['topic', '{tables}', ['read', 'describe-configs'], 'Tables, and whether they are compacted'],
       ['topic', '{outputs}', ['write', 'describe-configs'], 'Results, and their limits'],
       ['topic', '{deadLetterTopic}', ['write', 'describe-configs'], 'Dead letters, and their limits'],
-      ['topic', '{name}-*', ['create', 'read', 'write', 'delete', 'alter', 'alter-configs'], 'Internal topics'],
+      ['topic', '{name}-*', ['create', 'read', 'write', 'describe-configs'], 'Internal topics'],
+      ['topic', '{name}-*', ['delete'], 'Purging repartition topics'],
       ['group', '{name}', ['read'], 'Membership and offsets'],
       ['transactional-id', '{name}-*', ['write'], 'Transactions'],
     ],
   },
   connector: {
-    description: 'A connector with its worker',
+    description: 'a Connect worker, with the connectors that run as its user',
     required: ['group'],
     grants: [
       ['group', '{group}', ['read'], 'Membership of the worker'],
       ['topic', '{group}-*', ['create', 'read', 'write', 'describe-configs'], 'Configurations, offsets and statuses'],
-      ['transactional-id', '{group}-*', ['write'], 'Transactions of sources'],
-      ['topic', '{topics}', ['read'], 'The input of a sink'],
-      ['group', 'connect-{name}', ['read'], 'Membership and offsets of a sink'],
-      ['topic', '{outputs}', ['write'], 'The output of a source'],
-      DEAD_LETTERS,
+      ...SINK,
+      SOURCE,
+      ['transactional-id', '{transactionalId}', ['write'], 'Exactly-once sources, with the value `GROUP-*`'],
     ],
   },
+  'source-connector': {
+    description: 'a source connector with its own user',
+    required: ['name', 'outputs'],
+    grants: [
+      SOURCE,
+      ['transactional-id', '{group}-{name}-*', ['write'], 'Exactly-once delivery, with the group of the workers'],
+      ['topic', '{group}-offsets', ['write'], 'Exactly-once delivery'],
+    ],
+  },
+  'sink-connector': { description: 'a sink connector with its own user', required: ['name', 'topics'], grants: SINK },
   registry: {
-    description: 'A standalone schema registry',
+    description: 'a standalone schema registry',
     required: [],
     grants: [
       ['cluster', CLUSTER, ['describe', 'describe-configs'], 'The ACLs of its users'],
@@ -133,10 +154,10 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ['transactional-id', 'schema-registry-schema-registry', ['write'], 'Transactions'],
     ],
   },
-  console: { description: 'A standalone console', required: [], grants: DESCRIBE_ALL },
+  console: { description: 'a standalone console', required: [], grants: DESCRIBE_ALL },
   monitor: { description: '`millrace doctor`, `group lag` and `/metrics`', required: [], grants: DESCRIBE_ALL },
   migration: {
-    description: 'A migration, on its source cluster',
+    description: 'a migration, on its source cluster',
     required: ['topics'],
     grants: [
       ['topic', '{topics}', ['read', 'describe-configs'], 'Records and settings'],
@@ -144,11 +165,21 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ['cluster', CLUSTER, ['describe', 'describe-configs'], 'ACLs and quotas'],
     ],
   },
+  chaos: {
+    description: '`millrace chaos` on an existing cluster',
+    required: [],
+    grants: [
+      ['topic', 'millrace-chaos-*', ['create', 'read', 'write', 'delete'], 'The topics of a run'],
+      ['group', 'millrace-chaos-*', ['read', 'delete'], 'Its groups'],
+      ['transactional-id', 'millrace-chaos-*', ['write'], 'Its transactions'],
+    ],
+  },
 }
 
 const names = optional(listOf(nonEmpty, 'a list of topic names'))
 const PARAMETERS: Readonly<Record<Parameter, argument.Kind>> = {
   topics: names,
+  tables: names,
   outputs: names,
   group: optional(nonEmpty),
   transactionalId: optional(nonEmpty),

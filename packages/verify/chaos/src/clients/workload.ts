@@ -1,5 +1,5 @@
 import { Draw } from '@millrace/base'
-import { type Client, type ClientConfig, createClient } from '@millrace/client'
+import { type Client, type ConnectionOptions, createClient } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
 import type { Ledger } from '@millrace/history-checker'
 import type { Workload } from '../types.ts'
@@ -20,7 +20,7 @@ export interface WorkloadOptions {
   /** `host:port` of one or more brokers. */
   readonly bootstrap: readonly string[]
   /** The TLS and SASL options of the clients. */
-  readonly connection?: ClientConfig
+  readonly connection?: Partial<ConnectionOptions>
   /** Seeds the random choices of the clients. Their timing depends on the cluster, so two runs still differ. */
   readonly seed: number
   /** Microseconds since the start of the run. */

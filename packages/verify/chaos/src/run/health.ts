@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Client, type ClientConfig, createClient } from '@millrace/client'
+import { type Client, type ConnectionOptions, createClient } from '@millrace/client'
 
 const LOOK_EVERY_MS = 250
 const CALL_MS = 5_000
@@ -8,7 +8,7 @@ const STEADY_MS = 2_000
 
 export interface HealthOptions {
   readonly bootstrap: readonly string[]
-  readonly connection?: ClientConfig
+  readonly connection?: Partial<ConnectionOptions>
   /** The number of brokers that must run. */
   readonly brokers: number
   readonly prefix: string

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { MillraceError } from '@millrace/base'
-import type { ClientConfig } from '@millrace/client'
+import type { ConnectionOptions } from '@millrace/client'
 import type { ChaosNode, Environment, FaultKind } from '../types.ts'
 
 const runProgram = promisify(execFile)
@@ -15,7 +15,7 @@ export interface OwnClusterOptions {
   /** The names of Docker containers, one for each node, that are killed, paused and restarted. */
   readonly containers?: readonly string[]
   /** The TLS and SASL options of the clients. */
-  readonly connection?: ClientConfig
+  readonly connection?: Partial<ConnectionOptions>
 }
 
 /**
