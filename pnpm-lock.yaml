@@ -4,6 +4,9 @@ settings:
   autoInstallPeers: true
   excludeLinksFromLockfile: false
 
+overrides:
+  millrace-shop>millrace: link:packages/cli
+
 importers:
 
   .:
@@ -99,6 +102,34 @@ importers:
       vitest:
         specifier: 5.1.1
         version: 5.1.1(@opentelemetry/api@1.10.0)(@types/node@24.19.2)(@vitest/coverage-v8@5.1.1)(vite@8.3.8(@types/node@24.19.2)(yaml@2.9.1))
+
+  examples/shop:
+    dependencies:
+      '@millrace/client':
+        specifier: 0.1.0
+        version: link:../../packages/sdk/client
+      '@millrace/connect-jdbc':
+        specifier: 0.1.0
+        version: link:../../packages/connect/connect-jdbc
+      '@millrace/connect-postgres':
+        specifier: 0.1.0
+        version: link:../../packages/connect/connect-postgres
+      '@millrace/registry':
+        specifier: 0.1.0
+        version: link:../../packages/sdk/registry
+      '@millrace/streams':
+        specifier: 0.1.0
+        version: link:../../packages/sdk/streams
+      millrace:
+        specifier: link:../../packages/cli
+        version: link:../../packages/cli
+      pg:
+        specifier: ^8.23.1
+        version: 8.23.1
+    devDependencies:
+      '@types/pg':
+        specifier: ^8.23.1
+        version: 8.23.1
 
   packages/cli:
     dependencies:

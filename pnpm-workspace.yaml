@@ -1,8 +1,12 @@
 packages:
   - packages/cli
   - packages/*/*
+  - examples/*
   - test-e2e
 linkWorkspacePackages: true
+# The example depends on `millrace`, as a user's project does. Here it gets the command line's sources instead of a build.
+overrides:
+  millrace-shop>millrace: link:packages/cli
 # No dependency may run an install script: nothing is compiled or downloaded besides the registry's packages.
 allowBuilds:
   classic-level: false

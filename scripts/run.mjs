@@ -24,6 +24,7 @@ const COMMANDS = {
   check: ['scripts/tests/main.ts'],
   lint: ['scripts/tests/main.ts', '--type-aware'],
   setup: ['scripts/setup/main.ts'],
+  shop: ['examples/shop/src/start.ts'],
   'example:revenue': ['packages/sdk/streams/test/example/revenue.ts'],
   'example:word-count': ['packages/sdk/streams/test/example/word-count.ts'],
   'example:fraud': ['packages/sdk/streams/test/example/fraud.ts'],

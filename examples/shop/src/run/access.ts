@@ -1,0 +1,38 @@
+// Users, their ACLs and their properties files.
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { aclsFor, type Application, type Client, connectionOptions, createClient } from '@millrace/client'
+
+const LOGIN_SETTINGS = /^(sasl\.(jaas\.config|mechanism)|schema\.registry\.url)\s*=(.*\\\r?\n)*.*$/gm
+
+export async function withClient<Result>(config: string, use: (client: Client) => Promise<Result>): Promise<Result> {
+  const client = createClient(await connectionOptions(config))
+  try {
+    return await use(client)
+  } finally {
+    await client.close()
+  }
+}
+
+/** Creates the application's user with exactly its row of the table of ACLs. Resolves with its password. */
+export async function createUser({ admin }: Client, application: Application): Promise<string> {
+  const password = randomBytes(16).toString('hex')
+  await admin.scram.set([{ user: application.user, mechanism: 'SCRAM-SHA-512', password }])
+  await admin.acls.create(aclsFor(application))
+  return password
+}
+
+export interface Login {
+  readonly user: string
+  readonly password: string
+}
+
+/** The text of a properties file with the addresses and the CA of the administrator's, and another login. */
+export function clientProperties(adminConfig: string, registryUrl: string, { user, password }: Login): string {
+  const cluster = readFileSync(adminConfig, 'utf8').replaceAll(LOGIN_SETTINGS, '').replaceAll(/^#.*$/gm, '').trim()
+  return `${cluster}
+sasl.mechanism=SCRAM-SHA-512
+sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="${user}" password="${password}";
+schema.registry.url=${registryUrl}
+`
+}

@@ -1,0 +1,65 @@
+// A secured cluster of three nodes on this machine: TLS, SCRAM and ACLs, with a schema registry, a console and a directory as its bucket.
+import { execFile } from 'node:child_process'
+import { appendFileSync, mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
+import { withClient } from './access.ts'
+import { freePort, untilReady } from './network.ts'
+import { MILLRACE, Program } from './program.ts'
+
+const NODES = [0, 1, 2]
+/** Distances from the client port of a node. `millrace security init` chooses those of `peers` and `metrics`. */
+const PORTS = { clients: 0, registry: 3, console: 6, peers: 10_000, metrics: 20_000 }
+
+export interface Cluster {
+  /** The properties file of the administrator. */
+  readonly adminConfig: string
+  /** The URLs of all registry instances, separated by commas. */
+  readonly registryUrl: string
+  readonly consoleUrl: string
+  close(): Promise<void>
+}
+
+export async function startCluster(directory: string): Promise<Cluster> {
+  const port = await freePort(NODES.flatMap((node) => Object.values(PORTS).map((distance) => distance + node)))
+  const address = (listener: keyof typeof PORTS, node: number): string => `127.0.0.1:${port + PORTS[listener] + node}`
+  await promisify(execFile)(process.execPath, [MILLRACE, 'security', 'init', directory, '--port', String(port)])
+  const bucket = join(directory, 'bucket')
+  mkdirSync(bucket)
+
+  const nodes = NODES.map((node) => {
+    const config = join(directory, `node-${node + 1}.properties`)
+    const settings = [
+      `schema.registry.listener=${address('registry', node)}`,
+      `console.listener=${address('console', node)}`,
+      `remote.log.storage.url=${pathToFileURL(bucket).href}`,
+    ]
+    appendFileSync(config, `\n${settings.join('\n')}\n`)
+    const log = join(directory, `node-${node + 1}.log`)
+    return new Program({ command: [process.execPath, MILLRACE, 'server', '--config', config], log })
+  })
+
+  const cluster = {
+    adminConfig: join(directory, 'admin.properties'),
+    registryUrl: NODES.map((node) => `https://${address('registry', node)}`).join(),
+    consoleUrl: `https://${address('console', 0)}`,
+    // Acknowledged records are on disk already, and no node remains to take over, so a controlled shutdown would gain nothing.
+    close: async () => void (await Promise.all(nodes.map((node) => node.stop('SIGKILL')))),
+  }
+  try {
+    for (const node of nodes) node.start()
+    await Promise.all(
+      nodes.map((node, at) => untilReady(`Node ${at + 1}`, node, () => checkBroker(cluster.adminConfig, at + 1))),
+    )
+    return cluster
+  } catch (error) {
+    await cluster.close()
+    throw error
+  }
+}
+
+async function checkBroker(adminConfig: string, id: number): Promise<void> {
+  const { brokers } = await withClient(adminConfig, (client) => client.admin.describeCluster())
+  if (!brokers.some((broker) => broker.id === id)) throw new Error('it has not joined the cluster')
+}

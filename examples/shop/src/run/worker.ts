@@ -1,0 +1,54 @@
+// A Connect worker that runs one connector, so that each connector has its own user.
+import { setTimeout as sleep } from 'node:timers/promises'
+
+/** The settings of a worker besides its connection. */
+export function workerProperties(group: string, port: number): string {
+  return `group.id=${group}
+config.storage.topic=${group}-configs
+offset.storage.topic=${group}-offsets
+offset.storage.partitions=1
+status.storage.topic=${group}-status
+status.storage.partitions=1
+listeners=http://127.0.0.1:${port}
+key.converter=JsonConverter
+key.converter.schemas.enable=false
+value.converter=JsonConverter
+value.converter.schemas.enable=false
+`
+}
+
+export interface Connector {
+  readonly name: string
+  readonly config: Record<string, string>
+  /** The port of the worker's REST API. */
+  readonly port: number
+}
+
+/** Creates the connector as soon as its worker accepts it, unless the cluster has it already. Reports each new rejection. */
+export async function ensureConnector(
+  { name, config, port }: Connector,
+  signal: AbortSignal,
+  report: (text: string) => void,
+): Promise<void> {
+  const url = `http://127.0.0.1:${port}/connectors/${name}/config`
+  const request = {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(config),
+    signal,
+  }
+  let reported = ''
+  while (!signal.aborted) {
+    try {
+      const existing = await fetch(url, { signal })
+      const response = existing.status === 404 ? await fetch(url, request) : existing
+      if (response.ok) return
+      const rejection = await response.text()
+      if (rejection !== reported) report(`The worker did not accept the connector ${name}: ${rejection}\n`)
+      reported = rejection
+    } catch {
+      // The worker does not listen yet. If it cannot start, its own output says why.
+    }
+    await sleep(250)
+  }
+}

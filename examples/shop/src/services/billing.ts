@@ -1,0 +1,19 @@
+// Billing: writes one invoice and one e-mail job for each order. Both are committed with the order's offset in one transaction.
+import { json } from '@millrace/client'
+import { type Email, type Invoice, type Order, ORDER_V1 } from '../records.ts'
+import { client, registry } from './environment.ts'
+
+const consumer = client.consumer({ group: 'billing', topics: ['orders'], value: registry.avro({ schema: ORDER_V1 }) })
+const producer = client.producer({ transactionalId: 'billing-1', value: json<Invoice | Email>() })
+process.once('SIGTERM', () => void client.close())
+
+function bill({ id: orderId, customerId, cents }: Order) {
+  return [
+    { topic: 'invoices', key: orderId, value: { orderId, cents } },
+    { topic: 'emails', key: orderId, value: { orderId, customerId, subject: `Your invoice for order ${orderId}` } },
+  ]
+}
+
+await consumer.runInTransactions(producer, (orders, transaction) =>
+  transaction.sendAll(orders.flatMap(({ value }) => (value === null ? [] : bill(value)))),
+)

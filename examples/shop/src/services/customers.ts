@@ -1,0 +1,22 @@
+// Customers: a source connector that copies each change of the table `customers` to the topic of that name (CDC).
+
+export function customersConnector(database: URL): Record<string, string> {
+  const name = database.pathname.slice(1)
+  return {
+    'connector.class': 'postgres',
+    'database.hostname': database.hostname,
+    'database.port': database.port || '5432',
+    'database.user': decodeURIComponent(database.username),
+    'database.password': decodeURIComponent(database.password),
+    'database.dbname': name,
+    'slot.name': name,
+    'table.include.list': 'public.customers',
+    'topic.prefix': 'shop',
+    // Write the row instead of the change event, and to `customers` instead of `shop.public.customers`.
+    transforms: 'row,route',
+    'transforms.row.type': 'ExtractNewRecordState',
+    'transforms.route.type': 'RegexRouter',
+    'transforms.route.regex': 'shop[.]public[.](.*)',
+    'transforms.route.replacement': '$1',
+  }
+}

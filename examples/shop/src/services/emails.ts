@@ -1,0 +1,19 @@
+// E-mails: a queue worker. It attempts each job three times, and then moves it to `emails.dead`.
+import { json } from '@millrace/client'
+import type { Email } from '../records.ts'
+import { Ledger } from '../verdict/ledger.ts'
+import { client, variable } from './environment.ts'
+
+const ledger = new Ledger(variable('LEDGER_DIRECTORY'))
+const queue = client.queue({ group: 'emails', topics: ['emails'], value: json<Email>() })
+process.once('SIGTERM', () => void client.close())
+
+const options = { concurrency: 10, retry: { attempts: 3, delayMs: 100 }, deadLetter: 'emails.dead' }
+await queue.run(options, ({ value: email, headers }, { attempt }) => {
+  if (email === null) return
+  // In place of a mail server: one e-mail in 16 needs a retry, and another one fails until it is sent back.
+  const wasSentBack = headers.some(({ key }) => key === 'millrace-sent-back')
+  if (email.orderId.endsWith('1') && attempt === 1) throw new Error('the mail server is busy')
+  if (email.orderId.endsWith('0') && !wasSentBack) throw new Error('the mailbox is full')
+  ledger.recordEmail(email.orderId)
+})

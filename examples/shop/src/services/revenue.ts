@@ -1,0 +1,49 @@
+// Revenue: a streams application that joins each order with its customer, and adds up each hour by country.
+import { json } from '@millrace/client'
+import { count, streams, sum } from '@millrace/streams'
+import { type Customer, ORDER_V1, startOfHour } from '../records.ts'
+import { client, registry, variable } from './environment.ts'
+
+interface Sale {
+  readonly hour: string
+  readonly cents: number
+}
+
+const app = streams('revenue')
+
+const sales = app
+  .stream('orders', { value: registry.avro({ schema: ORDER_V1 }) })
+  .keyBy((order) => order.customerId)
+  .map((order): Sale => ({ hour: startOfHour(order.placedAt), cents: order.cents }))
+
+const customers = app.stream('customers', { value: json<Customer>() }).keyBy((customer) => customer.id)
+
+sales
+  .merge(customers)
+  // The state is partitioned by this internal topic, so `orders` and `customers` can get more partitions at any time.
+  .repartition('by-customer', { partitions: 2 })
+  // A first order usually arrives before its customer. A table join would drop it, so it waits in the state instead.
+  .process('with-country', {
+    state: { country: json<string>(), waiting: json<Sale[]>() },
+    *onRecord(record, { state }) {
+      const waiting = state.waiting.get() ?? []
+      if ('country' in record) {
+        state.country.set(record.country)
+        state.waiting.delete()
+        for (const sale of waiting) yield { ...sale, country: record.country }
+      } else {
+        const country = state.country.get()
+        if (country === undefined) state.waiting.set([...waiting, record])
+        else yield { ...record, country }
+      }
+    },
+  })
+  // The hour is part of the key. Unlike a window, it never closes, so an order counts however late it is.
+  .keyBy(({ hour, country }) => ({ hour, country }), { key: json<{ hour: string; country: string }>() })
+  .aggregate('hourly', { orders: count(), cents: sum((sale) => sale.cents) })
+  .to('revenue')
+
+const worker = await app.run({ client, stateDir: variable('STATE_DIRECTORY') })
+process.once('SIGTERM', () => void worker.close())
+await worker.finished
+await client.close()

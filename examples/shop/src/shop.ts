@@ -1,0 +1,196 @@
+// Runs the shop on a cluster: creates what the services need, supervises their processes, and judges the result.
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { APPLICATIONS, type Service, SERVICE_NAMES, SERVICES, SUPPORT, TOPICS } from './layout.ts'
+import { clientProperties, createUser, withClient } from './run/access.ts'
+import { createDatabase, dropDatabase } from './run/database.ts'
+import { freePort } from './run/network.ts'
+import { MILLRACE, Program } from './run/program.ts'
+import { type Connector, ensureConnector, workerProperties } from './run/worker.ts'
+import { customersConnector } from './services/customers.ts'
+import { reportsConnector } from './services/reports.ts'
+import { sendBack } from './services/support.ts'
+import { gatherFacts } from './verdict/facts.ts'
+import { type Facts, judge, type Verdict } from './verdict/judge.ts'
+import { Ledger } from './verdict/ledger.ts'
+
+export interface ShopOptions {
+  /** Receives the ledger, the state of streams, and `SERVICE.properties` and `SERVICE.log` of each service. */
+  readonly directory: string
+  /** The properties file of an administrator. It is read at each use. The cluster needs tiered storage. */
+  readonly adminConfig: string
+  /** One URL, or several that are separated by commas. */
+  readonly registryUrl: string
+  /** A PostgreSQL server. The shop creates a database on it, and `close` drops that. */
+  readonly databaseUrl: string
+  readonly ordersPerSecond: number
+  /** A copy of this directory from which the services are started, to deploy changed ones. */
+  readonly sources?: string
+}
+
+export interface VerdictOptions {
+  /** How long the services may take to finish their work. Default two minutes. */
+  readonly timeoutMs?: number
+  /** Adjusts the evidence, for example to write off what a failover is known to lose. */
+  readonly amend?: (facts: Facts) => Facts
+  /** Called about once a second with what is not right yet. */
+  readonly onWaiting?: (problems: readonly string[]) => void
+}
+
+export class Shop {
+  readonly ledger: Ledger
+  /** The URL of the shop's own database. */
+  readonly databaseUrl: string
+  readonly #options: ShopOptions
+  readonly #connectors: ReadonlyMap<string, Connector>
+  readonly #programs: Record<Service, Program>
+  readonly #closing = new AbortController()
+
+  private constructor(options: ShopOptions, databaseUrl: string, workerPort: number) {
+    this.#options = options
+    this.databaseUrl = databaseUrl
+    this.ledger = new Ledger(options.directory)
+    const connectors = [
+      { name: 'customers', config: customersConnector(new URL(databaseUrl)), port: workerPort },
+      { name: 'reports', config: reportsConnector(new URL(databaseUrl)), port: workerPort + 1 },
+    ]
+    this.#connectors = new Map(connectors.map((connector) => [connector.name, connector]))
+    const programs = SERVICE_NAMES.map((service) => [service, this.#program(service)])
+    this.#programs = Object.fromEntries(programs) as Record<Service, Program>
+  }
+
+  /** Creates the database, the topics, and the users with their ACLs and properties files. Starts no service. */
+  static async open(options: ShopOptions): Promise<Shop> {
+    const directory = resolve(options.directory)
+    mkdirSync(directory, { recursive: true })
+    const workerPort = await freePort([0, 1])
+    const shop = new Shop({ ...options, directory }, await createDatabase(options.databaseUrl), workerPort)
+    try {
+      await shop.#prepareCluster()
+    } catch (error) {
+      await shop.close()
+      throw error
+    }
+    for (const connector of shop.#connectors.values())
+      void ensureConnector(connector, shop.#closing.signal, (text) =>
+        appendFileSync(shop.#file(connector.name, 'log'), text),
+      )
+    return shop
+  }
+
+  /** Starts one service, or all. A service that exits is restarted, and reads its properties file again. */
+  start(service?: Service): void {
+    for (const program of this.#select(service)) program.start()
+  }
+
+  /** Stops one service, or all, until the next `start`. */
+  async stop(service?: Service, signal?: NodeJS.Signals): Promise<void> {
+    await Promise.all(this.#select(service).map((program) => program.stop(signal)))
+  }
+
+  isRunning(service: Service): boolean {
+    return this.#programs[service].isRunning
+  }
+
+  /** What the service has printed, in all of its runs. */
+  output(service: Service): string {
+    return this.#programs[service].output
+  }
+
+  /** The number of orders that have been acknowledged so far. */
+  placed(): number {
+    return this.ledger.acknowledgements().length
+  }
+
+  /** Sends the waiting dead letters back to `emails`, and resolves with their number. */
+  sendBack(): Promise<number> {
+    return sendBack(this.#file(SUPPORT.user, 'properties'))
+  }
+
+  /** Pauses checkout, lets the other services finish their work, and compares the results with the ledger. */
+  async verdict({ timeoutMs = 120_000, amend = (facts) => facts, onWaiting }: VerdictOptions = {}): Promise<Verdict> {
+    const wasSelling = this.#programs.checkout.isStarted
+    await this.stop('checkout')
+    const deadline = Date.now() + timeoutMs
+    try {
+      for (;;) {
+        let verdict = await this.#judge(amend)
+        await sleep(1000)
+        // Totals that are too high pass through the right value on their way, so a clean verdict must hold twice.
+        if (verdict.problems.length === 0) verdict = await this.#judge(amend)
+        if (verdict.problems.length === 0 || Date.now() > deadline) return verdict
+        onWaiting?.(verdict.problems)
+      }
+    } finally {
+      if (wasSelling && !this.#closing.signal.aborted) this.start('checkout')
+    }
+  }
+
+  /** Ends the services and drops the shop's database. */
+  async close(): Promise<void> {
+    if (this.#closing.signal.aborted) return
+    this.#closing.abort()
+    await this.stop(undefined, 'SIGKILL')
+    await dropDatabase(this.#options.databaseUrl, this.databaseUrl)
+  }
+
+  async #judge(amend: (facts: Facts) => Facts): Promise<Verdict> {
+    try {
+      const facts = await withClient(this.#options.adminConfig, (client) =>
+        gatherFacts(client, this.ledger, this.databaseUrl),
+      )
+      const sent = new Set(facts.emailsSent)
+      if (facts.deadLetters.some((orderId) => !sent.has(orderId))) await this.sendBack()
+      return judge(amend(facts))
+    } catch (error) {
+      return { orders: this.placed(), problems: [`the run cannot be judged: ${(error as Error).message}`] }
+    }
+  }
+
+  async #prepareCluster(): Promise<void> {
+    const { adminConfig, registryUrl } = this.#options
+    await withClient(adminConfig, async (client) => {
+      await client.admin.createTopics(TOPICS)
+      // Billing writes the jobs in transactions, and by default a queue also delivers those of aborted ones.
+      const changes = { 'share.isolation.level': 'read_committed' }
+      await client.admin.configs.alter([{ type: 'group', name: SERVICES.emails.group, changes }])
+      for (const application of APPLICATIONS) {
+        const { user, group = '' } = application
+        const password = await createUser(client, application)
+        const connector = this.#connectors.get(user)
+        const worker = connector === undefined ? '' : workerProperties(group, connector.port)
+        const properties = clientProperties(adminConfig, registryUrl, { user, password }) + worker
+        writeFileSync(this.#file(user, 'properties'), properties, { mode: 0o600 })
+      }
+    })
+  }
+
+  #program(service: Service): Program {
+    const { directory, ordersPerSecond, sources = import.meta.dirname } = this.#options
+    const script = this.#connectors.has(service)
+      ? [MILLRACE, 'connect', '--pretty', '--config']
+      : [resolve(sources, 'services', `${service}.ts`)]
+    return new Program({
+      command: [process.execPath, ...script, this.#file(service, 'properties')],
+      log: this.#file(service, 'log'),
+      // A worker finds the connector packages in `node_modules` above its working directory.
+      cwd: import.meta.dirname,
+      env: {
+        ...process.env,
+        DATABASE_URL: this.databaseUrl,
+        LEDGER_DIRECTORY: directory,
+        STATE_DIRECTORY: join(directory, 'state'),
+        ORDERS_PER_SECOND: String(ordersPerSecond),
+      },
+    })
+  }
+
+  #select(service: Service | undefined): Program[] {
+    return service === undefined ? Object.values(this.#programs) : [this.#programs[service]]
+  }
+
+  #file(name: string, extension: 'properties' | 'log'): string {
+    return join(this.#options.directory, `${name}.${extension}`)
+  }
+}

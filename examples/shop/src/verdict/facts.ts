@@ -1,0 +1,41 @@
+// Gathers the evidence for a verdict from the ledger, the topics and PostgreSQL.
+import { type Client, json, type RecordHeader } from '@millrace/client'
+import type { Email, Invoice } from '../records.ts'
+import { query } from '../run/database.ts'
+import type { Facts, RevenueRow } from './judge.ts'
+import type { Ledger } from './ledger.ts'
+
+const REVENUE = `SELECT to_char(hour AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') AS hour, country, orders, cents::float8 FROM revenue`
+
+export async function gatherFacts(client: Client, ledger: Ledger, databaseUrl: string): Promise<Facts> {
+  // Effects are read before their causes, so that nothing seems to have happened without one.
+  const lag = { billing: await ordersLag(client, 'billing'), revenue: await ordersLag(client, 'revenue') }
+  const emailsSent = ledger.emails()
+  const revenue = await query<RevenueRow>(databaseUrl, REVENUE)
+  const emails = await readTopic<Email>(client, 'emails')
+  const deadLetters = await readTopic<Email>(client, 'emails.dead')
+  const invoices = await readTopic<Invoice>(client, 'invoices')
+  const sentBack = emails.filter(({ headers }) => headers.some(({ key }) => key === 'millrace-sent-back'))
+  return {
+    orders: ledger.orders(),
+    invoices: invoices.map(({ value }) => value),
+    revenue,
+    emailsSent,
+    deadLetters: deadLetters.map(({ value }) => value.orderId),
+    sentBack: sentBack.map(({ value }) => value.orderId),
+    lag,
+  }
+}
+
+async function ordersLag(client: Client, group: string): Promise<number> {
+  const { partitions } = await client.admin.groups.lag(group)
+  return partitions.reduce((sum, { topic, lag }) => sum + (topic === 'orders' ? (lag ?? 0) : 0), 0)
+}
+
+/** All committed records of a topic. */
+async function readTopic<Value>(client: Client, topic: string) {
+  const records: { value: Value; headers: readonly RecordHeader[] }[] = []
+  for await (const { value, headers } of client.consumer({ assign: [{ topic }], until: 'end', value: json<Value>() }))
+    if (value !== null) records.push({ value, headers })
+  return records
+}

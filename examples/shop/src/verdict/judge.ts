@@ -1,0 +1,103 @@
+// The one function that judges any run of the shop.
+import type { Invoice } from '../records.ts'
+import type { LedgerOrder } from './ledger.ts'
+
+export interface RevenueRow {
+  readonly hour: string
+  readonly country: string
+  readonly orders: number
+  readonly cents: number
+}
+
+/** What the ledger, the topics and PostgreSQL say. The lists of order IDs have one entry for each occurrence. */
+export interface Facts {
+  readonly orders: readonly LedgerOrder[]
+  readonly invoices: readonly Invoice[]
+  readonly revenue: readonly RevenueRow[]
+  readonly emailsSent: readonly string[]
+  readonly deadLetters: readonly string[]
+  readonly sentBack: readonly string[]
+  /** How many records of `orders` each of its consumer groups has not processed yet. */
+  readonly lag: Readonly<Record<string, number>>
+}
+
+export interface Verdict {
+  /** The number of acknowledged orders. */
+  readonly orders: number
+  /** Empty if the run was correct. */
+  readonly problems: string[]
+}
+
+export function judge(facts: Facts): Verdict {
+  const invoiced = new Set(facts.invoices.map(({ orderId }) => orderId))
+  const acknowledged = facts.orders.filter(({ acknowledgement }) => acknowledgement !== null)
+  // An order with an unknown outcome may have been written. If it has an invoice, it must count everywhere, and otherwise nowhere.
+  const placed = facts.orders.filter(({ id, acknowledgement }) => acknowledgement !== null || invoiced.has(id))
+  const behind = Object.entries(facts.lag).filter(([, records]) => records > 0)
+  const problems = [
+    ...(acknowledged.length === 0 ? ['no order was acknowledged'] : []),
+    ...behind.map(([group, records]) => `orders that ${group} has not processed: ${records}`),
+    ...checkInvoices(placed, facts.invoices),
+    ...checkRevenue(placed, facts.revenue),
+    ...checkEmails(placed, facts),
+  ]
+  return { orders: acknowledged.length, problems }
+}
+
+function checkInvoices(placed: readonly LedgerOrder[], invoices: readonly Invoice[]): string[] {
+  const amounts = new Map(placed.map(({ id, cents }) => [id, cents]))
+  const ids = [...amounts.keys()]
+  const count = counter(invoices.map(({ orderId }) => orderId))
+  const missing = ids.filter((id) => count(id) === 0)
+  const repeated = ids.filter((id) => count(id) > 1)
+  const wrong = invoices.filter(({ orderId, cents }) => amounts.get(orderId) !== cents).map(({ orderId }) => orderId)
+  return [
+    ...report('orders without an invoice', missing),
+    ...report('orders with several invoices', repeated),
+    ...report('invoices that match no order', wrong),
+  ]
+}
+
+function checkRevenue(placed: readonly LedgerOrder[], rows: readonly RevenueRow[]): string[] {
+  const expected = totals(placed.map((order) => ({ ...order, orders: 1 })))
+  const found = totals(rows)
+  return [...new Set([...expected.keys(), ...found.keys()])]
+    .filter((key) => found.get(key) !== expected.get(key))
+    .map(
+      (key) =>
+        `the revenue of ${key} is ${found.get(key) ?? 'missing'}, but the ledger has ${expected.get(key) ?? 'none'}`,
+    )
+}
+
+function checkEmails(placed: readonly LedgerOrder[], { emailsSent, deadLetters, sentBack }: Facts): string[] {
+  const ids = new Set(placed.map(({ id }) => id))
+  const [sent, failed, returned] = [counter(emailsSent), counter(deadLetters), counter(sentBack)]
+  const unsent = [...ids].filter((id) => sent(id) === 0)
+  const unfounded = emailsSent.filter((id) => !ids.has(id))
+  // A queue delivers at least once, so an e-mail can have several dead letters. Each of them may be sent back once.
+  const repeated = [...new Set(sentBack)].filter((id) => returned(id) > failed(id))
+  return [
+    ...report('orders without an e-mail', unsent),
+    ...report('e-mails that match no order', unfounded),
+    ...report('dead letters that were sent back twice', repeated),
+  ]
+}
+
+/** The sums by country and hour, as text. */
+function totals(rows: readonly RevenueRow[]): Map<string, string> {
+  const groups = Map.groupBy(rows, ({ country, hour }) => `${country} at ${hour}`)
+  const sum = (group: RevenueRow[], field: 'orders' | 'cents'): number =>
+    group.reduce((all, row) => all + row[field], 0)
+  return new Map(
+    [...groups].map(([key, group]) => [key, `${sum(group, 'cents')} cents from ${sum(group, 'orders')} orders`]),
+  )
+}
+
+function counter(ids: readonly string[]): (id: string) => number {
+  const groups = Map.groupBy(ids, (id) => id)
+  return (id) => groups.get(id)?.length ?? 0
+}
+
+function report(problem: string, orderIds: readonly string[]): string[] {
+  return orderIds.length === 0 ? [] : [`${problem}: ${orderIds.length}, such as order ${orderIds[0]}`]
+}

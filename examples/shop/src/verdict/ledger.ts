@@ -1,0 +1,69 @@
+// The ledger: files outside the cluster that know every order and every e-mail. Writes are synchronous, so they survive `kill -9`.
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Customer, type Order, startOfHour } from '../records.ts'
+
+export interface Acknowledgement {
+  readonly orderId: string
+  readonly partition: number
+  readonly offset: number
+}
+
+export interface LedgerOrder {
+  readonly id: string
+  readonly hour: string
+  readonly country: string
+  readonly cents: number
+  /** Null if checkout never learned the outcome. Such an order may or may not be in the topic. */
+  readonly acknowledgement: Acknowledgement | null
+}
+
+type Book = 'orders' | 'acknowledgements' | 'emails'
+
+export class Ledger {
+  readonly #directory: string
+
+  constructor(directory: string) {
+    this.#directory = directory
+  }
+
+  /** Call it before the order is sent. */
+  recordOrder({ id, placedAt, cents }: Order, { country }: Customer): void {
+    this.#append('orders', { id, hour: startOfHour(placedAt), country, cents })
+  }
+
+  recordAcknowledgement(acknowledgement: Acknowledgement): void {
+    this.#append('acknowledgements', acknowledgement)
+  }
+
+  recordEmail(orderId: string): void {
+    this.#append('emails', orderId)
+  }
+
+  orders(): LedgerOrder[] {
+    const acknowledgements = new Map(this.acknowledgements().map((one) => [one.orderId, one]))
+    const orders = this.#read<Omit<LedgerOrder, 'acknowledgement'>>('orders')
+    return orders.map((order) => ({ ...order, acknowledgement: acknowledgements.get(order.id) ?? null }))
+  }
+
+  acknowledgements(): Acknowledgement[] {
+    return this.#read('acknowledgements')
+  }
+
+  /** The order ID of each e-mail that was sent. */
+  emails(): string[] {
+    return this.#read('emails')
+  }
+
+  #append(book: Book, entry: unknown): void {
+    appendFileSync(join(this.#directory, `${book}.jsonl`), `${JSON.stringify(entry)}\n`)
+  }
+
+  #read<Entry>(book: Book): Entry[] {
+    const path = join(this.#directory, `${book}.jsonl`)
+    if (!existsSync(path)) return []
+    // What follows the last newline is still being written.
+    const lines = readFileSync(path, 'utf8').split('\n').slice(0, -1)
+    return lines.map((line) => JSON.parse(line) as Entry)
+  }
+}
