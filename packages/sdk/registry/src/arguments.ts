@@ -1,4 +1,5 @@
 import { argument } from '@millrace/base'
+import { CONNECTION_FIELDS, type ConnectionOptions, refusedSecurity } from '@millrace/client'
 import type { AvroOptions } from './avro.ts'
 import type { ProtobufOptions } from './protobuf.ts'
 import type { SchemaFormatOptions } from './schema-format.ts'
@@ -15,6 +16,32 @@ const subjectNameStrategy = optional({
   fits: (value) => typeof value === 'function' || ['topic', 'record', 'topic-record'].includes(value as string),
 })
 
+const connection = objectOf<Partial<ConnectionOptions>>(
+  'the connection options of the cluster, such as { bootstrap, tls, sasl }',
+  { ...CONNECTION_FIELDS, bootstrap: optional(CONNECTION_FIELDS.bootstrap) },
+  { open: true, refusal: refusedSecurity },
+)
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null
+}
+
+function isAuth(auth: unknown): boolean {
+  const given = isObject(auth) ? Object.entries(auth).filter(([, value]) => value !== undefined) : []
+  const names = given.map(([name]) => name).toSorted()
+  const areSecrets = given.every(([, value]) => typeof value === 'string' || typeof value === 'function')
+  return areSecrets && ['password,username', 'token'].includes(names.join())
+}
+
+/** Without these the registry would be accessed anonymously, or with other CAs. */
+function refusal(name: string, value: unknown): argument.Refusal | null {
+  if (refusedSecurity(name, value) === null && !/auth|credential|token|connection$/i.test(name)) return null
+  return {
+    why: 'the options for TLS and authentication are connection, auth and tls.',
+    fix: 'Pass the options of the cluster as in schemaRegistry({ url, connection }), or read a properties file with registryOptions.',
+  }
+}
+
 export const REGISTRY_OPTIONS = objectOf<SchemaRegistryOptions>(
   "options, as in schemaRegistry({ url: 'http://127.0.0.1:8081' })",
   {
@@ -22,26 +49,20 @@ export const REGISTRY_OPTIONS = objectOf<SchemaRegistryOptions>(
       expected: 'a URL, or a list of URLs',
       fits: (url) => (typeof url === 'string' && url !== '') || (Array.isArray(url) && url.length > 0),
     },
-    auth: optional({
-      expected: '{ username, password } or { token }',
-      fits: (auth) => typeof auth === 'object' && auth !== null && ('username' in auth || 'token' in auth),
-    }),
-    tls: optional({
-      expected: 'an object such as { ca }',
-      fits: (tls) => typeof tls === 'object' && tls !== null,
-      secret: true,
-    }),
+    connection: optional(connection),
+    auth: optional({ expected: '{ username, password } or { token }', fits: isAuth, secret: true }),
+    tls: optional({ ...CONNECTION_FIELDS.tls, expected: 'an object such as { ca }', fits: isObject }),
     headers: optional(valuesOf(text, 'an object with headers')),
     requestTimeoutMs: optional(numberFrom(1)),
     retries: optional(wholeFrom(0)),
     subjectNameStrategy,
   },
   {
+    refusal,
     instead: {
       host: 'use url',
       baseURLs: 'use url, which may be a list',
       'schema.registry.url': 'use url',
-      'basic.auth.user.info': 'use auth: { username, password }',
       timeout: 'use requestTimeoutMs',
       retry: 'use retries',
     },

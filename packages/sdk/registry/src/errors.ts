@@ -7,14 +7,17 @@ export class RegistryError extends Error {
   readonly code: number
   /** Whether the same request may succeed later, because the registry was busy or may authorize the user by then. */
   readonly retriable: boolean
+  /** Whether the registry rejected the credentials (401) or denied them the request (403). Then `isAuthorizationError` is true, and the client does not retry. */
+  readonly accessDenied: boolean
   readonly fix: string | null
 
   constructor(what: string, status: number, code: number, detail: string) {
     super(`${what}: the schema registry rejected the request: ${detail}`)
     this.status = status
     this.code = code
-    // A consumer must not treat records as undecodable because its password has expired.
-    this.retriable = isTemporary(status) || isForbidden(status)
+    this.accessDenied = isForbidden(status)
+    // Applications take an error that is not retriable to be about the record, and would drop records because a password has expired.
+    this.retriable = isTemporary(status) || this.accessDenied
     this.fix = fixFor(status, code)
   }
 }
@@ -43,7 +46,8 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
 }
 
 function fixFor(status: number, code: number): string | null {
-  if (isForbidden(status)) return 'Check `auth` of schemaRegistry, and the permissions of this user.'
+  if (status === 401) return 'Check the credentials: `connection` or `auth` of schemaRegistry.'
+  if (status === 403) return 'Ask an administrator to grant this user the permission.'
   if (status === 409)
     return 'Change the schema so that it is compatible, for example by giving new fields a default, or lower the level with admin.setCompatibility().'
   const fix = FIXES[code]

@@ -17,7 +17,10 @@ export type {
   SchemaToRegister,
   SchemaWarning,
 } from './registry-admin.ts'
-export type { ConnectionOptions, RegistryAuth } from './registry-http.ts'
+export type { RegistryAuth, RegistryConnection } from './registry-access.ts'
+/** @deprecated Use `RegistryConnection`. */
+export type { RegistryConnection as ConnectionOptions } from './registry-access.ts'
+export { registryOptions } from './registry-options.ts'
 export type { SchemaFormatOptions, SubjectNameStrategy } from './schema-format.ts'
 export { SchemaRegistry, schemaRegistry } from './schema-registry.ts'
 export type { JsonTextOptions, SchemaRegistryOptions } from './schema-registry.ts'

@@ -1,47 +1,22 @@
-import { credentialsInUrl, MillraceError, timerMs, jitteredBackoff } from '@millrace/base'
-import type { TlsOptions } from '@millrace/client'
+import { MillraceError, timerMs, jitteredBackoff } from '@millrace/base'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isForbidden, isTemporary, reason, RegistryError } from './errors.ts'
 import { type HttpResponse, httpRequest } from './http-request.ts'
-
-/** A user name and password, or a token, which a function can supply for each request. */
-export type RegistryAuth =
-  | { readonly username: string; readonly password: string }
-  | { readonly token: string | (() => string | Promise<string>) }
-
-export interface ConnectionOptions {
-  /** The URL of the registry, or several URLs of one cluster, which are tried in turn. They may include a path, a user and a password. */
-  readonly url: string | readonly string[]
-  readonly auth?: RegistryAuth
-  /** The trusted CAs and the client certificate for HTTPS, as for `createClient`. Default: Node's default CAs. */
-  readonly tls?: TlsOptions
-  /** Additional headers of each request. */
-  readonly headers?: Readonly<Record<string, string>>
-  /** The timeout of a request, and of the function that fetches its token. Default 10 s. */
-  readonly requestTimeoutMs?: number
-  /** How many times all URLs are retried after a retriable failure. Default 3. */
-  readonly retries?: number
-}
-
-interface Server {
-  readonly base: string
-  readonly auth: string | null
-}
+import { type RegistryConnection, type RegistryServer, registryServers } from './registry-access.ts'
 
 const PAUSE_MS = { first: 100, max: Infinity, jitter: 1 }
 const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
 
 /** The registry's HTTP API. After a retriable failure the next URL is tried, with a backoff after the last one. */
 export class RegistryHttp {
-  private readonly servers: readonly Server[]
-  private readonly options: ConnectionOptions
+  private readonly servers: readonly RegistryServer[]
+  private readonly options: RegistryConnection
   /** The server that responded last. */
   private preferred = 0
 
-  constructor(options: ConnectionOptions) {
+  constructor(options: RegistryConnection) {
     this.options = options
-    const urls = typeof options.url === 'string' ? options.url.split(',') : options.url
-    this.servers = urls.map((url) => parseServer(url.trim()))
+    this.servers = registryServers(options)
   }
 
   /**
@@ -67,13 +42,13 @@ export class RegistryHttp {
     throw failure
   }
 
-  private inTurn(): [number, Server][] {
+  private inTurn(): [number, RegistryServer][] {
     const all = [...this.servers.entries()]
     return [...all.slice(this.preferred), ...all.slice(0, this.preferred)]
   }
 
   private async attempt(
-    server: Server,
+    server: RegistryServer,
     what: string,
     method: string,
     path: string,
@@ -84,7 +59,7 @@ export class RegistryHttp {
       ...this.options.headers,
       accept: `${MEDIA_TYPE}, application/json`,
       ...(body === undefined ? {} : { 'content-type': MEDIA_TYPE }),
-      ...(await this.authorization(server, what, timeoutMs)),
+      ...(await authorization(server, what, timeoutMs)),
     }
     const request = {
       method,
@@ -92,53 +67,42 @@ export class RegistryHttp {
       signal: AbortSignal.timeout(timerMs(timeoutMs)),
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     }
-    return httpRequest(server.base + path, request, this.options.tls).catch((error: unknown) => {
+    return httpRequest(server.base + path, request, server.tls).catch((error: unknown) => {
       throw unreachable(server, what, timeoutMs, error)
     })
   }
-
-  private async authorization(server: Server, what: string, timeoutMs: number): Promise<Record<string, string>> {
-    const { auth } = this.options
-    if (auth === undefined) return server.auth === null ? {} : { authorization: server.auth }
-    if ('username' in auth) return { authorization: basic(`${auth.username}:${auth.password}`) }
-    const { token } = auth
-    return { authorization: `Bearer ${typeof token === 'string' ? token : await tokenInTime(token, what, timeoutMs)}` }
-  }
 }
 
-/** All callers that need a schema share one request, so a token that never arrives would block them forever. */
-async function tokenInTime(token: () => string | Promise<string>, what: string, timeoutMs: number): Promise<string> {
+async function authorization(
+  { auth }: RegistryServer,
+  what: string,
+  timeoutMs: number,
+): Promise<Record<string, string>> {
+  if (auth === null) return {}
+  const [name, given] = 'username' in auth ? ['password', auth.password] : ['token', auth.token]
+  const secret =
+    typeof given === 'function' ? await inTime(given, `${what}: the function auth.${name}`, timeoutMs) : given
+  if (!('username' in auth)) return { authorization: `Bearer ${secret}` }
+  return { authorization: `Basic ${Buffer.from(`${auth.username}:${secret}`).toString('base64')}` }
+}
+
+/** All callers that need a schema share one request, so a secret that never arrives would block them forever. */
+async function inTime(secret: () => string | Promise<string>, what: string, timeoutMs: number): Promise<string> {
   const late = Promise.withResolvers<never>()
   const timer = setTimeout(() => {
-    const problem = `${what}: the function auth.token did not return within ${timeoutMs} ms`
-    const fix = 'Check where it fetches the token, or raise requestTimeoutMs.'
-    late.reject(new MillraceError('TIMED_OUT', problem, { retriable: true, fix }))
+    const fix = 'Check where it fetches the secret, or raise requestTimeoutMs.'
+    late.reject(
+      new MillraceError('TIMED_OUT', `${what} did not return within ${timeoutMs} ms`, { retriable: true, fix }),
+    )
   }, timerMs(timeoutMs))
   try {
-    return await Promise.race([token(), late.promise])
+    return await Promise.race([secret(), late.promise])
   } finally {
     clearTimeout(timer)
   }
 }
 
-function parseServer(text: string): Server {
-  const url = URL.parse(text)
-  if (url === null || !/^https?:$/.test(url.protocol))
-    throw new MillraceError('CONFIG_INVALID', `schemaRegistry: url ${JSON.stringify(text)} is not an HTTP URL`, {
-      fix: 'Write it as http://127.0.0.1:8081.',
-    })
-  const credentials = credentialsInUrl(url)
-  return {
-    base: `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, '')}`,
-    auth: credentials === null ? null : basic(credentials),
-  }
-}
-
-function basic(credentials: string): string {
-  return `Basic ${Buffer.from(credentials).toString('base64')}`
-}
-
-function unreachable(server: Server, what: string, timeoutMs: number, error: unknown): MillraceError {
+function unreachable(server: RegistryServer, what: string, timeoutMs: number, error: unknown): MillraceError {
   if ((error as Error).name === 'TimeoutError')
     return new MillraceError('TIMED_OUT', `${what}: ${server.base} did not respond within ${timeoutMs} ms`, {
       retriable: true,
@@ -150,12 +114,19 @@ function unreachable(server: Server, what: string, timeoutMs: number, error: unk
   const why = cause === undefined ? reason(error) : ((cause as { code?: string }).code ?? reason(cause))
   return new MillraceError('UNREACHABLE', `${what}: cannot reach the schema registry at ${server.base}: ${why}`, {
     retriable: true,
-    fix: 'Check that the registry is running and that `url` is correct.',
+    fix: /cert|verify|altname/i.test(why)
+      ? 'Pass the CA of the registry in `connection` or `tls.ca`, and use a host name that its certificate has.'
+      : 'Check that the registry is running and that `url` is correct.',
     cause: error,
   })
 }
 
-function parsed(what: string, server: Server, { status, text }: HttpResponse, member: string | undefined): unknown {
+function parsed(
+  what: string,
+  server: RegistryServer,
+  { status, text }: HttpResponse,
+  member: string | undefined,
+): unknown {
   const isOk = status >= 200 && status < 300
   let body: unknown
   try {

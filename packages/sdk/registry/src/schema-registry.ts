@@ -11,8 +11,9 @@ import { type AvroOptions, loadAvro } from './avro.ts'
 import type { AvroSchema, AvroValue, JsonValue } from './inferred-types.ts'
 import { loadJsonSchema } from './json-schema.ts'
 import { loadProtobuf, type ProtobufOptions } from './protobuf.ts'
+import type { RegistryConnection } from './registry-access.ts'
 import { RegistryAdmin } from './registry-admin.ts'
-import { type ConnectionOptions, RegistryHttp } from './registry-http.ts'
+import { RegistryHttp } from './registry-http.ts'
 import {
   SchemaFormat,
   type SchemaFormatOptions,
@@ -22,7 +23,7 @@ import {
 import { Schemas, type SchemaType } from './schemas.ts'
 import type { RecordValue } from './values/record-value.ts'
 
-export interface SchemaRegistryOptions extends ConnectionOptions {
+export interface SchemaRegistryOptions extends RegistryConnection {
   /** For all formats that do not choose another one. Default `topic`. */
   readonly subjectNameStrategy?: SubjectNameStrategy
 }

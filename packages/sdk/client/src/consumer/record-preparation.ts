@@ -1,6 +1,7 @@
 import { isRetriable } from '@millrace/base'
 import type { ConsumedRecord } from '../records/record.ts'
 import { backoff } from '../retry.ts'
+import { isAccessError } from '../security/authorization-error.ts'
 import type { Lease, Ownership } from './lease.ts'
 import type { ReadingContext } from './reading.ts'
 
@@ -59,13 +60,14 @@ export class RecordPreparation {
     this.tell(owner, (records[0] as ConsumedRecord).offset, null)
   }
 
-  /** False if no format has ever loaded anything, or if loading has failed for `giveUpAfterMs`. */
+  /** False if access was denied, if no format has ever loaded anything, or if loading has failed for `giveUpAfterMs`. */
   private later(lease: Lease, offset: number, error: Error): boolean {
     const { cluster, decoder } = this.place
     const { world } = cluster
     const { owner, topic, partition } = lease
     const known = this.waits.get(owner)
     const wait = known?.offset === offset ? known : { offset, sinceMs: world.now(), tries: 0 }
+    if (isAccessError(error)) return false
     if (!decoder.hasLoaded || !isRetriable(error) || world.now() - wait.sinceMs > this.giveUpAfterMs) return false
     this.waits.set(owner, wait)
     // The underlying cause, without the retry timeout.

@@ -2,6 +2,7 @@ import { argument } from '@millrace/base'
 import { isFinal } from '../errors.ts'
 import { callback } from '../options.ts'
 import { before, type RetryPolicy, retrying } from '../retry.ts'
+import { isAccessError } from '../security/authorization-error.ts'
 import { DECODER, DecodingError, type Format, type FormatContext, type RecordFormats } from './formats.ts'
 import type { ConsumedRecord } from './record.ts'
 
@@ -53,7 +54,7 @@ export class RecordDecoder<K, V> {
     return this.loadingParts.some((part) => RESPONDED.has(this.options[part] as object))
   }
 
-  /** Loads what the formats need for these records; undefined when nothing is missing. Failed attempts are retried for `timeoutMs`. */
+  /** Loads what the formats need for these records; undefined when nothing is missing. Failed attempts are retried for `timeoutMs`, unless access was denied. */
   prepare(records: readonly ConsumedRecord[], timeoutMs: number): Promise<void> | undefined {
     if (this.loadingParts.length === 0) return undefined
     const missing = this.missing(records)
@@ -134,18 +135,21 @@ export class RecordDecoder<K, V> {
   private async loaded({ record, part, done }: Loading, rules: RetryPolicy): Promise<void> {
     const what = `what the format needs for the ${part} of topic ${record.topic} partition ${record.partition} offset ${record.offset}`
     const { world, signal, timeoutMs } = this.rules
-    await retrying(what, rules, async (tries) => {
+    const denial = await retrying(what, rules, async (tries) => {
       try {
         const loading = tries === 0 ? done : this.begin(record, part)
         const deadline = world.now() + timeoutMs
         if (loading !== undefined)
           await before(loading, { world, deadline, signal, problem: 'the format did not respond' })
       } catch (error) {
+        if (isAccessError(error)) return error as Error
         if (!isFinal(error)) throw retriable(error)
         // The record itself is the cause, for example because no schema has the id that it references.
         this.refused.set(record, new DecodingError(record, part, error))
       }
+      return null
     })
+    if (denial !== null) throw denial
     RESPONDED.add(this.options[part] as object)
   }
 }

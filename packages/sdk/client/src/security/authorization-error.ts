@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { commandText, ErrorCode } from '@millrace/base'
 import { BatchError, KafkaError } from '../errors.ts'
 
 /** An operation on a resource that no ACL allows. It can be spread into a `NewAcl`. */
@@ -144,6 +144,5 @@ export function grantCommand(principal: string | null, permission: MissingPermis
 }
 
 function option(name: string, value: string): string {
-  const quoted = /^[\w.@:/+-]+$/.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`
-  return `--${name}${value.startsWith('-') ? '=' : ' '}${quoted}`
+  return `--${name}${value.startsWith('-') ? '=' : ' '}${commandText(value)}`
 }

@@ -8,9 +8,14 @@ const { flag, objectOf, oneOf, optional, secret, text, valuesOf } = argument
 /** Values with which applications disable TLS and SASL. */
 export const NONE: ReadonlySet<unknown> = new Set([undefined, null, false, '', 'PLAINTEXT', 'plaintext'])
 
+const FOREIGN =
+  /^(ssl|tls|sasl|security|socketFactory|(use|enable)(ssl|tls|sasl)$|(user(name)?|password|ca|cert|pfx|mechanism|auth|credentials)$)/i
+const MISSPELLED = /^(tsl|lts|tl|sals|sasi|sas|sassl|saasl|slas|sll)$/i
+
 /** Names for security options of other clients. They are rejected, not ignored, because the client would otherwise connect in plaintext. */
 export function refusedSecurity(name: string, value: unknown): argument.Refusal | null {
-  if (!/^(ssl|tls|sasl|security|socketFactory)/i.test(name) || NONE.has(value)) return null
+  const isSecurity = FOREIGN.test(name) || MISSPELLED.test(name)
+  if (!isSecurity || NONE.has(value)) return null
   return {
     why: 'the options for TLS and authentication are tls and sasl.',
     fix: "Set tls: true and sasl: { mechanism: 'SCRAM-SHA-512', username, password }, or read a properties file with clientConfig.",

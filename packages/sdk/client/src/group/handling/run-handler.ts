@@ -7,6 +7,7 @@ import type { RecordDecoder } from '../../records/decoder.ts'
 import { DecodingError } from '../../records/formats.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
 import { backoff } from '../../retry.ts'
+import { isAccessError } from '../../security/authorization-error.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
 import { DeadLetterWriter } from './dead-letters.ts'
 import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions } from './options.ts'
@@ -42,7 +43,8 @@ export async function runHandler<K, V>(
   const afterFailure = async ({ lease, entry }: Task, error: unknown): Promise<number | null> => {
     const { failures, records } = entry
     counts.handlerErrors++
-    if (!lease.owner.isHeld) throw error
+    // A missing permission is not the record's fault, and would fail every other record, too.
+    if (!lease.owner.isHeld || isAccessError(error)) throw error
     if (failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     if (deadLetters === null) throw error

@@ -8,6 +8,7 @@ import type { Producer } from '../../producer/producer.ts'
 import type { GroupProgress, Transaction } from '../../producer/transactions/transaction.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
 import { backoff } from '../../retry.ts'
+import { isAccessError } from '../../security/authorization-error.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import type { HandlerContext } from './options.ts'
 
@@ -71,7 +72,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       }
       // Even if the transaction could not begin.
       progress.aborted()
-      if (!isTransient(error) && begun.every(([owner]) => owner.isHeld)) throw error
+      if (isAccessError(error) || (!isTransient(error) && begun.every(([owner]) => owner.isHeld))) throw error
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
   }

@@ -3,6 +3,7 @@ import { argument, ErrorCode, isRetriable, MillraceError } from '@millrace/base'
 import { AbortError, ClosedError, KafkaError, SendAllError } from '../../errors.ts'
 import { abortSignal } from '../../options.ts'
 import { backoff } from '../../retry.ts'
+import { isAccessError } from '../../security/authorization-error.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import { type GroupProgress, OpenTransaction, type Transaction, type TransactionRecords } from './transaction.ts'
 import type { TransactionalId } from './transactional-id.ts'
@@ -99,7 +100,8 @@ export class Transactions<K, V> {
       try {
         return await this.attempt(work, consumers, signal)
       } catch (error) {
-        if (tries >= retries || !isRetriable(error) || isUndecided(error) || this.closed || signal?.aborted === true) {
+        const isFinal = !isRetriable(error) || isAccessError(error) || isUndecided(error)
+        if (tries >= retries || isFinal || this.closed || signal?.aborted === true) {
           if (isUndecided(error) && this.parts.id.isUndecided) this.undecided = [...consumers]
           else for (const consumer of consumers) consumer.aborted()
           throw error
