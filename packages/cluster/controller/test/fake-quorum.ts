@@ -101,7 +101,7 @@ export class FakeQuorum implements Quorum {
       lastFetchMs: -1,
       lastCaughtUpMs: -1,
     }
-    return { leader, term, commitIndex, voters: [self], learners: [], diskStalled: false }
+    return { leader, term, commitIndex, voters: [self], learners: [], diskStalled: false, hasCaughtUp: true }
   }
 
   accept(): Accepted {

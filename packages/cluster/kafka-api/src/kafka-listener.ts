@@ -19,7 +19,7 @@ import { MetadataRefresh } from '@millrace/broker'
 import { TopicCreation } from './controller/topic-creation.ts'
 import { dispatch } from './dispatch.ts'
 import { PartitionWatches } from './fetch/partition-watches.ts'
-import type { AccessControl, Services, SharedServices } from './services.ts'
+import type { Services, SharedServices } from './services.ts'
 import { EffectiveSettings } from './settings/effective-settings.ts'
 import { TimingWheel } from './timing-wheel.ts'
 
@@ -84,8 +84,9 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     this.services = {
       broker,
       listener: config,
-      ...accessControl(broker),
-      ...(isForNodes && { authorizer: null }),
+      authorizer: createAuthorizer(broker.config.properties, broker.image.acls),
+      isForNodes,
+      audit: new AuditLog(world),
       apiVersions: (shared.restores() === null ? API_TABLE : TIERED_API_TABLE).map(
         ({ api, versions: [minVersion, maxVersion] }) => ({
           apiKey: api.key,
@@ -254,15 +255,6 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       const reason = `it did not read its responses, and such responses use all of the ${responseBudget.limit} bytes for them`
       connection.disconnectWithWarning('response-budget', reason)
     }
-  }
-}
-
-function accessControl({ world, image, config }: BrokerContext): AccessControl {
-  let isCurrent = false
-  return {
-    authorizer: createAuthorizer(config.properties, image.acls),
-    hasCurrentAcls: () => (isCurrent ||= image.brokers.get(config.nodeId)?.incarnationId === config.incarnationId),
-    audit: new AuditLog(world),
   }
 }
 

@@ -27,6 +27,7 @@ export class KafkaServer {
   restores: Restores | null = null
   private readonly broker: BrokerContext
   private readonly shared: SharedServices
+  private isCaughtUp = false
 
   /** `changed` gets what administrative requests have changed. */
   constructor(
@@ -51,8 +52,15 @@ export class KafkaServer {
       traffic,
       changes,
       sourceClusterId,
+      hasCaughtUp: () => this.hasCaughtUp,
       restores: () => this.restores,
     }
+  }
+
+  /** Whether the broker's metadata has its registration of this start, and so every credential and ACL that was committed before the start. */
+  get hasCaughtUp(): boolean {
+    const { image, config } = this.broker
+    return (this.isCaughtUp ||= image.brokers.get(config.nodeId)?.incarnationId === config.incarnationId)
   }
 
   /** Creates the listener for one address of `listeners`. It is bound by its `start`. Only a listener with the protocol PLAINTEXT can do without `security`. */

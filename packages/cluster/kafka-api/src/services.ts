@@ -32,11 +32,11 @@ export interface FetchResources {
   readonly fetchSessions: FetchSessions
 }
 
-export interface AccessControl {
-  /** Null: every request is allowed. */
+interface AccessControl {
+  /** Null if the cluster has none: every request is allowed, and there are no ACLs. */
   readonly authorizer: Authorizer | null
-  /** Whether this node has read the metadata log since its start, so that the authorizer knows all ACLs. */
-  hasCurrentAcls(): boolean
+  /** The clients of this listener are parts of nodes, whose requests are all allowed. */
+  readonly isForNodes: boolean
   readonly audit: AuditLog
 }
 
@@ -57,6 +57,8 @@ export interface SharedServices extends FetchResources {
   readonly changes: ChangeObserver | null
   /** The id of the source cluster of mirror topics; null if it is not known. */
   readonly sourceClusterId: () => string | null
+  /** Whether this node has caught up with the metadata log since its start, and so knows the current credentials and ACLs. */
+  readonly hasCaughtUp: () => boolean
   /** Null without remote storage. */
   readonly restores: () => Restores | null
 }

@@ -17,7 +17,7 @@ import { type ChangeRecord, type KafkaListener, KafkaServer, AuthenticationFailu
 import type { Client } from '@millrace/client'
 import type { ClusterImage } from '@millrace/metadata'
 import { Hello, RpcDecodeError } from '@millrace/rpc'
-import { type Caller, CLUSTER_NAME, createAuthorizer, Operation, ResourceType } from '@millrace/security'
+import { createAuthorizer } from '@millrace/security'
 import { BalancerChanges } from './changes/balancer-changes.ts'
 import { ChangeLog } from './changes/change-log.ts'
 import type { NodeCluster } from './cluster/node-cluster.ts'
@@ -134,9 +134,10 @@ class RunningNode implements Node {
     }
     this.controller?.start()
     const broker = this.broker
-    if (broker !== null) this.ready = started(broker).then(() => gate.open())
+    // The start also ends when the node is stopped, possibly before it has caught up.
+    if (broker !== null) this.ready = started(broker).then(() => (this.hasCaughtUp ? gate.open() : undefined))
     this.ready.then(
-      () => this.startServices(openSource),
+      () => (this.hasCaughtUp ? this.startServices(openSource) : undefined),
       () => undefined,
     )
   }
@@ -209,10 +210,9 @@ class RunningNode implements Node {
     this.kafka.push(listener)
   }
 
-  /** Whoever may describe the cluster may also read the HTTP endpoint. */
-  private mayDescribeCluster(): (caller: Caller) => boolean {
-    const authorizer = createAuthorizer(this.config.properties, this.protectionParts().image().acls)
-    return (caller) => authorizer?.isAllowed(caller, Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME) ?? true
+  /** Whether the node knows the current credentials and ACLs. Until then, no listener or endpoint that checks them serves anybody. */
+  private get hasCaughtUp(): boolean {
+    return this.kafkaServer?.hasCaughtUp ?? this.controller?.status.hasCaughtUp ?? false
   }
 
   private protectionParts(): ProtectionParts {
@@ -263,7 +263,8 @@ class RunningNode implements Node {
     const protection = httpProtection(this.config)
     const security = await openProtection(protection, this.protectionParts())
     const httpAuthenticator = new HttpAuthenticator(security, protection.needsCertificate)
-    const access = new HttpAccess(httpAuthenticator, this.mayDescribeCluster())
+    const authorizer = createAuthorizer(this.config.properties, this.protectionParts().image().acls)
+    const access = new HttpAccess(httpAuthenticator, authorizer, () => this.hasCaughtUp)
     const endpoint = new HttpEndpoint(
       world,
       security.streams,

@@ -105,7 +105,8 @@ class QuorumNode implements Quorum {
 
   get status(): QuorumStatus {
     const driver = this.#member?.driver
-    return { ...this.#times.status(driver?.status ?? null, this.#self), diskStalled: driver?.diskStalled ?? false }
+    const { status = null, diskStalled = false, hasCaughtUp = false } = driver ?? {}
+    return { ...this.#times.status(status, this.#self), diskStalled, hasCaughtUp }
   }
 
   get controllers(): readonly VoterAddress[] {

@@ -88,6 +88,9 @@ export class RaftDriver {
   readonly #learners = new Map<string, VoterId>()
   /** Whether it was logged that this node is a voter, or an observer. */
   #loggedAsVoter: boolean | null = null
+  /** The commit index in the leader's last append. That of the machine is lower while this node lacks entries. */
+  #leaderCommitIndex = Number.POSITIVE_INFINITY
+  #hasCaughtUp = false
 
   constructor(parts: RaftDriverParts) {
     this.#parts = parts
@@ -138,6 +141,10 @@ export class RaftDriver {
     return this.#disk.stalled
   }
 
+  get hasCaughtUp(): boolean {
+    return this.#hasCaughtUp
+  }
+
   /** Whether this node is the leader and the listener was notified of it. */
   get leads(): boolean {
     return this.#reported.kind === 'leader' && this.#output?.role === 'leader'
@@ -163,6 +170,8 @@ export class RaftDriver {
   step(input: RaftInput): void {
     if (this.#stopped) return
     this.#machine.step(input)
+    if (input.kind === 'message' && input.message.kind === 'append' && input.message.term === this.view.term)
+      this.#leaderCommitIndex = input.message.commitIndex
     this.#schedule()
   }
 
@@ -250,6 +259,7 @@ export class RaftDriver {
     for (const read of output.read) this.#read(read)
     this.#applier.commitTo(output.commitIndex)
     this.#reportLeadership()
+    this.#checkCaughtUp()
     this.#confirmations.progressed()
     this.#parts.wantSnapshot(wanted(output))
     if (before?.voters !== output.voters) {
@@ -320,8 +330,16 @@ export class RaftDriver {
     if (this.#stopped) return
     this.#reportLeadership()
     this.#reportMembership()
+    this.#checkCaughtUp()
     if (this.view.leader !== null && this.#applier.term === this.view.term) this.#parts.store.caughtUp()
     this.#snapshots.takeIfDue()
+  }
+
+  /** A new leader knows what is committed only once an entry of its own term is. */
+  #checkCaughtUp(): void {
+    const { index, term, isLoading } = this.#applier
+    if (this.#hasCaughtUp || isLoading || term !== this.view.term) return
+    this.#hasCaughtUp = this.leads || index >= this.#leaderCommitIndex
   }
 
   #reportMembership(): void {

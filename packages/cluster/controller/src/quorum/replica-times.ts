@@ -16,7 +16,7 @@ export class ReplicaTimes {
     this.#heardMs.set(voterKey(peer), this.#clock.wallMs())
   }
 
-  status(raft: RaftStatus | null, self: VoterId): Omit<QuorumStatus, 'diskStalled'> {
+  status(raft: RaftStatus | null, self: VoterId): Omit<QuorumStatus, 'diskStalled' | 'hasCaughtUp'> {
     if (raft === null) return { leader: null, term: 0, commitIndex: 0, voters: [], learners: [] }
     const leads = raft.role === 'leader'
     const members = [...raft.voters, ...raft.peers.flatMap(({ peer, voter }) => (voter ? [] : [peer]))]

@@ -75,6 +75,8 @@ export interface QuorumStatus {
   readonly learners: readonly QuorumReplica[]
   /** The disk of this node's metadata log hangs, is very slow or is full. The node leads only if no other one can. */
   readonly diskStalled: boolean
+  /** At some time since its start, this node had applied everything that the leader had committed. */
+  readonly hasCaughtUp: boolean
 }
 
 /** A change of the voters by an operator. */

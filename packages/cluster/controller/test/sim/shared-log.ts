@@ -146,6 +146,7 @@ export class Member implements Quorum {
       voters: [{ id: this.id, ...voter }],
       learners: [],
       diskStalled: false,
+      hasCaughtUp: true,
     }
   }
 

@@ -7,13 +7,14 @@ import { Permissions } from './permissions.ts'
 /** Serves a request, or its authorized part. This is the only place where client requests are authorized. */
 export function serve(served: ServedApi, exchange: Exchange, request: unknown, services: Services): void {
   const { authorizer, audit } = services
-  if (authorizer === null || served.access === everyone) {
+  const isControlled = authorizer !== null && served.access !== everyone
+  // Stale ACLs must neither decide a request nor be listed. Clients reconnect, possibly to another node.
+  if (isControlled && !services.hasCaughtUp()) return exchange.connection.close()
+  if (!isControlled || services.isForNodes) {
     audit.accepted(exchange, request, false)
     services.changes?.follow(exchange, request)
     return served.handle(exchange, request, services)
   }
-  // The ACLs of this node may be stale until it has read the metadata log. Clients reconnect, possibly to another node.
-  if (!services.hasCurrentAcls()) return exchange.connection.close()
   const permissions = new Permissions(authorizer, exchange.connection.caller, (operation, type, name) =>
     audit.denied(exchange, { operation, type, name }),
   )

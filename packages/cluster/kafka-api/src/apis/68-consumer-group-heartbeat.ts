@@ -61,8 +61,8 @@ function heartbeatOf(
 }
 
 /** What the member may describe, for the topics that its regular expression matches. */
-function permissionsOf({ connection }: Exchange, { authorizer }: Services): Pick<ConsumerHeartbeat, 'mayDescribe'> {
-  if (authorizer === null) return {}
+function permissionsOf({ connection }: Exchange, { authorizer, isForNodes }: Services): Pick<ConsumerHeartbeat, 'mayDescribe'> {
+  if (authorizer === null || isForNodes) return {}
   const { caller } = connection
   return { mayDescribe: (topic) => authorizer.isAllowed(caller, Operation.DESCRIBE, ResourceType.TOPIC, topic) }
 }

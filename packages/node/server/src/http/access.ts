@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { HTTP_CHALLENGE, type HttpCredentials, readHttpCredentials, type TlsSettings } from '@millrace/base'
 import type { Authenticator, ListenerSecurity } from '@millrace/kafka-api'
-import { ANONYMOUS, type Caller } from '@millrace/security'
+import { ANONYMOUS, type Authorizer, type Caller, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 import type { NodeConfig } from '../node-config.ts'
 import type { ListenerProtection } from '../security/node-security.ts'
 import { type HttpResponse, problem } from './routes.ts'
@@ -67,6 +67,11 @@ export class HttpAuthenticator {
     this.needsCertificate = needsCertificate
   }
 
+  /** Whether passwords are checked against the metadata, as those of SCRAM users are. */
+  get usesStoredCredentials(): boolean {
+    return this.security.authenticator?.settings.mechanisms.some((name) => name.startsWith('SCRAM-')) ?? false
+  }
+
   async callerOf(request: HttpCaller): Promise<Caller | AuthenticationProblem> {
     const { certificateSubject: subject, host } = request
     const named = subject === undefined ? null : this.security.certificates.nameOf(subject)
@@ -94,24 +99,31 @@ export class HttpAuthenticator {
 /** Authorizes access to the HTTP endpoint for anyone who could see the same on the Kafka listener with the same credentials. */
 export class HttpAccess {
   private readonly httpAuthenticator: HttpAuthenticator
-  private readonly mayRead: (caller: Caller) => boolean
+  private readonly authorizer: Authorizer | null
+  private readonly hasCaughtUp: () => boolean
 
-  /** `mayRead` authorizes authenticated clients. */
-  constructor(httpAuthenticator: HttpAuthenticator, mayRead: (caller: Caller) => boolean) {
+  /** `hasCaughtUp` says whether the node knows the current credentials and ACLs. */
+  constructor(httpAuthenticator: HttpAuthenticator, authorizer: Authorizer | null, hasCaughtUp: () => boolean) {
     this.httpAuthenticator = httpAuthenticator
-    this.mayRead = mayRead
+    this.authorizer = authorizer
+    this.hasCaughtUp = hasCaughtUp
   }
 
   /** The response to a rejected request; null if the request is allowed. */
   async refusalOf(path: string, request: HttpCaller): Promise<HttpResponse | null> {
     if (isProbe(path)) return null
-    const caller = await this.httpAuthenticator.callerOf(request)
+    const { httpAuthenticator, authorizer } = this
+    const dependsOnMetadata = authorizer !== null || httpAuthenticator.usesStoredCredentials
+    if (dependsOnMetadata && !this.hasCaughtUp()) return NOT_CAUGHT_UP
+    const caller = await httpAuthenticator.callerOf(request)
     if (typeof caller === 'string') return REFUSALS[caller]
-    if (this.mayRead(caller)) return null
+    if (authorizer?.isAllowed(caller, Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME) ?? true) return null
+    const { name } = caller.principal
+    const user = /^[\w.@-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`
     return problem(
       403,
       'CLUSTER_AUTHORIZATION_FAILED',
-      `${caller.principal.name} is not authorized to describe the cluster.`,
+      `User:${name} is not authorized to describe the cluster. Grant it with: millrace acl add --user ${user} --cluster --allow describe`,
     )
   }
 }
@@ -135,6 +147,15 @@ async function check(authenticator: Authenticator, credentials: HttpCredentials)
     ({ name }) => ({ user: name, reason: null }),
     (error: Error) => ({ user: '', reason: error.message }),
   )
+}
+
+const NOT_CAUGHT_UP: HttpResponse = {
+  ...problem(
+    503,
+    'METADATA_NOT_LOADED',
+    'This node is starting and does not know the current credentials and ACLs yet. /readyz says what it waits for.',
+  ),
+  headers: { 'retry-after': '1' },
 }
 
 const REFUSALS: Readonly<Record<AuthenticationProblem, HttpResponse>> = {

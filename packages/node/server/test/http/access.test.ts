@@ -6,7 +6,7 @@ import { HttpAccess, HttpAuthenticator } from '../../src/http/access.ts'
 test('an address with too many wrong passwords has to wait, because each check takes a thread from the disks', async () => {
   let checks = 0
   const authenticator = {
-    settings: { verifyToken: null, failureDelayMs: 0 },
+    settings: { mechanisms: ['PLAIN'], verifyToken: null, failureDelayMs: 0 },
     checkPassword: async (_user: string, password: string) => {
       checks++
       return password === 'right'
@@ -15,7 +15,7 @@ test('an address with too many wrong passwords has to wait, because each check t
   const clock = { monotonicUs: () => 0, wallMs: () => 0 }
   const authenticationFailures = new AuthenticationFailures({ ...memoryWorld({ name: 'n1' }), clock })
   const security = { authenticator, authenticationFailures, certificates: { nameOf: () => null } }
-  const access = new HttpAccess(new HttpAuthenticator(security as never, false), () => true)
+  const access = new HttpAccess(new HttpAuthenticator(security as never, false), null, () => true)
   const ask = async (host: string, password: string, path = '/metrics') => {
     const headers = { authorization: `Basic ${Buffer.from(`ada:${password}`).toString('base64')}` }
     const refusal = await access.refusalOf(path, { host, certificateSubject: undefined, headers })
