@@ -1,3 +1,4 @@
+export { CONSUMER_PROTOCOL, topicsOfMember, withoutTopics } from './classic/consumer-protocol.ts'
 export { protocolBytes } from './classic/member.ts'
 export { LagWindow, worstStatus } from './lag/lag-window.ts'
 export type { LagMeasurement, LagStatus } from './lag/lag-window.ts'

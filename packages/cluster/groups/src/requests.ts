@@ -6,6 +6,14 @@ export interface ClientFacts {
   readonly clientHost: string
 }
 
+/** Which topics the sender of a request may describe. A consumer group assigns it no others by a regular expression or a classic subscription. */
+export interface TopicAccess {
+  /** Absent without an authorizer. */
+  readonly mayDescribe?: ((topic: string) => boolean) | undefined
+  /** Changes with the ACLs, so that decisions can be cached until then. */
+  readonly aclVersion?: number | undefined
+}
+
 /** The requests of classic groups and consumer groups, and those about groups of any type. */
 export type CommonRequest =
   | JoinGroup
@@ -22,7 +30,7 @@ export type CommonRequest =
   | ConsumerHeartbeat
   | DescribeConsumerGroup
 
-export interface JoinGroup extends ClientFacts {
+export interface JoinGroup extends ClientFacts, TopicAccess {
   readonly kind: 'joinGroup'
   readonly groupId: string
   readonly memberId: string
@@ -77,7 +85,7 @@ export interface SyncGroupResponse {
   readonly assignment: Uint8Array
 }
 
-export interface Heartbeat extends MemberIdentity {
+export interface Heartbeat extends MemberIdentity, TopicAccess {
   readonly kind: 'heartbeat'
   readonly reply: Reply<{ readonly error: ErrorCode }>
 }
@@ -225,7 +233,7 @@ export interface TopicPartitions {
   readonly partitions: readonly number[]
 }
 
-export interface ConsumerHeartbeat extends ClientFacts {
+export interface ConsumerHeartbeat extends ClientFacts, TopicAccess {
   readonly kind: 'consumerHeartbeat'
   readonly groupId: string
   /** Empty in the first heartbeat of version 0. */
@@ -240,8 +248,6 @@ export interface ConsumerHeartbeat extends ClientFacts {
   readonly topicRegex: string | null
   readonly serverAssignor: string | null
   readonly owned: readonly TopicPartitions[] | null
-  /** Whether the member may describe a topic. It gets only such topics by its regular expression. Absent: all. */
-  readonly mayDescribe?: (topic: string) => boolean
   readonly reply: Reply<ConsumerHeartbeatResponse>
 }
 

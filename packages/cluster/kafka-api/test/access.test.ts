@@ -10,6 +10,7 @@ import {
   DescribeTopicPartitionsApi,
   DescribeTransactionsApi,
   FetchApi,
+  type FetchResponse,
   MetadataApi,
   ProduceApi,
 } from '@millrace/protocol'
@@ -21,7 +22,15 @@ import { everyone } from '../src/access/access.ts'
 import { subjectsOf } from '../src/access/administrative-requests.ts'
 import { Permissions } from '../src/access/permissions.ts'
 import { FakeGroups } from './fake-groups.ts'
-import { batch, fetchRequest, type Harness, harness, type HarnessOptions, produceRequest } from './harness.ts'
+import {
+  batch,
+  fetchedPartitions,
+  fetchRequest,
+  type Harness,
+  harness,
+  type HarnessOptions,
+  produceRequest,
+} from './harness.ts'
 
 function controlled(rules: readonly [Acl['permission'], Operation, string][], options: HarnessOptions = {}): Harness {
   const made = harness({
@@ -95,6 +104,30 @@ test('a member with a regular expression gets only topics that it may describe',
   })
   const { mayDescribe } = groups.next('consumerHeartbeat')
   expect(['open', 'secret'].map((topic) => mayDescribe?.(topic))).toEqual([true, false])
+})
+
+test.each([
+  ['without a session', -1],
+  ['that opens a session', 0],
+])('a waiting fetch %s gets no record that was written after its ACL was removed', (_, sessionEpoch) => {
+  const { world, broker, connect } = controlled([
+    ['allow', Operation.READ, 'open'],
+    ['allow', Operation.WRITE, 'open'],
+  ])
+  const reader = connect()
+  reader.send(FetchApi, 12, fetchRequest([{ topic: 'open' }], { maxWaitMs: 120_000, sessionEpoch }))
+  expect(reader.receive()).toEqual([])
+  for (const acl of [...broker.image.acls]) if (acl.operation === Operation.READ) broker.image.acls.remove(acl)
+  world.time.pass(60_000)
+  expect(
+    connect().ask(ProduceApi, 9, produceRequest('open', batch(['later']))).responses[0]?.partitionResponses[0]
+      ?.errorCode,
+  ).toBe(0)
+  world.time.pass(100)
+  const partitions = reader.receive().flatMap(({ value }) => fetchedPartitions(value as FetchResponse))
+  expect(
+    partitions.map(({ errorCode, highWatermark, records }) => [errorCode, highWatermark, records?.length]),
+  ).toEqual([[ErrorCode.TOPIC_AUTHORIZATION_FAILED, -1, 0]])
 })
 
 test('a fetch session loses the topics that a new ACL denies', () => {

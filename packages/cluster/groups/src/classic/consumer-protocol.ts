@@ -88,6 +88,65 @@ export function encodeAssignment(topics: PartitionsByName, subscription: Uint8Ar
   return writer.bytes()
 }
 
+/** What a member of a classic group has sent and got. Either may be empty. */
+interface MemberBytes {
+  readonly metadata: Uint8Array
+  readonly assignment: Uint8Array
+}
+
+/** The topics that a consumer subscribes to, owns or is assigned, as far as its bytes can be decoded. */
+export function topicsOfMember({ metadata, assignment }: MemberBytes): readonly string[] {
+  const { topics, owned } = lenientSubscription(metadata) ?? { topics: [], owned: [] }
+  return [...topics, ...[...owned, ...(assignedPartitions(assignment) ?? [])].map(({ topic }) => topic)]
+}
+
+/** The bytes of a consumer without these topics. The assignor's user data is dropped if it names one, as that of the sticky assignors does. */
+export function withoutTopics({ metadata, assignment }: MemberBytes, hidden: ReadonlySet<string>): MemberBytes {
+  const isShown = ({ topic }: { readonly topic: string }): boolean => !hidden.has(topic)
+  const shown = (userData: Uint8Array | null): Uint8Array | null => {
+    // Topic names are ASCII.
+    const text = new TextDecoder('latin1').decode(userData ?? undefined)
+    return [...hidden].some((name) => text.includes(name)) ? null : userData
+  }
+  const subscription = lenientSubscription(metadata)
+  const assigned = decoded(AssignmentTopics, assignment, 0)
+  return {
+    metadata:
+      subscription === null
+        ? metadata
+        : encodedLike(metadata, Subscription, {
+            ...subscription,
+            topics: subscription.topics.filter((topic) => !hidden.has(topic)),
+            owned: subscription.owned.filter(isShown),
+            userData: shown(subscription.userData),
+          }),
+    assignment:
+      assigned === null
+        ? assignment
+        : encodedLike(assignment, Assignment, {
+            topics: assigned.topics.filter(isShown),
+            userData: shown(decoded(Assignment, assignment)?.userData ?? null),
+          }),
+  }
+}
+
+/** Some clients write a higher version than their fields have, or end after the topics. */
+function lenientSubscription(bytes: Uint8Array): Subscription | null {
+  const topics = subscribedTopics(bytes)
+  if (topics === null) return null
+  const unknown = { topics, userData: null, owned: [], generation: -1, rackId: null }
+  return readSubscription(bytes) ?? decoded(Subscription, bytes, 0) ?? unknown
+}
+
+/** Encodes a value in the version of other bytes, or in the newest known one. */
+function encodedLike<T>(other: Uint8Array, schema: Schema<T>, value: T): Uint8Array {
+  const version = Math.min(new Reader(other).int16(), NEWEST)
+  const writer = new Writer()
+  writer.int16(version)
+  encodeTo(schema, version, value, writer)
+  return writer.bytes()
+}
+
 function decoded<T>(schema: Schema<T>, bytes: Uint8Array, atMost = NEWEST): T | null {
   try {
     const reader = new Reader(bytes)

@@ -79,6 +79,7 @@ function addOrUpdate(
     reconciler.cause({ reason: 'joined', memberId: id, clientId, detail: request.reason ?? '' }, turn.nowMs)
   const known = members.get(id) ?? null
   const facts = classicFacts(known?.facts ?? null, request, subscription)
+  reconciler.subscriptions.authorize({ memberId: id, facts }, request, turn.nowMs)
   reconciler.update({ memberId: id, facts, isNew: known === null }, turn)
   const member = members.get(id) as Member
   member.rejoinDueMs = Number.POSITIVE_INFINITY
@@ -149,6 +150,7 @@ function heartbeatOutcome(reconciler: GroupReconciler, request: Heartbeat, nowMs
   const member = identify(reconciler, request)
   if (typeof member === 'number') return member
   reconciler.restartSession(member, nowMs)
+  if (reconciler.subscriptions.authorize(member, request, nowMs)) reconciler.wakeAt(nowMs)
   if (!hasToRejoin(reconciler, member)) return ErrorCode.NONE
   expectRejoin(reconciler, member, nowMs)
   return ErrorCode.REBALANCE_IN_PROGRESS

@@ -108,6 +108,7 @@ export class GroupReconciler {
     const target = this.durable.targets.get(oldId)
     const { facts } = old
     for (const record of memberTombstones(this.keyOf(oldId))) out.record(record)
+    this.subscriptions.permissions.forget(oldId)
     out.record({ name: 'consumerMember', key: this.keyOf(newId), value: facts })
     if (target !== undefined) out.record(targetRecord(this.keyOf(newId), target))
   }
@@ -135,6 +136,7 @@ export class GroupReconciler {
     for (const { memberId, facts } of members) {
       this.cause({ reason, memberId, clientId: facts.clientId, detail: '' }, turn.nowMs)
       for (const record of memberTombstones(this.keyOf(memberId))) turn.out.record(record)
+      this.subscriptions.permissions.forget(memberId)
     }
     // The remaining classic members stay in this epoch, so they can still commit.
     if (this.becomesClassic) {
@@ -154,9 +156,11 @@ export class GroupReconciler {
 
   private checkTopics(turn: Turn): void {
     if (!this.subscriptions.needsRefresh(turn.out)) return
-    const detail = this.subscriptions.refresh(turn.nowMs, turn.out)
-    if (this.subscriptions.topics.hash() === this.durable.metadataHash) return
-    this.cause({ reason: 'partitions-changed', memberId: '', clientId: '', detail }, turn.nowMs)
+    const { detail, hasOtherPermissions } = this.subscriptions.refresh(turn.nowMs, turn.out)
+    const isSame = this.subscriptions.topics.hash() === this.durable.metadataHash
+    if (isSame && !hasOtherPermissions) return
+    const why = isSame ? 'the permissions of a member have changed' : detail
+    this.cause({ reason: 'partitions-changed', memberId: '', clientId: '', detail: why }, turn.nowMs)
     this.recordEpoch(this.nextEpoch, turn.out)
   }
 
@@ -183,7 +187,7 @@ export class GroupReconciler {
     const { durable, groupId } = this
     if (durable.epoch <= durable.targetEpoch || durable.members.size === 0) return
     const dueMs = this.assignmentDueMs
-    if (nowMs < dueMs && nowMs >= durable.targetMs) {
+    if (nowMs < dueMs && nowMs >= durable.targetMs && !this.hasHiddenTarget) {
       this.wakeAt(dueMs)
       return
     }
@@ -191,6 +195,16 @@ export class GroupReconciler {
       out.record(targetRecord(this.keyOf(memberId), target))
     out.record({ name: 'targetMetadata', key: { groupId }, value: { epoch: durable.epoch, assignedMs: nowMs } })
     this.hasUnassigned = false
+  }
+
+  /** Whether a member's target has a topic that it may no longer describe. The next assignment must not wait then. */
+  private get hasHiddenTarget(): boolean {
+    for (const { memberId, facts } of this.durable.members.values())
+      for (const name of facts.hiddenTopics) {
+        const id = this.subscriptions.topics.idOf(name)
+        if (id !== null && (this.durable.targets.get(memberId)?.get(id)?.length ?? 0) > 0) return true
+      }
+    return false
   }
 
   private get assignmentDueMs(): number {

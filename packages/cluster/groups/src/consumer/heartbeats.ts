@@ -88,9 +88,9 @@ function stay(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Tur
 
 function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberId: string, turn: Turn): void {
   const member = reconciler.durable.members.get(memberId) ?? null
-  // A joining member sends all its fields. A static member may be another process by now, with another kind of subscription.
-  const facts = factsAfter(request.memberEpoch === 0 ? null : (member?.facts ?? null), request)
-  reconciler.subscriptions.allow(facts.topicRegex, request.mayDescribe, turn.nowMs)
+  const facts = factsAfter(member?.facts ?? null, request)
+  if (request.memberEpoch === 0) reconciler.subscriptions.permissions.forget(memberId)
+  reconciler.subscriptions.authorize({ memberId, facts }, request, turn.nowMs)
   reconciler.update({ memberId, facts, isNew: member === null }, turn)
   // The member may have been a classic one until now.
   if (member?.isClassic === false) member.clearClassicTimers()

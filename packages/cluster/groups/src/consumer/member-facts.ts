@@ -4,7 +4,9 @@ import type { ConsumerHeartbeat, JoinGroup } from '../requests.ts'
 import type { MemberFacts } from './member.ts'
 
 /** The member's data after a heartbeat. Null fields of the request keep their former value. */
-export function factsAfter(before: MemberFacts | null, request: ConsumerHeartbeat): MemberFacts {
+export function factsAfter(stored: MemberFacts | null, request: ConsumerHeartbeat): MemberFacts {
+  // A joining member sends all its fields. A static member may be another process by now, with another kind of subscription.
+  const before = request.memberEpoch === 0 ? null : stored
   return {
     instanceId: request.instanceId ?? before?.instanceId ?? null,
     rackId: request.rackId ?? before?.rackId ?? null,
@@ -16,6 +18,7 @@ export function factsAfter(before: MemberFacts | null, request: ConsumerHeartbea
       request.rebalanceTimeoutMs === -1 ? (before?.rebalanceTimeoutMs ?? -1) : request.rebalanceTimeoutMs,
     serverAssignor: request.serverAssignor ?? before?.serverAssignor ?? null,
     classic: null,
+    hiddenTopics: stored?.hiddenTopics ?? [],
   }
 }
 
@@ -35,6 +38,7 @@ export function classicFacts(before: MemberFacts | null, request: JoinGroup, sub
     rebalanceTimeoutMs,
     serverAssignor: null,
     classic: { sessionTimeoutMs, protocols },
+    hiddenTopics: before?.hiddenTopics ?? [],
   }
 }
 

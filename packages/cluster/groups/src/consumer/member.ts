@@ -17,6 +17,7 @@ const UNKNOWN: MemberFacts = {
   rebalanceTimeoutMs: -1,
   serverAssignor: null,
   classic: null,
+  hiddenTopics: [],
 }
 
 export class Member {

@@ -3,15 +3,12 @@ import type { GroupDecisionBuilder } from '../decision.ts'
 import { Resolution } from '../regex/resolution.ts'
 import type { TopicNames } from '../regex/topic-names.ts'
 import type { TopicsView } from '../config.ts'
-import type { ConsumerHeartbeat } from '../requests.ts'
+import type { TopicAccess } from '../requests.ts'
 import type { ConsumerGroupState } from './group-state.ts'
 import type { Member } from './member.ts'
+import { subscribesAlike } from './member-facts.ts'
+import { TopicPermissions } from './topic-permissions.ts'
 import { TopicSet } from './topic-set.ts'
-
-/** How long a member's permissions are cached for filtering the matches of its regular expression, as in Kafka. */
-const PERMISSIONS_TTL_MS = 10 * 60_000
-
-type MayDescribe = NonNullable<ConsumerHeartbeat['mayDescribe']>
 
 export interface SubscriptionContext {
   readonly groupId: string
@@ -19,9 +16,16 @@ export interface SubscriptionContext {
   readonly names: TopicNames
 }
 
-const EVERYTHING: MayDescribe = () => true
+/** What a refresh has found. */
+export interface Refreshed {
+  /** Describes how the topics have changed. */
+  readonly detail: string
+  /** A member may describe other topics than before. */
+  readonly hasOtherPermissions: boolean
+}
+
 const NO_TOPICS: readonly string[] = []
-/** The published topics of regular expressions, for lookups. */
+/** Lists of topics as sets, for lookups. */
 const SETS = new WeakMap<readonly string[], ReadonlySet<string>>()
 
 /** The existing topics that the members of a group subscribe to, by name or by regular expression. */
@@ -29,13 +33,9 @@ export class Subscriptions {
   private readonly context: SubscriptionContext
   private readonly state: ConsumerGroupState
   private readonly resolutions = new Map<string, Resolution>()
-  /**
-   * The permissions that filter the matches of a regular expression: those of the last member that sent a heartbeat when a refresh was
-   * due. A new coordinator does not know them before the first heartbeat, and adds no topics until then.
-   */
-  private readonly permissions = new Map<string, { readonly mayDescribe: MayDescribe; readonly untilMs: number }>()
+  readonly permissions = new TopicPermissions()
   /** For which topics and permissions each regular expression was last published. */
-  private readonly published = new Map<string, { readonly version: number; readonly permissions: object | undefined }>()
+  private readonly published = new Map<string, { readonly version: number; readonly permissions: number }>()
   /** Null if a refresh is due whatever has changed. */
   private seenVersion: number | null = null
   /** Null before the first refresh. */
@@ -77,21 +77,43 @@ export class Subscriptions {
     return this.set ?? new TopicSet()
   }
 
-  /** A member with this regular expression has these permissions. */
-  allow(regex: string, mayDescribe: MayDescribe = EVERYTHING, nowMs: number): void {
-    if (regex === '' || nowMs < (this.permissions.get(regex)?.untilMs ?? nowMs)) return
-    this.permissions.set(regex, { mayDescribe, untilMs: nowMs + PERMISSIONS_TTL_MS })
+  /** Takes a member's permissions from its request. Returns true if a refresh is due. Topics that a heartbeat names were authorized with it. */
+  authorize({ memberId, facts }: Pick<Member, 'memberId' | 'facts'>, access: TopicAccess, nowMs: number): boolean {
+    const isNeeded = facts.topicRegex !== '' || (facts.classic !== null && access.mayDescribe !== undefined)
+    // Another subscription needs other decisions.
+    const before = this.state.members.get(memberId)?.facts
+    if (before !== undefined && before !== facts && !subscribesAlike(before, facts)) this.permissions.forget(memberId)
+    if (!isNeeded && facts.hiddenTopics.length === 0) return false
+    if (!this.permissions.learn(memberId, access, nowMs)) return false
     this.seenVersion = null
+    return true
   }
 
-  /** Looks up the subscribed topics again. Returns a description of the changes since the last refresh. */
-  refresh(nowMs: number, out: GroupDecisionBuilder): string {
+  /** Looks up the subscribed topics again, and stores which of them each member may not describe. */
+  refresh(nowMs: number, out: GroupDecisionBuilder): Refreshed {
     const { topics } = this.context
     this.seenVersion = topics.version
+    const offered = new Map([...this.state.patterns.texts()].map((regex) => [regex, this.publishedTopics(regex)]))
     this.resolve(nowMs, out)
+    const hasOtherPermissions = this.hideTopics(offered, out)
     const before = this.set
     this.set = new TopicSet(this.allNames(), topics)
-    return before === null ? '' : this.set.differenceFrom(before)
+    return { detail: before === null ? '' : this.set.differenceFrom(before), hasOtherPermissions }
+  }
+
+  /** `offered` has the topics of each regular expression before this refresh. Returns true if the hidden topics of a member have changed. */
+  private hideTopics(offered: ReadonlyMap<string, ReadonlySet<string>>, out: GroupDecisionBuilder): boolean {
+    let hasChanged = false
+    for (const member of this.state.members.values()) {
+      const { memberId, facts } = member
+      const topics = member.isClassic ? facts.topicNames : (this.state.regexes.get(facts.topicRegex) ?? NO_TOPICS)
+      const hiddenTopics = this.permissions.hiddenAmong(topics, member, offered.get(facts.topicRegex) ?? setOf(topics))
+      if (hiddenTopics === facts.hiddenTopics) continue
+      const key = { groupId: this.context.groupId, memberId }
+      out.record({ name: 'consumerMember', key, value: { ...facts, hiddenTopics } })
+      hasChanged = true
+    }
+    return hasChanged
   }
 
   private resolve(nowMs: number, out: GroupDecisionBuilder): void {
@@ -100,7 +122,7 @@ export class Subscriptions {
       if (state.patterns.of(regex) > 0) continue
       out.record({ name: 'regularExpression', key: { groupId: this.context.groupId, regex }, value: null })
     }
-    for (const known of [this.resolutions, this.permissions, this.published])
+    for (const known of [this.resolutions, this.published])
       for (const regex of known.keys()) if (state.patterns.of(regex) === 0) known.delete(regex)
     this.isIncomplete = false
     for (const regex of state.patterns.texts()) {
@@ -117,10 +139,7 @@ export class Subscriptions {
   }
 
   private publishedTopics(regex: string): ReadonlySet<string> {
-    const list = this.state.regexes.get(regex) ?? NO_TOPICS
-    let set = SETS.get(list)
-    if (set === undefined) SETS.set(list, (set = new Set(list)))
-    return set
+    return setOf(this.state.regexes.get(regex) ?? NO_TOPICS)
   }
 
   private resolutionOf(regex: string): Resolution {
@@ -131,15 +150,18 @@ export class Subscriptions {
     return resolution
   }
 
+  /** Stores the matches that at least one of the members may describe. */
   private publish(regex: string, nowMs: number, out: GroupDecisionBuilder): void {
     const { groupId, topics: view } = this.context
-    const now = { version: view.version, permissions: this.permissions.get(regex) }
+    const now = { version: view.version, permissions: this.permissions.version }
     const last = this.published.get(regex)
     if (last?.version === now.version && last.permissions === now.permissions) return
     this.published.set(regex, now)
     const before = this.state.regexes.get(regex)
-    const mayDescribe = now.permissions?.mayDescribe ?? ((topic) => this.publishedTopics(regex).has(topic))
-    const topics = this.resolutionOf(regex).topics(view).filter(mayDescribe)
+    const members = [...this.state.members.values()].filter(({ facts }) => facts.topicRegex === regex)
+    const checks = members.map((member) => this.permissions.of(member, this.publishedTopics(regex)))
+    const matches = this.resolutionOf(regex).topics(view)
+    const topics = matches.filter((topic) => checks.some((mayDescribe) => mayDescribe(topic)))
     if (before !== undefined && before.length === topics.length && before.every((name, at) => name === topics[at]))
       return
     out.record({
@@ -165,10 +187,11 @@ export class Subscriptions {
     const sets = new Map<string, ReadonlySet<Uuid>>()
     const result = new Map<string, ReadonlySet<Uuid>>()
     for (const { memberId, facts } of members) {
-      const subscription = JSON.stringify([facts.topicRegex, ...facts.topicNames])
+      const subscription = JSON.stringify([facts.topicRegex, facts.topicNames, facts.hiddenTopics])
       let ids = sets.get(subscription)
       if (ids === undefined) {
-        ids = this.idsOf([...facts.topicNames, ...(this.state.regexes.get(facts.topicRegex) ?? [])])
+        const names = [...facts.topicNames, ...(this.state.regexes.get(facts.topicRegex) ?? [])]
+        ids = this.idsOf(names.filter((name) => !setOf(facts.hiddenTopics).has(name)))
         sets.set(subscription, ids)
       }
       result.set(memberId, ids)
@@ -184,4 +207,10 @@ export class Subscriptions {
     }
     return ids
   }
+}
+
+function setOf(list: readonly string[]): ReadonlySet<string> {
+  let set = SETS.get(list)
+  if (set === undefined) SETS.set(list, (set = new Set(list)))
+  return set
 }

@@ -116,6 +116,7 @@ function factsOf(member: ClassicMember, protocol: string | null): MemberFacts {
     rebalanceTimeoutMs: terms.rebalanceTimeoutMs,
     serverAssignor: null,
     classic: { sessionTimeoutMs: terms.sessionTimeoutMs, protocols: terms.protocols },
+    hiddenTopics: [],
   }
 }
 

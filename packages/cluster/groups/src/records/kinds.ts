@@ -160,6 +160,8 @@ const ConsumerMemberValue = message({
       }),
       null,
     ),
+    /** Topics of its regular expression or classic subscription that the member may not describe, and is not assigned. Kafka does not write it. */
+    hiddenTopics: tagged(OWN_TAGS, 0, array(string), []),
   },
 })
 

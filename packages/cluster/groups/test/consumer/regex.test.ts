@@ -1,6 +1,7 @@
 import { ErrorCode } from '@millrace/base'
-import { describe, expect, test } from 'vitest'
-import { GroupHarness } from './harness.ts'
+import * as fc from 'fast-check'
+import { describe, expect, inject, test } from 'vitest'
+import { Consumer, GroupHarness } from './harness.ts'
 
 function withTopics(): GroupHarness {
   const group = new GroupHarness()
@@ -198,10 +199,93 @@ describe('a subscription with a regular expression', () => {
         rebalanceTimeoutMs: 1,
         serverAssignor: null,
         classic: null,
+        hiddenTopics: [],
       },
     })
     group.topics.set('x', 1)
     group.tick()
     expect(group.group.isSubscribed('x')).toBe(false)
+  })
+})
+
+describe('members with one regular expression and different permissions', () => {
+  function twoPrincipals() {
+    const group = new GroupHarness()
+    group.topics.set('app-orders', 2)
+    const payroll = group.topics.set('app-payroll', 4)
+    const wide = new Consumer(group, 'wide', [], { topicRegex: 'app-.*', mayDescribe: () => true })
+    const mayDescribe = (topic: string): boolean => topic === 'app-orders'
+    const narrow = new Consumer(group, 'narrow', [], { topicRegex: 'app-.*', mayDescribe })
+    const payrollOf = ({ owned }: Consumer) => owned.find(({ topicId }) => topicId === payroll)?.partitions ?? []
+    return { group, wide, narrow, payrollOf }
+  }
+
+  function settle(...members: readonly Consumer[]): void {
+    for (let round = 0; round < 4; round++) for (const one of members) one.beat()
+  }
+
+  test.each([
+    ['wide', 'narrow'],
+    ['narrow', 'wide'],
+  ] as const)('get only their own topics if %s joins before %s', (first, second) => {
+    const made = twoPrincipals()
+    settle(made[first], made[second])
+    expect([made.payrollOf(made.wide), made.payrollOf(made.narrow)]).toEqual([[0, 1, 2, 3], []])
+    expect(made.wide.partitions + made.narrow.partitions).toBe(6)
+  })
+
+  test('keep their topics at a new coordinator, which gives a silent member no new topic', () => {
+    const { group, wide, narrow } = twoPrincipals()
+    settle(wide, narrow)
+    const { epoch } = group.group.describe()
+    group.reload()
+    group.tick()
+    settle(wide)
+    expect(group.group.describe().epoch).toBe(epoch)
+    group.topics.set('app-bonuses', 8)
+    settle(wide)
+    const target = group.group.describe().members.find(({ memberId }) => memberId === 'narrow')?.targetAssignment
+    expect(target?.map(({ topic }) => topic)).toEqual(['app-orders'])
+    settle(narrow, wide)
+    expect([wide.partitions, narrow.partitions]).toEqual([12, 2])
+  })
+
+  test('always have what the ACLs of their last heartbeat allow, and together every topic that one may describe', () => {
+    const topics = ['t0', 't1', 't2']
+    const step = fc.record({
+      kind: fc.constantFrom('beat', 'beat', 'toggle', 'reload', 'leave'),
+      member: fc.nat(2),
+      topic: fc.constantFrom(...topics),
+    })
+    const run = fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
+      const group = new GroupHarness()
+      const names = new Map(topics.map((name) => [group.topics.set(name, 3), name]))
+      const allowed = [new Set(topics), new Set(['t0']), new Set<string>()]
+      let aclVersion = 0
+      const members = allowed.map((_, at) => new Consumer(group, `m${at}`, []))
+      const beat = (at: number): void => {
+        const [member, own] = [members[at] as Consumer, allowed[at] as Set<string>]
+        const { memberId, epoch: memberEpoch, owned } = member
+        const access = { aclVersion, mayDescribe: (topic: string) => own.has(topic) }
+        member.take(group.say({ memberId, memberEpoch, owned, topicRegex: 't.', rebalanceTimeoutMs: 1000, ...access }))
+        expect(member.owned.filter(({ topicId }) => !own.has(names.get(topicId) ?? ''))).toEqual([])
+      }
+      for (const { kind, member, topic } of steps) {
+        const own = allowed[member] as Set<string>
+        if (kind === 'beat') beat(member)
+        else if (kind === 'reload') group.reload()
+        else if (kind === 'toggle') {
+          if (!own.delete(topic)) own.add(topic)
+          aclVersion++
+        } else {
+          group.say({ memberId: `m${member}`, memberEpoch: -1 })
+          members[member] = new Consumer(group, `m${member}`, [])
+        }
+      }
+      for (let round = 0; round < 6; round++) for (const at of allowed.keys()) beat(at)
+      const readable = new Set(allowed.flatMap((own) => [...own]))
+      expect(members.reduce((sum, { partitions }) => sum + partitions, 0)).toBe(3 * readable.size)
+    })
+    fc.assert(run, { seed: Number(process.env['MILLRACE_SEED'] ?? 848), numRuns: 100 * inject('depth') })
   })
 })

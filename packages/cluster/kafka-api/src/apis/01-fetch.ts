@@ -44,6 +44,7 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, se
   const options = optionsOf(exchange, request, services)
   const context = contextOf({ services, version, request, options })
   if (typeof context === 'number') return exchange.respondParts(errorResponse(exchange, context))
+  const aclVersion = services.broker.image.acls.version
   const memory = new FetchMemory(services.buffers)
   exchange.memory = memory
   const pending = new PendingFetch(services, {
@@ -62,6 +63,7 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, se
     memory,
     done: () => {
       exchange.startUs = Math.max(exchange.startUs, pending.waitedUntilUs)
+      if (services.broker.image.acls.version !== aclVersion) authorizeAgain(context.partitions, options)
       const contents = contentsFor(exchange, context, services.traffic)
       const parts = responseOf(exchange, contents, options, services)
       context.ended()
@@ -82,6 +84,15 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, se
     },
   })
   pending.start()
+}
+
+/** The ACLs have changed while the fetch waited for records, a disk or the remote tier. */
+function authorizeAgain(partitions: readonly FetchPartition[], { topicError }: FetchOptions): void {
+  if (topicError === null) return
+  for (const partition of partitions) {
+    const error = partition.replica === null ? ErrorCode.NONE : topicError(partition.replica.topic)
+    if (error !== ErrorCode.NONE) partition.fail(error)
+  }
 }
 
 /**
@@ -216,7 +227,7 @@ function failedPartition(index: number, error: ErrorCode): FetchedPartition {
   }
 }
 
-/** The partitions of a session are checked in each of its requests. */
+/** The partitions of a session are checked in each of its requests, and again before the response if the ACLs have changed. */
 export const fetchAccess: Access<FetchRequest, FetchResponse> = ({ permissions }) => ({
   topicError: (name) =>
     permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,

@@ -2,9 +2,10 @@ import { ErrorCode } from '@millrace/base'
 import { type JoinGroup, type JoinGroupResponse as JoinResult, protocolBytes } from '@millrace/groups'
 import type { JoinGroupRequest, JoinGroupResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { onGroup } from '../access/access.ts'
+import type { Access } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinator, clientHost } from '../groups/coordinator-requests.ts'
+import { topicAccess, withVisibleTopics } from '../groups/topic-access.ts'
 import type { Services } from '../services.ts'
 
 /** The first version with a rebalance timeout. Before it, the session timeout is used. */
@@ -21,7 +22,7 @@ export function joinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGr
   const { version } = exchange
   const { groupId, memberId } = request
   if (groupId === '') return exchange.respond(failed(memberId, ErrorCode.INVALID_GROUP_ID, version))
-  const join = joinOf(exchange, request)
+  const join = { ...joinOf(exchange, request), ...topicAccess(exchange, services) }
   const coordinatorRequest = {
     groupId,
     // A client that is rejected while the coordinator loads may send its heartbeats to the new coordinator and its
@@ -76,7 +77,24 @@ function failed(memberId: string, error: ErrorCode, version: number): JoinGroupR
   return responseOf({ ...unknown, error, memberId, members: [] }, version)
 }
 
-export const joinGroupAccess = onGroup<JoinGroupRequest, JoinGroupResponse>(
-  Operation.READ,
-  (error, _request, version) => failed('', error, version),
-)
+/**
+ * The response can come much later, so the group is authorized again for it. The leader gets the subscriptions of the others without the topics that it may
+ * not describe: it could not assign these anyway. Each is logged as a denial, because their members get no partitions of it.
+ */
+export const joinGroupAccess: Access<JoinGroupRequest, JoinGroupResponse> = ({ request, version, permissions }) => {
+  const { groupId, protocolType } = request
+  const denial = (): JoinGroupResponse | null =>
+    permissions.mayGroup(Operation.READ, groupId) ? null : failed('', ErrorCode.GROUP_AUTHORIZATION_FAILED, version)
+  const filtered = (response: JoinGroupResponse): JoinGroupResponse => {
+    const isVisible = (topic: string): boolean => permissions.mayTopic(Operation.DESCRIBE, topic)
+    const visible = withVisibleTopics(protocolType, response.members, isVisible)
+    const members = response.members.map((member, at) =>
+      member.memberId === response.memberId
+        ? member
+        : { ...member, metadata: visible[at]?.metadata ?? member.metadata },
+    )
+    return { ...response, members }
+  }
+  const response = denial()
+  return response === null ? { complete: (joined) => denial() ?? filtered(joined) } : { response }
+}

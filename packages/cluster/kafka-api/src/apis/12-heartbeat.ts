@@ -5,6 +5,7 @@ import { Operation } from '@millrace/security'
 import { onGroup } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinator } from '../groups/coordinator-requests.ts'
+import { topicAccess } from '../groups/topic-access.ts'
 import type { Services } from '../services.ts'
 
 /**
@@ -26,6 +27,7 @@ export function heartbeat(
       memberId,
       groupInstanceId,
       generation,
+      ...topicAccess(exchange, services),
       reply,
     }),
     toResponse: ({ error }: { readonly error: ErrorCode }) => responseOf(error),

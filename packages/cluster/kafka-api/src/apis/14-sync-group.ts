@@ -1,8 +1,13 @@
 import { ErrorCode } from '@millrace/base'
-import type { SyncGroup, SyncGroupResponse as SyncResult } from '@millrace/groups'
+import {
+  CONSUMER_PROTOCOL,
+  type SyncGroup,
+  type SyncGroupResponse as SyncResult,
+  topicsOfMember,
+} from '@millrace/groups'
 import type { SyncGroupRequest, SyncGroupResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { onGroup } from '../access/access.ts'
+import type { Access } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinator } from '../groups/coordinator-requests.ts'
 import type { Services } from '../services.ts'
@@ -57,4 +62,22 @@ function failed(error: ErrorCode): SyncGroupResponse {
   return responseOf({ error, protocolType: null, protocolName: null, assignment: NO_ASSIGNMENT })
 }
 
-export const syncGroupAccess = onGroup<SyncGroupRequest, SyncGroupResponse>(Operation.READ, failed)
+/**
+ * The response can come much later, so the group is authorized again for it. A member gets an error instead of partitions of a topic that it may not describe,
+ * unless it has sent them itself. If they were only left out, nobody would read them, or notice.
+ */
+export const syncGroupAccess: Access<SyncGroupRequest, SyncGroupResponse> = ({ request, permissions }) => {
+  const { groupId, memberId } = request
+  if (!permissions.mayGroup(Operation.READ, groupId)) return { response: failed(ErrorCode.GROUP_AUTHORIZATION_FAILED) }
+  const topicsIn = (assignment: Uint8Array = NO_ASSIGNMENT): readonly string[] =>
+    topicsOfMember({ metadata: NO_ASSIGNMENT, assignment })
+  const sent = new Set(topicsIn(request.assignments.find((one) => one.memberId === memberId)?.assignment))
+  return {
+    complete(response) {
+      if (!permissions.mayGroup(Operation.READ, groupId)) return failed(ErrorCode.GROUP_AUTHORIZATION_FAILED)
+      const topics = response.protocolType === CONSUMER_PROTOCOL ? topicsIn(response.assignment) : []
+      const isAllowed = topics.every((topic) => sent.has(topic) || permissions.mayTopic(Operation.DESCRIBE, topic))
+      return isAllowed ? response : failed(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    },
+  }
+}

@@ -2,10 +2,11 @@ import { ErrorCode } from '@millrace/base'
 import type { DescribeGroupResponse as GroupDescription } from '@millrace/groups'
 import { OPERATIONS_NOT_ASKED } from '@millrace/protocol'
 import type { DescribeGroupsRequest, DescribeGroupsResponse } from '@millrace/protocol'
-import { Operation } from '@millrace/security'
+import { Operation, ResourceType } from '@millrace/security'
 import { type Access, GROUP_DENIED, split } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
+import { withVisibleTopics } from '../groups/topic-access.ts'
 import type { Services } from '../services.ts'
 import { GROUP_OPERATIONS } from '../access/permissions.ts'
 
@@ -77,8 +78,10 @@ export const describeGroupsAccess: Access<DescribeGroupsRequest, DescribeGroupsR
 }) => {
   const groups = split([...new Set(request.groups)], (id) => permissions.mayGroup(Operation.DESCRIBE, id))
   const denied = (groups?.denied ?? []).map(deniedGroup)
-  const withOperations = (group: GroupResponse): GroupResponse => ({
+  const isVisible = (topic: string): boolean => permissions.sees(ResourceType.TOPIC, topic)
+  const checked = (group: GroupResponse): GroupResponse => ({
     ...group,
+    members: visibleMembers(group, isVisible),
     authorizedOperations:
       request.includeAuthorizedOperations && group.errorCode === ErrorCode.NONE
         ? permissions.groupOperations(group.groupId)
@@ -86,8 +89,21 @@ export const describeGroupsAccess: Access<DescribeGroupsRequest, DescribeGroupsR
   })
   return {
     request: groups === null ? request : { ...request, groups: groups.allowed },
-    complete: (response) => ({ ...response, groups: [...response.groups.map(withOperations), ...denied] }),
+    complete: (response) => ({ ...response, groups: [...response.groups.map(checked), ...denied] }),
   }
+}
+
+/** Topics are left out, and the group is not denied as a consumer group is, because Kafka's tools expect a response with DESCRIBE on the group alone. */
+function visibleMembers(
+  { protocolType, members }: GroupResponse,
+  isVisible: (topic: string) => boolean,
+): GroupResponse['members'] {
+  const bytes = members.map((one) => ({ metadata: one.memberMetadata, assignment: one.memberAssignment }))
+  return withVisibleTopics(protocolType, bytes, isVisible).map(({ metadata, assignment }, at) => ({
+    ...(members[at] as GroupResponse['members'][number]),
+    memberMetadata: metadata,
+    memberAssignment: assignment,
+  }))
 }
 
 function deniedGroup(groupId: string): GroupResponse {

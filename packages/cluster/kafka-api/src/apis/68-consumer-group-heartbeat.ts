@@ -1,10 +1,10 @@
 import { ErrorCode } from '@millrace/base'
 import type { ConsumerHeartbeat } from '@millrace/groups'
 import type { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse } from '@millrace/protocol'
-import { Operation, ResourceType } from '@millrace/security'
 import type { Exchange } from '../connections/exchange.ts'
 import { askCoordinator, clientHost } from '../groups/coordinator-requests.ts'
 import { failedHeartbeat, heartbeatResponse, subscriptionBytes } from '../groups/heartbeats.ts'
+import { topicAccess } from '../groups/topic-access.ts'
 import type { Services } from '../services.ts'
 
 /** The first version in which members choose their own id (KIP-1082). */
@@ -21,7 +21,7 @@ export function consumerGroupHeartbeat(
 ): void {
   const problem = problemOf(request, exchange.version)
   if (problem !== null) return exchange.respond(failedHeartbeat(ErrorCode.INVALID_REQUEST, problem))
-  const heartbeat = { ...heartbeatOf(exchange, request), ...permissionsOf(exchange, services) }
+  const heartbeat = { ...heartbeatOf(exchange, request), ...topicAccess(exchange, services) }
   const coordinatorRequest = {
     groupId: request.groupId,
     keptBytes: subscriptionBytes(heartbeat.topicNames),
@@ -58,11 +58,4 @@ function heartbeatOf(
     clientId: exchange.clientId ?? '',
     clientHost: clientHost(exchange),
   }
-}
-
-/** What the member may describe, for the topics that its regular expression matches. */
-function permissionsOf({ connection }: Exchange, { authorizer, isForNodes }: Services): Pick<ConsumerHeartbeat, 'mayDescribe'> {
-  if (authorizer === null || isForNodes) return {}
-  const { caller } = connection
-  return { mayDescribe: (topic) => authorizer.isAllowed(caller, Operation.DESCRIBE, ResourceType.TOPIC, topic) }
 }

@@ -115,6 +115,7 @@ function deliver(call: Call, fetch: PendingShareFetch): void {
   if (exchange.finished) return
   // Closing the session has released them.
   if (session.isClosed) fetch.giveBack()
+  fetch.authorizeAgain()
   const { waitMs = 0, isSent = true } = exchange.usage?.fetched(fetch.bytes) ?? {}
   exchange.throttleTimeMs = waitMs
   if (!isSent) fetch.giveBack()

@@ -40,8 +40,8 @@ export function assignmentOf(partitions: readonly NamedPartitions[]): Assignment
   }
 }
 
-/** Describing a group requires DESCRIBE on the topics that are assigned in it. */
-export function describeAccess<Member>(
+/** Describing a group requires DESCRIBE on the topics that are assigned in it. Other subscribed topics are left out without it. */
+export function describeAccess<Member extends { readonly subscribedTopicNames: readonly string[] }>(
   assignmentsOf: (member: Member) => readonly Assignment[],
 ): Access<ShareGroupDescribeRequest, Described<Member>> {
   return ({ request, permissions }) => {
@@ -53,13 +53,17 @@ export function describeAccess<Member>(
         .flatMap(assignmentsOf)
         .flatMap(({ topicPartitions }) => topicPartitions)
         .every(({ topicName }) => permissions.sees(ResourceType.TOPIC, topicName))
+    const withVisibleNames = (member: Member): Member => ({
+      ...member,
+      subscribedTopicNames: member.subscribedTopicNames.filter((name) => permissions.sees(ResourceType.TOPIC, name)),
+    })
     const checked = (group: Group<Member>): Group<Member> => {
       if (group.errorCode !== ErrorCode.NONE) return { ...group, authorizedOperations: OPERATIONS_NOT_ASKED }
       const authorizedOperations = request.includeAuthorizedOperations
         ? permissions.groupOperations(group.groupId)
         : OPERATIONS_NOT_ASKED
       return isVisible(group)
-        ? { ...group, authorizedOperations }
+        ? { ...group, members: group.members.map(withVisibleNames), authorizedOperations }
         : { ...group, ...TOPIC_DENIED, members: [], authorizedOperations }
     }
     return {

@@ -102,6 +102,20 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     this.bytes = 0
   }
 
+  /** Gives back the records that the member may no longer read: reading them and committing its acknowledgements may have taken long. */
+  authorizeAgain(): void {
+    const { topicError } = this.exchange
+    if (topicError === null) return
+    for (const [partition, { batches, ranges }] of this.deliveries) {
+      const reader = this.session.readerOf(partition, topicError)
+      if (typeof reader !== 'number') continue
+      partition.reader?.giveBack(ranges)
+      this.deliveries.delete(partition)
+      this.bytes -= batches.length
+      this.fail(partition, reader)
+    }
+  }
+
   /** Call it before the response, which is then charged itself. */
   releaseBudget(): void {
     this.charge(0)

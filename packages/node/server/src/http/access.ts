@@ -1,6 +1,12 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { HTTP_CHALLENGE, type HttpCredentials, readHttpCredentials, type TlsSettings } from '@millrace/base'
+import {
+  commandText,
+  HTTP_CHALLENGE,
+  type HttpCredentials,
+  readHttpCredentials,
+  type TlsSettings,
+} from '@millrace/base'
 import type { Authenticator, ListenerSecurity } from '@millrace/kafka-api'
 import { ANONYMOUS, type Authorizer, type Caller, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 import type { NodeConfig } from '../node-config.ts'
@@ -119,11 +125,10 @@ export class HttpAccess {
     if (typeof caller === 'string') return REFUSALS[caller]
     if (authorizer?.isAllowed(caller, Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME) ?? true) return null
     const { name } = caller.principal
-    const user = /^[\w.@-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`
     return problem(
       403,
       'CLUSTER_AUTHORIZATION_FAILED',
-      `User:${name} is not authorized to describe the cluster. Grant it with: millrace acl add --user ${user} --cluster --allow describe`,
+      `User:${name} is not authorized to describe the cluster. Grant it with: millrace acl add --user ${commandText(name)} --cluster --allow describe`,
     )
   }
 }

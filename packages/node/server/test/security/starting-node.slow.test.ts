@@ -1,5 +1,5 @@
 import { createClient } from '@millrace/client'
-import { DirectNetwork, MemoryDisk, memoryWorld, SystemClock } from '@millrace/runtime'
+import { DirectNetwork, MemoryDisk, MemoryRaftStores, memoryWorld, SystemClock } from '@millrace/runtime'
 import { expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../../../testing/src/ports.ts'
 import { type Node, readNodeConfig, startNode } from '../../src/index.ts'
@@ -10,12 +10,11 @@ const AUTHORIZER = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:admin',
 }
-const WAIT = { timeout: 60_000 }
 
 /** Nodes that keep their disks when they restart. */
 class Nodes {
   private readonly network = new DirectNetwork()
-  private readonly disks = new Map<number, MemoryDisk>()
+  private readonly disks = new Map<number, { readonly disk: MemoryDisk; readonly raftStore: MemoryRaftStores }>()
   private readonly common: Settings
   private starts = 0
 
@@ -27,10 +26,14 @@ class Nodes {
     const lines = Object.entries({ ...this.common, 'node.id': id, ...settings }).map((entry) => entry.join('='))
     const { config, problems } = readNodeConfig(lines.join('\n'), 'localhost')
     if (config === null) throw new Error(problems.map(({ message }) => message).join('\n'))
-    const disk = this.disks.get(id) ?? new MemoryDisk({ clock: new SystemClock() })
-    this.disks.set(id, disk)
-    const world = memoryWorld({ name: `n${id}`, seed: `${++this.starts}`, network: this.network, disk })
-    const node = await startNode(world, config, { isNew: true })
+    const isNew = !this.disks.has(id)
+    const kept = this.disks.get(id) ?? {
+      disk: new MemoryDisk({ clock: new SystemClock() }),
+      raftStore: new MemoryRaftStores(),
+    }
+    this.disks.set(id, kept)
+    const world = memoryWorld({ name: `n${id}`, seed: `${++this.starts}`, network: this.network, ...kept })
+    const node = await startNode(world, config, { isNew })
     onTestFinished(() => node.stop())
     return node
   }
@@ -125,7 +128,7 @@ test('a controller applies no ACLs before it has caught up with the quorum, and 
   const restarted = await nodes.controller(1, settings)
   expect([await statusOf(restarted, '/metrics'), await statusOf(restarted, '/livez')]).toEqual([503, 200])
   const other = await nodes.controller(2)
-  await expect.poll(() => [restarted, other].every((node) => node.controller?.status.hasCaughtUp), WAIT).toBe(true)
+  await expect.poll(() => [restarted, other].every((node) => node.controller?.status.hasCaughtUp)).toBe(true)
   await other.stop()
   expect(await statusOf(restarted, '/metrics')).toBe(403)
 })
