@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { count, streams } from '@millrace/streams'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { type Ended, jsonLines, run } from './command.ts'
+import { connectTo, type Ended, jsonLines, run } from './command.ts'
 
 const EXAMPLE = fileURLToPath(new URL('../../sdk/streams/test/example/revenue.ts', import.meta.url))
 
@@ -13,8 +13,9 @@ it('says whether a program can go on with the state of its application', async (
   await using cluster = await createTestCluster({ topics: { orders: {} } })
   const folder = await mkdtemp(join(tmpdir(), 'millrace-check-'))
   onTestFinished(() => rm(folder, { recursive: true, force: true }))
+  const login = await cluster.addApplication({ kind: 'streams', name: 'revenue', topics: ['orders'] })
   const check = (...args: string[]): Promise<Ended> =>
-    run(['streams', 'check', ...args, '-b', cluster.bootstrap.join(',')])
+    run(['streams', 'check', ...args, ...connectTo(login)])
   expect(await check(EXAMPLE)).toMatchObject({
     code: 0,
     stdout: expect.stringContaining('revenue can start.') as string,
@@ -22,7 +23,7 @@ it('says whether a program can go on with the state of its application', async (
 
   const app = streams('revenue')
   app.stream('orders').aggregate('totals', { n: count() })
-  await (await app.run({ brokers: cluster.bootstrap, stateDir: folder })).close()
+  await (await app.run({ ...login.connection, stateDir: folder })).close()
   const file = join(folder, 'app.json')
   await writeFile(file, JSON.stringify(app.describe('json')))
   expect(await check(file)).toMatchObject({ code: 0, stdout: 'revenue can resume with the state of version 1.\n' })

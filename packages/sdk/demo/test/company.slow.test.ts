@@ -10,7 +10,7 @@ import { Tally } from '../src/tally.ts'
 /** Runs a small ride company, and fails with it. */
 async function withCompany(cluster: TestCluster, use: (company: RideCompany) => Promise<void>): Promise<void> {
   const stateDir = await mkdtemp(join(tmpdir(), 'millrace-company-'))
-  const company = await RideCompany.start({ bootstrap: cluster.bootstrap, drivers: 100, seed: 1, stateDir })
+  const company = await RideCompany.start({ ...cluster.connection, drivers: 100, seed: 1, stateDir })
   try {
     await Promise.race([company.failed, use(company)])
   } finally {
@@ -23,9 +23,9 @@ it('every group reads every position, and the company leaves nothing in the clus
   await using cluster = await createTestCluster({ timeoutMs: 60_000 })
   await withCompany(cluster, async (company) => {
     await expect.poll(async () => (await company.summary()).rides.latest).toMatch(/Street and .* Avenue →/)
-    await expect(
-      RideCompany.start({ bootstrap: cluster.bootstrap, drivers: 1, seed: 1, stateDir: '' }),
-    ).rejects.toThrow(/already has what the demo would create: .*topic city\.positions/)
+    await expect(RideCompany.start({ ...cluster.connection, drivers: 1, seed: 1, stateDir: '' })).rejects.toThrow(
+      /already has what the demo would create: .*topic city\.positions/,
+    )
     const totals = await company.finish()
     const { acknowledged } = totals.positions
     const all = { read: acknowledged, repeated: 0, lost: 0 }
@@ -33,7 +33,7 @@ it('every group reads every position, and the company leaves nothing in the clus
     expect(totals).toMatchObject({ isComplete: true, read: { dispatch: all, arrival: all, surge: all } })
     expect(totals.rides).toMatchObject({ unanswered: 0, repeatedAnswers: 0 })
   })
-  await using client = createClient({ bootstrap: cluster.bootstrap })
+  await using client = createClient(cluster.connection)
   expect((await client.admin.listTopics()).filter(({ internal }) => !internal).map(({ name }) => name)).toEqual([])
   expect(await client.admin.groups.list()).toEqual([])
 })

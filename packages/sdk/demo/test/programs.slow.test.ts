@@ -33,12 +33,12 @@ async function during(run: (signal: AbortSignal) => Promise<void>, test: () => P
 
 it('dispatch gives each rider the nearest driver who is free, and each driver one rider', async () => {
   await using cluster = await clusterOfCity()
-  const { bootstrap } = cluster
+  const { connection } = cluster
   const busy: Trip = { ride: 'ride-0', hasRider: true, goal: { x: 0, y: 0 } }
   const sent = [positionOf('near', 200), positionOf('busy', 100, busy), positionOf('far', 900)]
   const read: string[] = []
   await during(
-    (signal) => dispatch({ bootstrap, signal, onRead: ({ driver }) => read.push(driver) }),
+    (signal) => dispatch({ ...connection, signal, onRead: ({ driver }) => read.push(driver) }),
     async () => {
       await cluster.send(
         POSITIONS,
@@ -62,7 +62,7 @@ it('dispatch gives each rider the nearest driver who is free, and each driver on
 
 it('arrival tells when the driver comes and when the ride ends, and not the same again', async () => {
   await using cluster = await clusterOfCity()
-  const { bootstrap } = cluster
+  const { connection } = cluster
   const goal = { x: 0, y: 0 }
   const trips = [
     { x: 500, hasRider: false },
@@ -71,7 +71,7 @@ it('arrival tells when the driver comes and when the ride ends, and not the same
   ]
   const sent = trips.map(({ x, hasRider }) => positionOf('driver-1', x, { ride: 'ride-1', hasRider, goal }))
   await during(
-    (signal) => arrival({ bootstrap, signal }),
+    (signal) => arrival({ ...connection, signal }),
     async () => {
       const timestamp = Date.now()
       await cluster.send(
@@ -91,16 +91,21 @@ it('arrival tells when the driver comes and when the ride ends, and not the same
 
 it('the phones send a position of each driver every second, and follow the answers', async () => {
   await using cluster = await clusterOfCity()
-  const { bootstrap } = cluster
+  const { connection } = cluster
   const city = new City({ drivers: 300, seed: 1 })
   const acknowledged: Position[] = []
   const isDriving = ({ trip }: Position): boolean => trip !== null
   await during(
-    (signal) => dispatch({ bootstrap, signal }),
+    (signal) => dispatch({ ...connection, signal }),
     () =>
       during(
         (signal) =>
-          drivers({ bootstrap, signal, city, onDelivery: ({ record }) => acknowledged.push(record.value as Position) }),
+          drivers({
+            ...connection,
+            signal,
+            city,
+            onDelivery: ({ record }) => acknowledged.push(record.value as Position),
+          }),
         () => expect.poll(() => acknowledged.some(isDriving)).toBe(true),
       ),
   )

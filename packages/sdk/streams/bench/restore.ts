@@ -120,7 +120,7 @@ async function measure(folder: string, bootstrap: string): Promise<void> {
   const events = new Events()
   const stateDir = join(folder, 'state')
   const snapshots = { to: join(folder, 'snapshots'), every: '12h' } as const
-  const options: RunOptions = { brokers: [bootstrap], stateDir, log: events.log }
+  const options: RunOptions = { bootstrap: [bootstrap], stateDir, log: events.log }
   await using client = createClient({ bootstrap: [bootstrap] })
   await fill(client, options)
   say(`${RECORDS} records are in the changelog`)

@@ -1,5 +1,6 @@
-import { json } from '@millrace/client'
+import { createClient, json } from '@millrace/client'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { checkSettings } from '../src/run/options.ts'
 import { count, streams, testDriver } from '../src/index.ts'
 
 let warnings: string[]
@@ -48,6 +49,28 @@ it('warns of options of a worker, and tells what to use instead', async () => {
   await expect(app.run(options)).rejects.toThrow('stateDir must be')
   expect(warnings).toEqual(['app.run: signal has no effect: call close() of the worker.'])
   await expect(app.run(loose(undefined))).rejects.toThrow('app.run needs an object with options, not undefined')
+})
+
+const bootstrap = ['broker.invalid:9092']
+const sasl = { mechanism: 'PLAIN', username: 'ada', password: 'secret' }
+const client = createClient({ bootstrap })
+
+it.each([
+  [{}, 'bootstrap must be a list of addresses'],
+  [{ brokers: 'broker.invalid:9092' }, 'brokers must be a list of addresses'],
+  [{ bootstrap, brokers: ['other.invalid:9092'] }, 'bootstrap and brokers have different addresses'],
+  [{ bootstrap, ssl: true }, 'ssl is not supported'],
+  [{ brokers: bootstrap, 'security.protocol': 'SASL_SSL' }, '"security.protocol" is not supported'],
+  [{ bootstrap, tsl: true }, 'tsl is not supported'],
+  [{ bootstrap, sals: sasl }, 'sals is not supported'],
+  [{ bootstrap, tls: 'yes' }, 'tls must be true, or an object'],
+  [{ client, tls: true, sasl }, 'tls, sasl cannot be combined with client'],
+  [{ client, brokers: bootstrap }, 'brokers cannot be combined with client'],
+  [{ client: { bootstrap, sasl } }, 'client must be the result of createClient'],
+])('refuses connection options that it cannot honour: %#', async (options, problem) => {
+  // Without `stateDir`, `run` does not connect whatever it accepts.
+  await expect(app.run(loose(options))).rejects.toThrow(`app.run: ${problem}`)
+  expect(() => checkSettings(loose(options))).toThrow(`app.check: ${problem}`)
 })
 
 it('takes an object of a class, with fields of its own, as a process', () => {

@@ -45,6 +45,8 @@ export interface WorkGroupOptions {
   ) => void
   /** The member has stopped with this error, for example because the group has members of another type. */
   readonly onFailed?: (error: Error) => void
+  /** The member was closed, also if that happened because its client was. */
+  readonly onClosed?: () => void
   /** A member that sends no heartbeat for this long is removed. Default 10 s. */
   readonly sessionTimeoutMs?: number
   /** How long the group waits for a member to stop its revoked parts. Default 60 s. */
@@ -62,6 +64,7 @@ const WORK_GROUP_OPTIONS = objectOf<WorkGroupOptions>("options, as in client.wor
   memberData: optional(callback),
   onAssigned: optional(callback),
   onFailed: optional(callback),
+  onClosed: optional(callback),
   sessionTimeoutMs: optional(numberFrom(1)),
   rebalanceTimeoutMs: optional(numberFrom(1)),
 })
@@ -74,6 +77,7 @@ const DEFAULTS = {
   memberData: () => '',
   onAssigned: () => undefined,
   onFailed: () => undefined,
+  onClosed: () => undefined,
   sessionTimeoutMs: 10_000,
   rebalanceTimeoutMs: 60_000,
 }

@@ -177,6 +177,7 @@ export class WorkGroup implements AsyncDisposable {
     this.requests.close()
     this.commits.close()
     this.whenClosed()
+    this.options.onClosed()
   }
 
   private async leave(): Promise<void> {

@@ -134,7 +134,7 @@ export class App {
 
   /**
    * Starts a worker of this application. Resolves when it has joined the group that shares the tasks; each process that calls `run` is a worker. Rejects with
-   * `MillraceError` if an input does not exist or the state of an earlier version would be lost.
+   * `MillraceError` if an input does not exist or the state of an earlier version would be lost, and with `AuthorizationError` if an ACL is missing.
    */
   run(options: RunOptions): Promise<Worker> {
     return startWorker(this.topology(), this.idleMs, options)

@@ -10,6 +10,7 @@ import { openClient } from './connection.ts'
 import { type CheckOptions, checkSettings } from './options.ts'
 import { checkNames, type Comparison, compareWithStored, refusalsAtStart, successorOf } from './stored-topology.ts'
 import { checkTopics } from './topics.ts'
+import { WarningLog } from './worker-log.ts'
 
 /** What would happen if a version of an application replaced the one that a cluster has stored. */
 export interface VersionCheck {
@@ -29,7 +30,7 @@ export interface VersionCheck {
 
 /**
  * Compares a result of `app.describe('json')` with the version that has run on a cluster, as `app.run` does. It is read-only. Rejects if the cluster does not
- * respond.
+ * respond, or a permission is missing.
  */
 export async function checkVersion(
   client: Client,
@@ -60,7 +61,7 @@ export async function checkApp(program: Description, options: CheckOptions): Pro
 
 async function refusalsOfTopics(client: Client, topology: Topology): Promise<Refusal[]> {
   try {
-    await checkNames(client, topology)
+    await checkNames(client, topology, new WarningLog(topology.name))
     await checkTopics(client, topology)
     return []
   } catch (error) {

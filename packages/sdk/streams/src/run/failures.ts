@@ -1,5 +1,5 @@
 import { MillraceError, isRetriable } from '@millrace/base'
-import type { ConsumedRecord } from '@millrace/client'
+import { type ConsumedRecord, isAccessError } from '@millrace/client'
 import type { Part } from '../graph/topology.ts'
 import type { StepError } from '../task/step-error.ts'
 import type { OutputRecord } from '../task/task-options.ts'
@@ -35,6 +35,8 @@ export class Failures {
     // It is not the record's fault if the state cannot be read, or if the registry with the schema of a result does not respond.
     if (cause instanceof MillraceError && cause.code === 'IO_FAILED') throw cause
     if (isRetriable(cause) && part.sinks.some(({ name }) => name === step)) throw cause
+    // Nor if a permission is missing or a login is rejected, in whichever step.
+    if (isAccessError(cause)) throw cause
     if (onError === 'fail') throw error
     log.warn({ error }, 'record skipped')
     if (cause instanceof RefusedError) this.dependsOnLimits = true

@@ -18,6 +18,7 @@ export interface GrowthWatchParts {
 export class GrowthWatch {
   private readonly parts: GrowthWatchParts
   private readonly timer: NodeJS.Timeout
+  private readonly closing = new AbortController()
   private isLooking = false
 
   constructor(parts: GrowthWatchParts) {
@@ -30,17 +31,20 @@ export class GrowthWatch {
     if (this.isLooking) return
     this.isLooking = true
     void this.compare()
-      .catch((error: unknown) => this.parts.log.debug({ error }, 'cannot fetch the partition counts of the inputs'))
+      .catch((error: unknown) => {
+        if (!this.closing.signal.aborted) this.parts.log.warn({ error }, 'cannot check the inputs for new partitions')
+      })
       .finally(() => (this.isLooking = false))
   }
 
   close(): void {
     clearInterval(this.timer)
+    this.closing.abort()
   }
 
   private async compare(): Promise<void> {
     const { client, topics, counts, grown } = this.parts
-    const present = await client.admin.describeTopics([...topics])
+    const present = await client.admin.describeTopics([...topics], { signal: this.closing.signal })
     if (present.some(({ name, partitions }) => partitions.length > (counts.get(name) ?? Infinity))) await grown()
   }
 }

@@ -1,5 +1,5 @@
-import { isRetriable } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
+import { isEnvironmentError } from '../errors.ts'
 import type { SourceNode } from '../graph/node.ts'
 import type { Part } from '../graph/topology.ts'
 import type { StoreSpec } from '../task/store.ts'
@@ -86,7 +86,7 @@ async function keyOf(
     await format.prepareDecode?.(bytes, context)
     return format.decode(bytes, context)
   } catch (error) {
-    if (isRetriable(error)) throw error
+    if (isEnvironmentError(error)) throw error
     return undefined
   }
 }

@@ -4,6 +4,7 @@ import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import { type Connection, resolveConnection, STREAMS_CONNECTION_FIELDS, type StreamsConnection } from './connection.ts'
 import { DirectoryStorage, type SnapshotStorage } from './snapshot-storage.ts'
+import { WarningLog, withReasons } from './worker-log.ts'
 
 /** Snapshots of the state, so that a worker without local state replays only the tail of the changelog. */
 export interface SnapshotOptions {
@@ -50,7 +51,7 @@ export interface RunOptions extends StreamsConnection {
    * starts next. Default: 20 s.
    */
   readonly closeTimeout?: Duration
-  /** Receives the worker's log messages, such as errors after which it retries. A pino logger works. */
+  /** Receives the worker's log messages, such as errors after which it retries. A pino logger works. Default: warnings and errors go to `process.emitWarning`. */
   readonly log?: Logger
 }
 
@@ -65,6 +66,7 @@ export interface RunSettings extends Required<
 > {
   readonly connection: Connection
   readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null
+  readonly deadLetterTopic: string | null
   readonly commitMs: number
   readonly sessionTimeoutMs: number
   readonly closeTimeoutMs: number
@@ -100,7 +102,7 @@ const CHOICES = {
 } as const
 
 /** Throws `MillraceError` CONFIG_INVALID for invalid options. */
-export function runSettings(options: RunOptions): RunSettings {
+export function runSettings(options: RunOptions, application: string): RunSettings {
   const { connection, dropState } = checkSettings(options, 'app.run')
   const { stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options
   if (typeof stateDir !== 'string' || stateDir === '') throw invalid('stateDir', 'the path of a directory', stateDir)
@@ -114,7 +116,7 @@ export function runSettings(options: RunOptions): RunSettings {
     standbys: options.standbys ?? 0,
     snapshots: options.snapshots === undefined ? null : snapshotSettings(options.snapshots),
     address: options.address ?? '',
-    log: options.log ?? SILENT,
+    log: options.log ? withReasons(options.log) : new WarningLog(application),
     commitMs: positiveMs(commitInterval, 'commitInterval'),
     sessionTimeoutMs: positiveMs(sessionTimeout, 'sessionTimeout'),
     closeTimeoutMs: positiveMs(closeTimeout, 'closeTimeout'),
@@ -128,7 +130,7 @@ export function runSettings(options: RunOptions): RunSettings {
   if (typeof settings.address !== 'string') throw invalid('address', 'a text', settings.address)
   if (onError !== 'fail' && onError !== 'skip' && typeof onError?.deadLetter !== 'string')
     throw invalid('onError', "fail, skip or { deadLetter: 'topic' }", onError)
-  return settings
+  return { ...settings, deadLetterTopic: typeof onError === 'object' ? onError.deadLetter : null }
 }
 
 /** Throws as `runSettings` does. */
@@ -157,6 +159,3 @@ function snapshotSettings(given: SnapshotOptions): NonNullable<RunSettings['snap
 function invalid(name: string, expected: string, given: unknown): MillraceError {
   return new MillraceError('CONFIG_INVALID', `app.run: ${name} must be ${expected}, not ${JSON.stringify(given)}`)
 }
-
-const ignore = (): void => undefined
-const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, child: () => SILENT }

@@ -1,5 +1,6 @@
-import { MillraceError, isRetriable } from '@millrace/base'
+import { MillraceError } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
+import { isEnvironmentError } from '../errors.ts'
 import { DELETIONS_KEPT_MS } from '../graph/describe.ts'
 import type { Part } from '../graph/topology.ts'
 import { changelogOf } from '../graph/topology.ts'
@@ -194,7 +195,7 @@ function tableChange({ sources }: Part, { name: store, topic = '', keys, value: 
       return [{ store, key, value, timestamp: row.timestamp }]
     } catch (error) {
       // The record is readable once the registry of its schema responds.
-      if (isRetriable(error)) throw error
+      if (isEnvironmentError(error)) throw error
       return []
     }
   }

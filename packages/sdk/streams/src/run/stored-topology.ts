@@ -18,6 +18,7 @@ import type { Topology } from '../graph/topology.ts'
 import { readMarker } from '../task/event-time.ts'
 import { withSortedKeys } from '../task/sorted-keys.ts'
 import { lastVersionAtWork } from './offset-metadata.ts'
+import { createTopics, findTopics } from './topics.ts'
 
 const KEY = 'topology'
 const SUFFIX = '-topology'
@@ -99,7 +100,21 @@ export async function compareWithStored(client: Client, given: Topology): Promis
   const topology = withNames(isSorted ? withSortedKeys(given) : given, before)
   const description = withLates(describe(topology), before)
   const isSame = JSON.stringify(before?.parts) === JSON.stringify(description.parts)
+  if (before !== undefined && !isSame) await checkOffsetsVisible(client, before)
   return { stored, topology, description, isSame }
+}
+
+/**
+ * The committed offsets record which state belongs to which step, and brokers omit those of topics that the user may not see. A new version needs them
+ * also for the inputs that it no longer reads.
+ */
+async function checkOffsetsVisible(client: Client, { parts, internalTopics }: Description): Promise<void> {
+  if (internalTopics.length === 0) return
+  const sources = parts.flatMap(({ nodes }) => nodes.filter(({ type }) => type === 'read'))
+  await findTopics(
+    client,
+    sources.flatMap(({ topic }) => topic ?? []),
+  )
 }
 
 /** What is stored if the version starts. */
@@ -151,7 +166,7 @@ export async function lostOnTheWay(
 }
 
 async function hasUnread(client: Client, group: string, topic: string): Promise<boolean> {
-  const found = (await client.admin.listTopics()).find(({ name }) => name === topic)
+  const [found] = await findTopics(client, [topic])
   if (found === undefined) return false
   const committed = (await client.admin.groups.offsets(group)).filter((one) => one.topic === topic)
   const assign = found.partitions.map((_, partition) => {
@@ -167,7 +182,7 @@ async function hasUnread(client: Client, group: string, topic: string): Promise<
  * Rejects if another application has an internal topic or a transactional id of this one: `shop` with the state `eu-totals` has the same as `shop-eu` with `totals`.
  * Transactional IDs are compared only at the first start. Two applications that already run with the same ones might not use them, as with `atLeastOnce`.
  */
-export async function checkNames(client: Client, topology: Topology): Promise<void> {
+export async function checkNames(client: Client, topology: Topology, log: Logger): Promise<void> {
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
   const isNew = !topics.includes(`${topology.name}${SUFFIX}`)
   const own = new Set(namesOf(describe(topology), isNew))
@@ -175,8 +190,13 @@ export async function checkNames(client: Client, topology: Topology): Promise<vo
     const other = topic.slice(0, -SUFFIX.length)
     const canClash = topic === `${other}${SUFFIX}` && [...own].some((name) => name.startsWith(`${other}-`))
     if (!canClash || other === topology.name) continue
-    // The topic may belong to something else, or this application may not be authorized to read it.
-    const found = (await readTopic(client, topic).catch(() => null))?.description
+    const stored = await readTopic(client, topic).catch((error: unknown) => {
+      // A topic without JSON belongs to something else.
+      if (!(error instanceof SyntaxError))
+        log.warn({ error }, `cannot check whether ${other} uses the same internal topics`)
+      return null
+    })
+    const found = stored?.description
     const shared = found?.application === other ? namesOf(found, isNew).find((name) => own.has(name)) : undefined
     if (shared === undefined) continue
     throw new MillraceError(
@@ -203,7 +223,7 @@ async function isRunning(client: Client, group: string): Promise<boolean> {
 /** Null before the first start of the application. */
 export async function storedVersion(client: Client, application: string): Promise<StoredVersion | null> {
   const topic = `${application}${SUFFIX}`
-  return (await client.admin.listTopics()).some(({ name }) => name === topic) ? readTopic(client, topic) : null
+  return (await findTopics(client, [topic])).length > 0 ? readTopic(client, topic) : null
 }
 
 async function readTopic(client: Client, topic: string): Promise<StoredVersion | null> {
@@ -219,10 +239,8 @@ async function readTopic(client: Client, topic: string): Promise<StoredVersion |
 
 async function store(client: Client, { description, history }: StoredVersion): Promise<void> {
   const topic = `${description.application}${SUFFIX}`
-  // It may exist, or another worker may create it at the same time.
-  await client.admin
-    .createTopic({ name: topic, partitions: 1, configs: { 'cleanup.policy': 'compact' } })
-    .catch(() => client.admin.describeTopic(topic))
+  if ((await findTopics(client, [topic])).length === 0)
+    await createTopics(client, [{ name: topic, partitions: 1, configs: { 'cleanup.policy': 'compact' } }])
   await using producer = client.producer({ lingerMs: 0 })
   const headers = [{ key: HISTORY, value: Buffer.from(JSON.stringify(history)) }]
   await producer.send({ topic, key: KEY, value: JSON.stringify(description), headers })

@@ -70,7 +70,7 @@ const LOOK_FOR_OTHERS_MS = 200
 const MIN_PAUSE_MS = 5
 /** How often the clock advances while a commit waits for asynchronous steps. */
 const CLOCK_MS = 50
-const PURGE_MS = 30_000
+const PURGE_MS = 20_000
 
 /** Runs a task from one commit to the next. After an error it is discarded, and a new loop resumes from the last commit. */
 export class TaskLoop implements Disposable {
@@ -100,7 +100,7 @@ export class TaskLoop implements Disposable {
   private constructor(parts: LoopParts, timerKeys: ReadonlyMap<string, readonly Uint8Array[]>) {
     const { client, topology, part, partition, progress, idleMs, settings } = parts
     this.parts = parts
-    const written = (this.written = parts.written ?? new WrittenTopics(client, []))
+    const written = (this.written = parts.written ?? new WrittenTopics(client, [], settings.log))
     this.failures = new Failures({ part, settings, written, send: (record) => this.send(record) })
     this.changelogs = new Map(part.stores.map((store) => [changelogOf(topology.name, store), store.name]))
     this.prepare = preparation(part.sources)

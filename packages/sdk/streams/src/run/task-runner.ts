@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
-import { KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
+import { findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
 import { nameOfPart, type Part } from '../graph/topology.ts'
 import type { Lates } from '../task/task-options.ts'
 import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
@@ -69,7 +69,11 @@ export class TaskRunner {
     this.parts = parts
     this.part = parts.part
     this.partition = parts.partition
-    this.written = new WrittenTopics(parts.client, writtenBy(parts.part, parts.topology.name, parts.settings))
+    this.written = new WrittenTopics(
+      parts.client,
+      writtenBy(parts.part, parts.topology.name, parts.settings),
+      parts.settings.log,
+    )
     const id = `${nameOfPart(parts.part)}-${parts.partition}`
     this.status = { id, state: 'starting', recordsToRestore: 0, error: null }
     this.ended = this.run()
@@ -109,11 +113,14 @@ export class TaskRunner {
       try {
         await this.attempt()
       } catch (thrown) {
-        const error = thrown as Error
-        if (signal.aborted) return log.info({ task: id, error }, 'task stopped without a commit')
+        const denial = findAuthorizationError(thrown)
+        const error = denial ?? (thrown as Error)
+        if (signal.aborted)
+          return log[denial === null ? 'info' : 'warn']({ task: id, error }, 'task stopped without a commit')
         if (!(await this.written.learnFrom(error)) && !isPassing(error)) return this.parts.failed(error)
         log.warn({ task: id, error }, 'restarting task')
-        if (this.status.state === 'running') failures = 0
+        // A task that the registry denies reaches the state `running` in each attempt.
+        if (this.status.state === 'running' && denial === null) failures = 0
         this.status = { id, state: 'starting', recordsToRestore: 0, error }
         await sleep(pauseAfter(failures), undefined, { signal }).catch(() => undefined)
       }

@@ -1,5 +1,12 @@
-import { ErrorCode, MillraceError } from '@millrace/base'
-import { BatchError, type Client, KafkaError, type NewTopic } from '@millrace/client'
+import { ErrorCode, type Logger, MillraceError } from '@millrace/base'
+import {
+  BatchError,
+  type Client,
+  isAuthorizationError,
+  KafkaError,
+  type NewTopic,
+  type TopicMetadata,
+} from '@millrace/client'
 import { ANY_TIME, describe, LARGE } from '../graph/describe.ts'
 import type { RunSettings } from './options.ts'
 import { processedTopic } from './processed-offsets.ts'
@@ -14,9 +21,40 @@ interface TopicCounts {
   readonly counts: Map<string, number>
 }
 
-/** Rejects if an input does not exist, or is partitioned differently from the state or from the other inputs of a join. */
-export async function checkTopics({ admin }: Client, topology: Topology): Promise<TopicCounts> {
-  const existing = new Map((await admin.listTopics()).map(({ name, partitions }) => [name, partitions.length]))
+/** Those of the topics that exist. Rejects if the user may not see one: a listing would omit it, as if it did not exist. */
+export async function findTopics({ admin }: Client, names: readonly string[]): Promise<TopicMetadata[]> {
+  const outcomes = await admin.describeTopics([...new Set(names)]).catch((error: unknown) => {
+    throwUnless(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, error)
+    return error instanceof BatchError ? error.outcomes : []
+  })
+  return outcomes.filter((one) => !(one instanceof Error)) as TopicMetadata[]
+}
+
+/** Another worker may create the topics at the same time. */
+export async function createTopics({ admin }: Client, topics: readonly NewTopic[]): Promise<void> {
+  if (topics.length === 0) return
+  await admin.createTopics(topics).catch((error: unknown) => throwUnless(ErrorCode.TOPIC_ALREADY_EXISTS, error))
+}
+
+function throwUnless(code: ErrorCode, error: unknown): void {
+  const errors = error instanceof BatchError ? error.outcomes.filter((one) => one instanceof Error) : [error as Error]
+  const failure = errors.find((one) => !(one instanceof KafkaError && one.code === code))
+  if (failure !== undefined) throw failure
+}
+
+/**
+ * Rejects if an input does not exist, or is partitioned differently from the state or from the other inputs of a join. It looks up the inputs, the
+ * internal topics and `others`.
+ */
+export async function checkTopics(
+  client: Client,
+  topology: Topology,
+  others: readonly string[] = [],
+): Promise<TopicCounts> {
+  const sources = topology.nodes.flatMap((node) => (node.kind === 'source' ? [node.topic] : []))
+  const changelogs = topology.parts.flatMap(({ stores }) => stores.map((store) => changelogOf(topology.name, store)))
+  const found = await findTopics(client, [...sources, ...changelogs, ...others])
+  const existing = new Map(found.map(({ name, partitions }) => [name, partitions.length]))
   const counts = partitionCounts(topology, existing)
   for (const part of topology.parts) checkState(topology, part, { existing, counts })
   return { existing, counts }
@@ -26,37 +64,51 @@ export async function checkTopics({ admin }: Client, topology: Topology): Promis
 export async function prepareTopics(
   client: Client,
   topology: Topology,
-  { onError }: Pick<RunSettings, 'onError'>,
+  { deadLetterTopic }: Pick<RunSettings, 'deadLetterTopic'>,
 ): Promise<Map<string, number>> {
-  const { existing, counts } = await checkTopics(client, topology)
-  const deadLetters =
-    typeof onError === 'object' ? [{ name: onError.deadLetter, configs: { ...ANY_TIME, ...LARGE } }] : []
-  const missing = [...internalTopics(topology, counts), ...resultTopics(topology), ...deadLetters].filter(
+  const deadLetters = deadLetterTopic === null ? [] : [{ name: deadLetterTopic, configs: { ...ANY_TIME, ...LARGE } }]
+  const outputs = [...resultTopics(topology), ...deadLetters]
+  const hasState = topology.parts.some(({ stores }) => stores.length > 0)
+  const others = [...outputs, ...(hasState ? [processedTopic(topology.name)] : [])].map(({ name }) => name)
+  const { existing, counts } = await checkTopics(client, topology, others)
+  const missing = [...internalTopics(topology, counts), ...outputs].filter(
     ({ name }, at, all) => !existing.has(name) && all.findIndex((one) => one.name === name) === at,
   )
-  if (missing.length === 0) return counts
-  // Another worker may create them at the same time.
-  await client.admin.createTopics(missing).catch((error: unknown) => {
-    const errors = error instanceof BatchError ? error.outcomes.filter((one) => one instanceof Error) : [error]
-    const failure = errors.find((one) => !(one instanceof KafkaError && one.code === ErrorCode.TOPIC_ALREADY_EXISTS))
-    if (failure !== undefined) throw failure
-  })
+  await createTopics(client, missing)
   return counts
 }
 
 /**
  * Applies the settings that correctness depends on to internal topics of earlier versions, where they have the cluster defaults. Topic overrides are kept.
+ * Rejects if a setting is wrong and the user may not change it, because the cluster's retention would delete state. Other errors are logged.
  */
-export async function completeConfigs({ admin }: Client, topology: Topology): Promise<void> {
+export async function completeConfigs({ admin }: Client, topology: Topology, log: Logger): Promise<void> {
   const topics = describe(topology).internalTopics
-  const present = await admin.configs.describe(topics.map(({ name }) => ({ type: 'topic', name })))
+  const present = await admin.configs
+    .describe(topics.map(({ name }) => ({ type: 'topic', name })))
+    .catch((error: unknown) => {
+      log.warn({ error }, 'cannot check the settings of internal topics')
+      return []
+    })
   for (const [at, { name, config }] of topics.entries()) {
     const inherited = new Map(
       (present[at] ?? []).filter(({ source }) => source !== 'topic').map((one) => [one.name, one.value]),
     )
     const changes = Object.entries(config).filter(([key, value]) => (inherited.get(key) ?? value) !== value)
-    if (changes.length > 0) await admin.alterTopicConfigs(name, Object.fromEntries(changes))
+    if (changes.length === 0) continue
+    await admin.alterTopicConfigs(name, Object.fromEntries(changes)).catch((error: unknown) => {
+      if (isAuthorizationError(error)) throw error
+      log.warn({ error }, 'cannot update the settings of internal topics')
+    })
   }
+}
+
+/** A task reads the settings of a table's topic only after a day of downtime, which is too late to learn that it may not. */
+export async function checkTableAccess({ admin }: Client, { parts }: Topology, log: Logger): Promise<void> {
+  for (const topic of new Set(parts.flatMap(({ stores }) => stores.flatMap((store) => store.topic ?? []))))
+    await admin.topicConfigs(topic).catch((error: unknown) => {
+      log.warn({ error }, 'cannot read the settings of a table, which its tasks need after a day of downtime')
+    })
 }
 
 /** A sub-topology has a task for each partition of its largest input. */

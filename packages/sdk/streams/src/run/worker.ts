@@ -3,6 +3,7 @@ import { ErrorCode, MillraceError, isRetriable } from '@millrace/base'
 import { KafkaError, type WorkGroup, type WorkPart } from '@millrace/client'
 import { nameOfPart, type Part, type Topology } from '../graph/topology.ts'
 import { type ClientHandle, openClient } from './connection.ts'
+import { unwrapDenial } from './denial.ts'
 import { GlobalTables } from './global-tables.ts'
 import { GrowthWatch } from './growth-watch.ts'
 import { LocalCopies } from './local-copies.ts'
@@ -18,7 +19,7 @@ import { StorePlaces } from './store-places.ts'
 import type { TaskSurroundings } from './task-loop.ts'
 import { TaskRunner, type TaskStatus } from './task-runner.ts'
 import { stateDirOf } from './task-state.ts'
-import { completeConfigs, prepareTopics, tasksOf } from './topics.ts'
+import { checkTableAccess, completeConfigs, prepareTopics, tasksOf } from './topics.ts'
 import type { WorkerStore } from './worker-store.ts'
 
 type WorkerParts = Omit<TaskSurroundings, 'global' | 'counts'> &
@@ -27,17 +28,16 @@ type WorkerParts = Omit<TaskSurroundings, 'global' | 'counts'> &
 
 /** Starts a worker of an application. See `app.run`. */
 export async function startWorker(given: Topology, idleMs: number, options: RunOptions): Promise<Worker> {
-  const settings = runSettings(options)
+  const settings = runSettings(options, given.name)
   const { client, release } = openClient(settings.connection, given.name)
   let worker: Worker | null = null
   try {
-    await checkNames(client, given)
+    await checkNames(client, given, settings.log)
     let counts = new Map<string, number>()
     const prepare = async (): Promise<void> => void (counts = await prepareTopics(client, given, settings))
     const versions = await checkTopology(client, given, { ...settings, prepare })
-    await completeConfigs(client, given).catch((error: unknown) =>
-      settings.log.warn({ error }, 'cannot update the settings of internal topics'),
-    )
+    await completeConfigs(client, given, settings.log)
+    await checkTableAccess(client, given, settings.log)
     const folder = stateDirOf(settings, given.name)
     await mkdir(folder, { recursive: true })
     const copies = await LocalCopies.open(folder, settings.log)
@@ -46,7 +46,7 @@ export async function startWorker(given: Topology, idleMs: number, options: RunO
     return worker
   } catch (error) {
     await (worker?.close() ?? release())
-    throw error
+    throw unwrapDenial(error as Error, given, settings.deadLetterTopic)
   }
 }
 
@@ -175,6 +175,11 @@ export class Worker implements AsyncDisposable {
       stop: async (tasks) => void (await Promise.all(tasks.map((task) => this.take(task, (runner) => runner.stop())))),
       drop: (tasks) => tasks.forEach((task) => void this.take(task, (runner) => runner.drop())),
       onAssigned: (all, { memberId }) => {
+        if (all.length === 0 && members.isJoined && this.closing === null)
+          settings.log.warn(
+            {},
+            'the worker has lost its group membership, and its tasks wait until it has joined again',
+          )
         const workers = members.assigned(all, memberId)
         if (all.length === 0 || this.closing !== null) return
         this.rollout.assigned(workers)
@@ -183,6 +188,8 @@ export class Worker implements AsyncDisposable {
         this.watch.look()
       },
       onFailed: (error) => this.fail(explained(topology.name, error)),
+      // The owner of the client has closed it.
+      onClosed: () => void (this.closing ?? this.close()),
     })
   }
 
@@ -211,8 +218,10 @@ export class Worker implements AsyncDisposable {
     )
   }
 
-  private fail(error: Error): void {
-    this.parts.settings.log.error({ error }, 'stopping the worker')
+  private fail(thrown: Error): void {
+    const { topology, settings } = this.parts
+    const error = unwrapDenial(thrown, topology, settings.deadLetterTopic)
+    settings.log.error({ error }, 'stopping the worker')
     this.queries.close(error)
     void this.shut().then(() => this.end.reject(error))
   }

@@ -1,6 +1,13 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ErrorCode, isRetriable } from '@millrace/base'
-import { BatchError, type Client, type ConfigEntry, KafkaError, SendAllError } from '@millrace/client'
+import { ErrorCode, isRetriable, type Logger } from '@millrace/base'
+import {
+  BatchError,
+  type Client,
+  type ConfigEntry,
+  isAuthorizationError,
+  KafkaError,
+  SendAllError,
+} from '@millrace/client'
 import { changelogOf, type Part } from '../graph/topology.ts'
 import { StepError } from '../task/step-error.ts'
 import { UnstorableError } from '../task/store.ts'
@@ -16,8 +23,12 @@ const LEARNED_MS = 60_000
 const WAY_MS = 60_000
 
 /** The topics that the tasks of a sub-topology write to. */
-export function writtenBy(part: Part, application: string, { onError }: Pick<RunSettings, 'onError'>): string[] {
-  const deadLetters = typeof onError === 'object' ? [onError.deadLetter] : []
+export function writtenBy(
+  part: Part,
+  application: string,
+  { deadLetterTopic }: Pick<RunSettings, 'deadLetterTopic'>,
+): string[] {
+  const deadLetters = deadLetterTopic === null ? [] : [deadLetterTopic]
   const changelogs = part.stores.map((store) => changelogOf(application, store))
   return [...new Set([...part.sinks.map(({ topic }) => topic), ...changelogs, ...deadLetters])]
 }
@@ -31,13 +42,15 @@ export class WrittenTopics {
   checksState = false
   private readonly client: Pick<Client, 'admin'>
   private readonly topics: readonly string[]
+  private readonly log: Logger
   private readonly settings = new Map<string, TopicLimits>()
   /** Stricter than the settings. */
   private readonly learned = new Map<string, TopicLimits>()
   private learnedBatchBytes = BATCH_BYTES
   private learnedAt = -Infinity
 
-  constructor(client: Pick<Client, 'admin'>, topics: readonly string[]) {
+  constructor(client: Pick<Client, 'admin'>, topics: readonly string[], log: Logger) {
+    this.log = log
     this.client = client
     this.topics = topics
   }
@@ -64,8 +77,17 @@ export class WrittenTopics {
     if (failure instanceof Error) throw failure
     let hasChanged = false
     for (const [at, topic] of this.topics.entries()) {
-      if (outcomes[at] instanceof Error) continue
-      const limits = limitsOf(outcomes[at] as readonly ConfigEntry[])
+      const outcome = outcomes[at]
+      if (isAuthorizationError(outcome)) {
+        this.log.warn(
+          { error: outcome },
+          'cannot read the limits of a topic, so each rejected result restarts the task',
+        )
+        // The known limits may have been raised since, and must not fail a record.
+        if (this.settings.delete(topic)) hasChanged = true
+      }
+      if (outcome instanceof Error) continue
+      const limits = limitsOf(outcome as readonly ConfigEntry[])
       if (isDeepStrictEqual(limits, this.settings.get(topic))) continue
       this.settings.set(topic, limits)
       this.learned.delete(topic)

@@ -1,5 +1,5 @@
-import { isRetriable } from '@millrace/base'
 import type { ConsumedRecord, Format } from '@millrace/client'
+import { isEnvironmentError } from '../errors.ts'
 import type { SourceNode } from '../graph/node.ts'
 import { isTime, Row } from '../row.ts'
 import { JSON_FORMAT } from './as-read.ts'
@@ -72,7 +72,7 @@ export function prepareRecord({ role, key, value }: SourceNode, record: Consumed
 
 /**
  * The function that loads what the formats of these sources need for a record, or null if they need nothing. What does not exist fails when the record is decoded, and
- * `onError` decides. Rejects if that cannot be determined yet, for example because a registry does not respond.
+ * `onError` decides. Rejects if that cannot be determined yet, because a registry does not respond or denies access.
  */
 export function preparation(sources: readonly SourceNode[]): ((record: ConsumedRecord) => Promise<void>) | null {
   const loading = sources.filter(
@@ -85,7 +85,7 @@ export function preparation(sources: readonly SourceNode[]): ((record: ConsumedR
         try {
           await prepareRecord(source, record)
         } catch (error) {
-          if (isRetriable(error)) throw error
+          if (isEnvironmentError(error)) throw error
         }
   }
 }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { isRetriable } from '@millrace/base'
 import type { Format, FormatContext, PlainFormat } from '@millrace/client'
+import { isEnvironmentError } from '../errors.ts'
 
 /**
  * The format for values in the state, which is read and written synchronously. Formats that load something first, such as the schemas of a registry,
@@ -29,7 +29,7 @@ export function forRepartition<T>(format: Format<T>): Format<T> {
     prepareEncode: (value, context) =>
       hasSchema
         ? format.prepareEncode?.(value, context)?.catch((error: unknown) => {
-            if (isRetriable(error)) throw error
+            if (isEnvironmentError(error)) throw error
             hasSchema = false
           })
         : undefined,
@@ -52,7 +52,7 @@ export function keysOfTopic<T>(format: Format<T>, source: string): Format<T> {
       const loading = format.prepareEncode?.(key, known(context))
       if (!hasSchema) return loading
       return loading?.catch((error: unknown) => {
-        if (isRetriable(error)) throw error
+        if (isEnvironmentError(error)) throw error
         hasSchema = false
         return format.prepareEncode?.(key, known(context))
       })

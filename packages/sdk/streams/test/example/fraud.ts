@@ -27,14 +27,14 @@ app
 
 // `node fraud.ts` writes two payments with one card, and prints the alert.
 if (process.argv[1] === import.meta.filename) {
-  const brokers = [process.argv[2] ?? 'localhost:9092']
-  const client = createClient({ bootstrap: brokers })
+  const bootstrap = [process.argv[2] ?? 'localhost:9092']
+  const client = createClient({ bootstrap })
   // The topic may exist already.
   await client.admin.createTopic({ name: 'payments' }).catch(() => undefined)
   const payments = [0.5, 900].map((amount): Payment => ({ card: '4711', amount }))
   await client.producer({ value: json() }).sendAll(payments.map((value) => ({ topic: 'payments', value })))
 
-  await app.run({ brokers, stateDir: 'state' })
+  await app.run({ bootstrap, stateDir: 'state' })
   const alerts = client.consumer({ assign: [{ topic: 'alerts' }], value: json() })
   for await (const { value } of alerts) console.log(JSON.stringify(value))
 }

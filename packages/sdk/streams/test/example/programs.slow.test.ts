@@ -22,7 +22,7 @@ async function output(name: string, { count, broker }: { count: number; broker: 
 }
 
 it('the examples run with one command, and print their results', async () => {
-  await using cluster = await startCluster()
+  await using cluster = await startCluster({ secured: false })
   const [broker = ''] = cluster.bootstrap
   const run = (name: string, count: number): Promise<string[]> => output(name, { count, broker })
   const [revenue, words, fraud] = await Promise.all([run('revenue.ts', 2), run('word-count.ts', 6), run('fraud.ts', 1)])

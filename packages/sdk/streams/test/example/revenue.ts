@@ -18,15 +18,15 @@ app
 
 // `node revenue.ts` writes orders of the last hours, and prints the results of those that are over.
 if (process.argv[1] === import.meta.filename) {
-  const brokers = [process.argv[2] ?? 'localhost:9092']
-  const client = createClient({ bootstrap: brokers })
+  const bootstrap = [process.argv[2] ?? 'localhost:9092']
+  const client = createClient({ bootstrap })
   // The topic may exist already.
   await client.admin.createTopic({ name: 'orders' }).catch(() => undefined)
   const createdAt = [3, 3, 2, 0].map((hours) => Date.now() - hours * 3_600_000)
   const orders = createdAt.map((time, at): Order => ({ userId: 'ada', total: 5 * at, createdAt: time }))
   await client.producer({ value: json() }).sendAll(orders.map((value) => ({ topic: 'orders', value })))
 
-  await app.run({ brokers, stateDir: 'state' })
+  await app.run({ bootstrap, stateDir: 'state' })
   const results = client.consumer({ assign: [{ topic: 'revenue-per-hour' }], value: json() })
   for await (const { value } of results) console.log(JSON.stringify(value))
 }

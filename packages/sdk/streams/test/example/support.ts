@@ -38,14 +38,14 @@ app
 
 // `node support.ts` writes three messages, and prints them with their teams.
 if (process.argv[1] === import.meta.filename) {
-  const brokers = [process.argv[2] ?? 'localhost:9092']
-  const client = createClient({ bootstrap: brokers })
+  const bootstrap = [process.argv[2] ?? 'localhost:9092']
+  const client = createClient({ bootstrap })
   // The topic may exist already.
   await client.admin.createTopic({ name: 'messages' }).catch(() => undefined)
   const texts = ['I paid twice.', 'You sent my kettle two weeks ago. Where is it?', 'The lid came off after a day.']
   await client.producer({ value: json() }).sendAll(texts.map((text) => ({ topic: 'messages', value: { text } })))
 
-  await app.run({ brokers, stateDir: 'state' })
+  await app.run({ bootstrap, stateDir: 'state' })
   const assigned = client.consumer({ assign: [{ topic: 'assigned-messages' }], value: json() })
   for await (const { value } of assigned) console.log(JSON.stringify(value))
 }

@@ -12,13 +12,13 @@ app
 
 // `node word-count.ts` writes a line, and prints the count of each word whenever it changes.
 if (process.argv[1] === import.meta.filename) {
-  const brokers = [process.argv[2] ?? 'localhost:9092']
-  const client = createClient({ bootstrap: brokers })
+  const bootstrap = [process.argv[2] ?? 'localhost:9092']
+  const client = createClient({ bootstrap })
   // The topic may exist already.
   await client.admin.createTopic({ name: 'lines' }).catch(() => undefined)
   await client.producer().send({ topic: 'lines', value: 'To be, or not to be' })
 
-  await app.run({ brokers, stateDir: 'state' })
+  await app.run({ bootstrap, stateDir: 'state' })
   const counts = client.consumer({ assign: [{ topic: 'word-counts' }], key: text, value: json<{ n: number }>() })
   for await (const { key, value } of counts) console.log(key, value?.n)
 }

@@ -7,6 +7,7 @@ import { json } from '@millrace/client'
 import { type App, collect, type Stream, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { Random } from './random.ts'
+import { connectionFor, LOG } from '../run/application.ts'
 
 const DAY = 86_400_000
 const MAX_BYTES = 8000
@@ -128,8 +129,8 @@ export async function faultsOnCluster(cluster: TestCluster, seed: number, timeou
   const own = Array.from(settings, ([topic, [configs]]) => ({ name: topic, configs }))
   await admin.createTopics([{ name: `${name}-in`, configs: LENIENT }, ...own])
   const stateDir = await mkdtemp(join(tmpdir(), 'millrace-streams-'))
-  const options = { brokers: cluster.bootstrap, stateDir, sessionTimeout: '60s', commitInterval: '20ms' } as const
-  const worker = await app.run({ ...options, guarantee, onError })
+  const options = { log: LOG, stateDir, sessionTimeout: '60s', commitInterval: '20ms' } as const
+  const worker = await app.run({ ...(await connectionFor(cluster, app, { onError })), ...options, guarantee, onError })
   let stopped: string | null = null
   worker.finished.catch((error: Error) => (stopped = `the worker has stopped: ${error.message}`))
   const until = async (look: () => string | null | Promise<string | null>): Promise<void> => {

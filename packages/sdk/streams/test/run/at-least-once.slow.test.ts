@@ -41,7 +41,7 @@ it('a worker that stood still writes no older results after those of the next on
   await using cluster = await startCluster({ topics: { visits: { records: visitsOf('home', 'stop') } } })
   const members = async () => (await cluster.client.admin.groups.describe(['visits']))[0]?.members.length
   const results = () => cluster.records('counts', { value: json<{ n: number }>() })
-  const frozen = spawn(process.execPath, [STOPPING, cluster.bootstrap[0] ?? '', await stateFolder()], {
+  const frozen = spawn(process.execPath, [STOPPING, JSON.stringify(cluster.connection), await stateFolder()], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   onTestFinished(() => void frozen.kill('SIGKILL'))

@@ -38,8 +38,13 @@ it('goes on with the same batch size after a timeout and what follows from it', 
 })
 
 it('stops if one of the errors of a commit does not pass', async () => {
-  const error = new SendAllError([timeout, aborted, refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED)])
+  const error = new SendAllError([timeout, aborted, refusal(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)])
   await expect(batchSizesAfter([error])).rejects.toBe(error)
+})
+
+it('stops with the denial if that is not the first error of a commit', async () => {
+  const denial = refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+  await expect(batchSizesAfter([new SendAllError([timeout, aborted, denial])])).rejects.toBe(denial)
 })
 
 it('returns to large batches some time after a transaction that was aborted', async () => {

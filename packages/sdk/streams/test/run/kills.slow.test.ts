@@ -51,7 +51,7 @@ function expected(all: readonly Sale[]): unknown {
 
 /** Starts a worker in a process of its own. */
 function startProcess(cluster: TestCluster, stateDir: string, options: Partial<RunOptions> = {}): ChildProcess {
-  const args = [PROGRAM, cluster.bootstrap[0] ?? '', stateDir, JSON.stringify(options)]
+  const args = [PROGRAM, JSON.stringify(cluster.connection), stateDir, JSON.stringify(options)]
   const child = spawn(process.execPath, args, { stdio: 'inherit' })
   onTestFinished(() => void child.kill('SIGKILL'))
   return child
@@ -151,7 +151,7 @@ it('stops when its disk is full, and continues when there is space', async () =>
   const stateDir = await stateFolder()
   // A limit for the size of files has the same effect on the database as a full disk.
   const limited = 'ulimit -f 8 && exec "$0" "$@"'
-  const args = [process.execPath, PROGRAM, cluster.bootstrap[0] ?? '', stateDir]
+  const args = [process.execPath, PROGRAM, JSON.stringify(cluster.connection), stateDir]
   const worker = spawn('bash', ['-c', limited, ...args], { stdio: ['ignore', 'ignore', 'pipe'] })
   onTestFinished(() => void worker.kill('SIGKILL'))
   let output = ''

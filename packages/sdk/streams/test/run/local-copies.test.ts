@@ -7,7 +7,7 @@ import { runSettings } from '../../src/run/options.ts'
 import { State } from '../../src/run/state.ts'
 import { stateFolder } from './workers.ts'
 
-const { log } = runSettings({ brokers: ['localhost:9092'], stateDir: 'state' })
+const { log } = runSettings({ bootstrap: ['localhost:9092'], stateDir: 'state' }, 'app')
 
 /** As if the folder had been created two days ago. Writing to the files in it does not change that. */
 async function age(path: string): Promise<void> {

@@ -1,5 +1,5 @@
 // Counts the records of each key in windows and joins them with a table. Runs until it is killed.
-import { json } from '@millrace/client'
+import { type ConnectionOptions, json } from '@millrace/client'
 import { type App, count, type RunOptions, streams, sum } from '@millrace/streams'
 import { quickenHeartbeats } from './heartbeats.ts'
 
@@ -21,11 +21,11 @@ export function sales(): App {
   return app
 }
 
-const [, path = '', brokers, stateDir = '', options = '{}'] = process.argv
-if (path.endsWith('program.ts') && brokers !== undefined)
+const [, path = '', connection, stateDir = '', options = '{}'] = process.argv
+if (path.endsWith('program.ts') && connection !== undefined)
   quickenHeartbeats(
     await sales().run({
-      brokers: [brokers],
+      ...(JSON.parse(connection) as ConnectionOptions),
       stateDir,
       sessionTimeout: '6s',
       commitInterval: '20ms',

@@ -32,7 +32,7 @@ it('deletes records between two parts only as far as the group has passed them',
     partition: 0,
     counts: new Map([['in', 1]]),
     lates: {},
-    settings: runSettings({ client, stateDir, commitInterval: 1 }),
+    settings: runSettings({ client, stateDir, commitInterval: 1 }, 'app'),
     idleMs: app.idleMs,
     state,
     progress: {

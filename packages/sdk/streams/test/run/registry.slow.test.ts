@@ -4,8 +4,9 @@ import { schemaRegistry } from '@millrace/registry'
 import { type Registry, startRegistry, topicLog } from '@millrace/registry-server'
 import { type App, type Stream, streams, testDriver } from '@millrace/streams'
 import { freePorts, type TestCluster } from '@millrace/testing'
-import { expect, it } from 'vitest'
-import { LOG, startCluster, startWorker, stateFolder } from './workers.ts'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { LOG } from './application.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const text = { type: 'string' } as const
 const ORDER = {
@@ -41,12 +42,14 @@ function startAt(port: number, { client }: TestCluster): Promise<Registry> {
   return startRegistry({ topic: topicLog({ client }), log: LOG, host: '127.0.0.1', port, info })
 }
 
-/** A server in its place that is busy. Resolves when it has refused some requests, and is closed. */
-async function refuseSome(port: number): Promise<void> {
+/** A server in its place that is busy, or denies access. Resolves when it has refused some requests, and is closed. */
+async function refuseSome(port: number, status: number): Promise<void> {
   let count = 0
   const server = createServer((_, response) => {
     count++
-    response.writeHead(503, { connection: 'close' }).end('{"error_code":50301,"message":"starting"}')
+    response
+      .writeHead(status, { connection: 'close' })
+      .end(`{"error_code":${status}01,"message":"refused with ${status}"}`)
   })
   await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))
   await expect.poll(() => count, { timeout: 60_000 }).toBeGreaterThan(3)
@@ -72,46 +75,57 @@ function pairs(url: string): App {
   return app
 }
 
-it('reads, keeps and writes values with schemas, also after the registry was away', async () => {
-  await using cluster = await startCluster({ topics: { orders: {}, pairs: {} }, timeoutMs: 60_000 })
-  const [port = 0] = await freePorts(1)
-  const url = `http://127.0.0.1:${port}`
-  let running = await startAt(port, cluster)
-  const registry = schemaRegistry({ url })
-  const producer = cluster.client.producer({ value: registry.avro<Order>({ schema: ORDER }) })
-  const send = (id: number | bigint): Promise<unknown> =>
-    producer.send({ topic: 'orders', value: { id, customer: 'ann' } })
-  const value = registry.avro()
-  const read = async (count: number): Promise<readonly unknown[]> =>
-    (await cluster.records('pairs', { count, value })).map(({ value }) => value)
-  const options = { stateDir: await stateFolder(), onError: 'skip' } as const
-  {
-    await using _ = await startWorker(cluster, pairs(url), options)
-    await send(1)
-    await send(2n ** 62n)
-    expect(await read(2)).toEqual([
+it.each([503, 403])(
+  'reads, keeps and writes values with schemas, and warns while the registry responds with %i',
+  async (status) => {
+    const warn = vi.spyOn(process, 'emitWarning')
+    onTestFinished(() => warn.mockRestore())
+    await using cluster = await startCluster({ topics: { orders: {}, pairs: {} }, timeoutMs: 60_000 })
+    const [port = 0] = await freePorts(1)
+    const url = `http://127.0.0.1:${port}`
+    let running = await startAt(port, cluster)
+    const registry = schemaRegistry({ url })
+    const producer = cluster.client.producer({ value: registry.avro<Order>({ schema: ORDER }) })
+    const send = (id: number | bigint): Promise<unknown> =>
+      producer.send({ topic: 'orders', value: { id, customer: 'ann' } })
+    const value = registry.avro()
+    const read = async (count: number): Promise<readonly unknown[]> =>
+      (await cluster.records('pairs', { count, value })).map(({ value }) => value)
+    const options = { stateDir: await stateFolder(), onError: 'skip' } as const
+    {
+      await using _ = await startWorker(cluster, pairs(url), options)
+      await send(1)
+      await send(2n ** 62n)
+      expect(await read(2)).toEqual([
+        { before: null, now: 1 },
+        { before: 1, now: 2n ** 62n },
+      ])
+      await running.close()
+      // The schemas are known by now.
+      await send(3)
+      expect(await read(3)).toHaveLength(3)
+    }
+    await send(4)
+    // This worker knows no schema yet, and its state is restored from the topic.
+    await using worker = await startWorker(cluster, pairs(url), { ...options, stateDir: await stateFolder() })
+    await refuseSome(port, status)
+    const warnings = warn.mock.calls.filter(([message]) => String(message).includes(`refused with ${status}`))
+    const code = status === 403 ? 'MILLRACE_NOT_AUTHORIZED' : 'MILLRACE_STREAMS'
+    expect(warnings[0]).toEqual([
+      expect.stringMatching(/^pairs, task \S+: restarting task: /),
+      expect.objectContaining({ code }),
+    ])
+    running = await startAt(port, cluster)
+    expect(await read(4)).toEqual([
       { before: null, now: 1 },
       { before: 1, now: 2n ** 62n },
+      { before: 2n ** 62n, now: 3 },
+      { before: 3, now: 4 },
     ])
+    expect((await worker.metrics()).tasks.map(({ failedRecords }) => failedRecords)).toEqual([0, 0])
     await running.close()
-    // The schemas are known by now.
-    await send(3)
-    expect(await read(3)).toHaveLength(3)
-  }
-  await send(4)
-  // This worker knows no schema yet, and its state is restored from the topic.
-  await using worker = await startWorker(cluster, pairs(url), { ...options, stateDir: await stateFolder() })
-  await refuseSome(port)
-  running = await startAt(port, cluster)
-  expect(await read(4)).toEqual([
-    { before: null, now: 1 },
-    { before: 1, now: 2n ** 62n },
-    { before: 2n ** 62n, now: 3 },
-    { before: 3, now: 4 },
-  ])
-  expect((await worker.metrics()).tasks.map(({ failedRecords }) => failedRecords)).toEqual([0, 0])
-  await running.close()
-})
+  },
+)
 
 it('runs without a cluster and a registry in a test', () => {
   const driver = testDriver(pairs('http://registry.invalid'))

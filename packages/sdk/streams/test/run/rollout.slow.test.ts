@@ -39,7 +39,7 @@ it('an old version does not take the place of a newer one while nobody can tell 
     app.stream('orders').to(topic)
     return app.topology()
   }
-  const settings = runSettings({ brokers: cluster.bootstrap, stateDir: await stateFolder() })
+  const settings = runSettings({ client, stateDir: await stateFolder() }, 'shop')
   const check = (topic: string, from: Client = client): Promise<Versions> =>
     checkTopology(from, version(topic), settings)
   await check('old')
@@ -50,7 +50,7 @@ it('an old version does not take the place of a newer one while nobody can tell 
   const during = {
     consumer: client.consumer.bind(client),
     producer: client.producer.bind(client),
-    admin: { listTopics: admin.listTopics.bind(admin), groups },
+    admin: { describeTopics: admin.describeTopics.bind(admin), groups },
   }
   await expect(check('old', during as unknown as Client)).rejects.toBe(outage)
   expect((await check('new')).version).toBe(2)
@@ -205,7 +205,7 @@ it('a check says what a start would do, and neither changes anything if it refus
     app.stream(topic).aggregate(step, { n: count() }).to(`${step}-of-${topic}`)
     return app
   }
-  const options = { brokers: cluster.bootstrap, stateDir: await stateFolder() }
+  const options = { ...cluster.connection, stateDir: await stateFolder() }
   const topics = async (): Promise<string[]> =>
     (await cluster.client.admin.listTopics())
       .map(({ name }) => name)

@@ -1,9 +1,9 @@
 // Takes 12 ms for each record, or for each timer. Runs until it is killed.
-import { json } from '@millrace/client'
+import { type ConnectionOptions, json } from '@millrace/client'
 import { type Stream, streams } from '@millrace/streams'
 import { quickenHeartbeats } from './heartbeats.ts'
 
-const [, , broker = '', stateDir = '', slow = ''] = process.argv
+const [, , connection = '', stateDir = '', slow = ''] = process.argv
 const clock = new Int32Array(new SharedArrayBuffer(4))
 const work = (kind: string): void => void (kind === slow && Atomics.wait(clock, 0, 0, 12))
 const app = streams('scores')
@@ -20,4 +20,4 @@ events
     },
   })
   .to('scores')
-quickenHeartbeats(await app.run({ brokers: [broker], stateDir, sessionTimeout: '6s' }))
+quickenHeartbeats(await app.run({ ...(JSON.parse(connection) as ConnectionOptions), stateDir, sessionTimeout: '6s' }))

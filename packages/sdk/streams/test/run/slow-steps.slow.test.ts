@@ -11,7 +11,7 @@ async function scores(slow: 'records' | 'timers'): Promise<number> {
   await using cluster = await startCluster({ topics: { events: {}, scores: {} } })
   const program = fileURLToPath(new URL('slow-program.ts', import.meta.url))
   for (const stateDir of [await stateFolder(), await stateFolder()]) {
-    const worker = spawn(process.execPath, [program, cluster.bootstrap[0] ?? '', stateDir, slow], {
+    const worker = spawn(process.execPath, [program, JSON.stringify(cluster.connection), stateDir, slow], {
       stdio: 'inherit',
     })
     onTestFinished(() => void worker.kill('SIGKILL'))

@@ -7,7 +7,8 @@ import { DirectoryStorage } from '../../src/run/snapshot-storage.ts'
 import { Snapshots } from '../../src/run/snapshots.ts'
 import { State } from '../../src/run/state.ts'
 import { storageContract } from './storage-contract.ts'
-import { LOG, stateFolder } from './workers.ts'
+import { LOG } from './application.ts'
+import { stateFolder } from './workers.ts'
 
 describe('snapshots in a folder', () => {
   storageContract(async () => new DirectoryStorage(await stateFolder()))

@@ -1,6 +1,6 @@
 // Counts visits at least once. As a program it stands still at the visit "stop", until it gets SIGCONT.
 import { writeSync } from 'node:fs'
-import { text } from '@millrace/client'
+import { type ConnectionOptions, text } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'
 
 export function visitCounts(onVisit: (page: string) => void = () => undefined): App {
@@ -16,12 +16,17 @@ export function visitCounts(onVisit: (page: string) => void = () => undefined): 
   return app
 }
 
-const [, path = '', broker = '', stateDir = ''] = process.argv
+const [, path = '', connection = '', stateDir = ''] = process.argv
 if (path === import.meta.filename) {
   const app = visitCounts((page) => {
     if (page !== 'stop') return
     writeSync(1, 'stands still\n')
     process.kill(process.pid, 'SIGSTOP')
   })
-  await app.run({ brokers: [broker], stateDir, guarantee: 'atLeastOnce', sessionTimeout: '6s' })
+  await app.run({
+    ...(JSON.parse(connection) as ConnectionOptions),
+    stateDir,
+    guarantee: 'atLeastOnce',
+    sessionTimeout: '6s',
+  })
 }

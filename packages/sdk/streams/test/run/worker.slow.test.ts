@@ -180,7 +180,7 @@ it('reads partitions that are added while it runs', async () => {
   // The first worker looks again whenever the group divides the tasks.
   await using second = await startWorker(cluster, app, { stateDir })
   await expect.poll(() => first.tasks.length + second.tasks.length).toBe(3)
-  await using client = createClient({ bootstrap: cluster.bootstrap })
+  await using client = createClient(cluster.connection)
   const producer = client.producer()
   const partition = 2
   await producer.send({ topic: 'prices', partition, key: 'tea', value: '2' })

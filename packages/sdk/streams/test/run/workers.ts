@@ -1,15 +1,11 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Logger } from '@millrace/base'
 import type { App, RunOptions, Worker } from '@millrace/streams'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { onTestFinished } from 'vitest'
+import { connectionFor } from './application.ts'
 import { quickenHeartbeats } from './heartbeats.ts'
-
-const ignore = (): void => undefined
-/** A log that keeps nothing. */
-export const LOG: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, child: () => LOG }
 
 /** A test cluster whose internal topics have few partitions: fifty of each would take half of the processor time of a test. */
 export function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
@@ -29,13 +25,12 @@ export async function stateFolder(): Promise<string> {
  * it is closed first.
  */
 export async function startWorker(
-  cluster: Pick<TestCluster, 'bootstrap'>,
+  cluster: TestCluster,
   app: App,
   options: Partial<RunOptions> & Pick<RunOptions, 'stateDir'>,
 ): Promise<Worker> {
-  return quickenHeartbeats(
-    await app.run({ brokers: cluster.bootstrap, sessionTimeout: '30s', commitInterval: '20ms', ...options }),
-  )
+  const connection = await connectionFor(cluster, app, options)
+  return quickenHeartbeats(await app.run({ ...connection, sessionTimeout: '30s', commitInterval: '20ms', ...options }))
 }
 
 /** Resolves when a topic has so many records. It reads each once: `cluster.records` reads all of them again and again, which slows a worker in another process down. */

@@ -5,6 +5,7 @@ import { json, type NewOffset } from '@millrace/client'
 import type { Worker } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { quickenHeartbeats } from '../../run/heartbeats.ts'
+import { connectionFor, LOG } from '../../run/application.ts'
 import type { KeyedResult, Sent } from './ledger.ts'
 import { appOf, INPUTS, type Program, type Result } from './programs.ts'
 
@@ -56,7 +57,8 @@ export class Deployment implements AsyncDisposable {
   ): Promise<Running> {
     const { cluster, name, folder } = this
     const options = { stateDir: join(folder, `${disk}`), dropState, sessionTimeout: '5m', commitInterval: 5 } as const
-    const worker = quickenHeartbeats(await appOf(name, program).run({ brokers: cluster.bootstrap, ...options }))
+    const app = appOf(name, program)
+    const worker = quickenHeartbeats(await app.run({ ...(await connectionFor(cluster, app)), log: LOG, ...options }))
     const running: Running = { worker, program, error: null }
     worker.finished.catch((error: Error) => void (running.error = error))
     this.running = [...this.running, running]

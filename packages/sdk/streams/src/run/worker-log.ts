@@ -1,0 +1,79 @@
+import type { LogFields, Logger } from '@millrace/base'
+import { findAuthorizationError } from '@millrace/client'
+
+/** How often a warning of one kind is repeated. */
+const REPEAT_MS = 30_000
+/** How many kinds of warnings are emitted in that time. */
+const MAX_KINDS = 100
+
+const ignore = (): void => undefined
+
+/** The log of a worker without the option `log`: warnings and errors become process warnings. Repeats are counted instead of emitted. */
+export class WarningLog implements Logger {
+  readonly debug = ignore
+  readonly info = ignore
+  private readonly application: string
+  /** By kind of warning, oldest first. */
+  private readonly emitted = new Map<string, { readonly atMs: number; repeats: number }>()
+
+  constructor(application: string) {
+    this.application = application
+  }
+
+  warn({ task, error }: LogFields, event: string): void {
+    const denial = findAuthorizationError(error)
+    const cause = denial ?? (error instanceof Error ? error : null)
+    // The messages of other errors differ for each record or partition.
+    const repeats = this.admit(`${event} ${denial?.message ?? cause?.name}`)
+    if (repeats === null) return
+    const subject = typeof task === 'string' ? `${this.application}, task ${task}` : this.application
+    const count = repeats === 0 ? '' : ` (${repeats} more since the last such warning)`
+    const { fix } = (cause ?? {}) as { readonly fix?: unknown }
+    process.emitWarning(`${subject}: ${event}${count}${cause === null ? '' : `: ${cause.message}`}`, {
+      type: 'MillraceWarning',
+      code: denial === null ? 'MILLRACE_STREAMS' : 'MILLRACE_NOT_AUTHORIZED',
+      ...(typeof fix === 'string' && denial === null && cause?.name !== 'StepError' ? { detail: fix } : {}),
+    })
+  }
+
+  error(fields: LogFields, event: string): void {
+    this.warn(fields, event)
+  }
+
+  child(): Logger {
+    return this
+  }
+
+  /** The number of repeats since the last warning of this kind; null if this one must not be emitted. */
+  private admit(kind: string): number | null {
+    const now = performance.now()
+    const last = this.emitted.get(kind)
+    if (last !== undefined && now - last.atMs < REPEAT_MS) {
+      last.repeats++
+      return null
+    }
+    this.emitted.delete(kind)
+    const [oldest] = this.emitted
+    if (oldest !== undefined && this.emitted.size >= MAX_KINDS) {
+      if (now - oldest[1].atMs < REPEAT_MS) return null
+      this.emitted.delete(oldest[0])
+    }
+    this.emitted.set(kind, { atMs: now, repeats: 0 })
+    return last?.repeats ?? 0
+  }
+}
+
+/** Adds the message of the field `error` as `reason`. A JSON logger omits it otherwise, because `message` is not enumerable. */
+export function withReasons(log: Logger): Logger {
+  const explain = (fields: LogFields): LogFields =>
+    fields['error'] instanceof Error
+      ? { ...fields, reason: (findAuthorizationError(fields['error']) ?? fields['error']).message }
+      : fields
+  return {
+    debug: (fields, event) => log.debug(explain(fields), event),
+    info: (fields, event) => log.info(explain(fields), event),
+    warn: (fields, event) => log.warn(explain(fields), event),
+    error: (fields, event) => log.error(explain(fields), event),
+    child: (fields) => withReasons(log.child(fields)),
+  }
+}

@@ -1,0 +1,40 @@
+// Without vitest, because the random searches run as programs.
+import type { Logger } from '@millrace/base'
+import type { ConnectionOptions } from '@millrace/client'
+import type { App, RunOptions } from '@millrace/streams'
+import type { TestApplication, TestCluster } from '@millrace/testing'
+
+const ignore = (): void => undefined
+/** A log that keeps nothing. */
+export const LOG: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, child: () => LOG }
+
+/** The application as a row of the table of ACLs. */
+export function applicationOf(app: App, { onError }: Pick<RunOptions, 'onError'> = {}): TestApplication {
+  const { nodes } = app.topology()
+  const topicsOf = (...roles: readonly string[]): string[] =>
+    nodes.flatMap((node) => (node.kind !== 'step' && roles.includes(node.role) ? [node.topic] : []))
+  return {
+    kind: 'streams',
+    user: app.name,
+    name: app.name,
+    topics: topicsOf('stream', 'global'),
+    tables: topicsOf('table'),
+    outputs: topicsOf('topic'),
+    ...(typeof onError === 'object' && { deadLetterTopic: onError.deadLetter }),
+  }
+}
+
+/** How the application connects. On a secured cluster its user has the ACLs of its row, and may create its outputs, which most tests leave to it. */
+export async function connectionFor(
+  cluster: TestCluster,
+  app: App,
+  options: Pick<RunOptions, 'onError'> = {},
+): Promise<ConnectionOptions> {
+  if (cluster.authority === null) return cluster.connection
+  const application = applicationOf(app, options)
+  const { outputs = [], deadLetterTopic = [] } = application
+  const grant = { resourceType: 'topic', principal: `User:${app.name}`, operation: 'create' } as const
+  const acls = outputs.concat(deadLetterTopic).map((resourceName) => ({ ...grant, resourceName }))
+  if (acls.length > 0) await cluster.client.admin.acls.create(acls)
+  return (await cluster.addApplication(application)).connection
+}
