@@ -18,7 +18,6 @@ export class Input {
   private readonly changed: () => void
   private records: readonly ConsumedRecord[] = []
   private at = 0
-  private isReading = false
   private failure: { readonly error: unknown } | null = null
 
   constructor(client: Client, { topic, partition, offset }: InputPlace, changed: () => void) {
@@ -58,9 +57,8 @@ export class Input {
     this.consumer.close()
   }
 
+  /** Called only when no record is buffered, so at most one read is pending. */
   private read(): void {
-    if (this.isReading) return
-    this.isReading = true
     void this.batches
       .next()
       .then(
@@ -69,9 +67,6 @@ export class Input {
         },
         (error: unknown) => void (this.failure = { error }),
       )
-      .then(() => {
-        this.isReading = false
-        this.changed()
-      })
+      .then(this.changed)
   }
 }
