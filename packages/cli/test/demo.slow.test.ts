@@ -1,18 +1,10 @@
 import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { run, runProcess } from './command.ts'
+import { connectTo, run, runProcess } from './command.ts'
 
-it('millrace demo runs on a given cluster, and tells what was counted', async () => {
-  await using cluster = await createTestCluster()
-  const { code, stdout } = await runProcess([
-    'demo',
-    '-b',
-    cluster.bootstrap.join(','),
-    '--drivers',
-    '100',
-    '--seconds',
-    '1',
-  ])
+it('millrace demo runs on a given, secured cluster, and tells what was counted', async () => {
+  await using cluster = await createTestCluster({ secured: true })
+  const { code, stdout } = await runProcess(['demo', ...connectTo(cluster), '--drivers', '100', '--seconds', '1'])
   expect(stdout).toContain('A ride company with 100 drivers runs on Millrace.')
   expect(stdout).toMatch(/positions {2}[\d,]+ acknowledged\ndispatch {3}[\d,]+ read, none lost\n/)
   expect(stdout).toContain('Each group has read every position, and each request got exactly one response.')

@@ -14,8 +14,7 @@ it('says whether a program can go on with the state of its application', async (
   const folder = await mkdtemp(join(tmpdir(), 'millrace-check-'))
   onTestFinished(() => rm(folder, { recursive: true, force: true }))
   const login = await cluster.addApplication({ kind: 'streams', name: 'revenue', topics: ['orders'] })
-  const check = (...args: string[]): Promise<Ended> =>
-    run(['streams', 'check', ...args, ...connectTo(login)])
+  const check = (...args: string[]): Promise<Ended> => run(['streams', 'check', ...args, ...connectTo(login)])
   expect(await check(EXAMPLE)).toMatchObject({
     code: 0,
     stdout: expect.stringContaining('revenue can start.') as string,

@@ -1,5 +1,5 @@
 import { type Logger, MillraceError } from '@millrace/base'
-import type { Client } from '@millrace/client'
+import { AuthorizationError, type Client } from '@millrace/client'
 import { describe, type Description } from '../graph/describe.ts'
 import { compareTopologies, differenceAsText } from '../graph/difference.ts'
 import {
@@ -186,6 +186,7 @@ export async function checkNames(client: Client, topology: Topology, log: Logger
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
   const isNew = !topics.includes(`${topology.name}${SUFFIX}`)
   const own = new Set(namesOf(describe(topology), isNew))
+  if (isNew) await checkHiddenOwner(client, topology, log)
   for (const topic of topics) {
     const other = topic.slice(0, -SUFFIX.length)
     const canClash = topic === `${other}${SUFFIX}` && [...own].some((name) => name.startsWith(`${other}-`))
@@ -205,6 +206,41 @@ export async function checkNames(client: Client, topology: Topology, log: Logger
       {
         fix: `Rename a step of ${topology.name}, or the application. If ${other} is no longer in use, delete the topic ${topic}.`,
       },
+    )
+  }
+}
+
+/**
+ * At its first start, `shop-eu` can find internal topics that belong to `shop`, whose topology it may not see. Rejects if they have records. Empty ones
+ * may have been created by an administrator, or by another worker that starts at the same time.
+ */
+async function checkHiddenOwner(client: Client, topology: Topology, log: Logger): Promise<void> {
+  const { name } = topology
+  const owners = Array.from(name.matchAll(/(?<=.)-/g), ({ index }) => `${name.slice(0, index)}${SUFFIX}`)
+  if (owners.length === 0) return
+  const existing = await findTopics(client, namesOf(describe(topology), false))
+  if (existing.length === 0) return
+  try {
+    await findTopics(client, owners)
+  } catch (error) {
+    if (!(error instanceof AuthorizationError)) throw error
+    const denial = error.needing('read')
+    const partitions = existing.flatMap(({ name: topic, partitions }) =>
+      partitions.map((_, partition) => ({ topic, partition })),
+    )
+    const ends = await client.admin.partitionOffsets(partitions, 'latest')
+    // Another worker stores the topology before it writes any record.
+    if ((await findTopics(client, [`${name}${SUFFIX}`])).length > 0) return
+    const used = partitions.find((_, at) => ends[at] !== 0)
+    if (used === undefined)
+      return log.warn(
+        { error: denial },
+        'cannot check whether the existing internal topics belong to another application',
+      )
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `${name} has never run, but its internal topic ${used.topic} has records, which may belong to another application. The check failed: ${denial.message}`,
+      { fix: `Rename a step of ${name}, or the application. If no application uses ${used.topic}, delete it.` },
     )
   }
 }

@@ -4,7 +4,7 @@ import type { TestCluster } from '@millrace/testing'
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
 import { applicationOf, LOG } from './application.ts'
 import { quickenHeartbeats } from './heartbeats.ts'
-import { startCluster, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const PATIENT = { timeout: 60_000 }
 
@@ -184,6 +184,23 @@ it('does not take a stored topology or offsets that it may not see for missing o
   await deployment.restart(next)
   await expectDenial(deployment, { ...topic, resourceName: 'orders.hidden', operation: 'describe' })
   expect(await revenue('hidden').check(cluster.connection)).toMatchObject({ outcome: 'go-on', storedVersion: 1 })
+})
+
+it('does not write to the changelog of an application whose topology it may not see', async () => {
+  await cluster.client.admin.createTopics([{ name: 'sales' }, { name: 'counts' }])
+  await cluster.send('sales', [{ key: 'ada', value: '1' }])
+  const start = async (name: string, step: string): Promise<Worker> => {
+    const app = streams(name)
+    app.stream('sales').aggregate(step, { n: count() }).to('counts')
+    return startWorker(cluster, app, { stateDir: await stateFolder() })
+  }
+  await using _ = await start('shop', 'eu-totals')
+  await cluster.records('counts', { count: 1 })
+  await expect(start('shop-eu', 'totals')).rejects.toThrow(
+    /shop-eu-totals-changelog has records.*--topic shop-topology --allow read/,
+  )
+  await using other = await start('shop-eu', 'sums')
+  expect(await Promise.race([other.finished, cluster.records('counts', { count: 2 })])).toHaveLength(2)
 })
 
 it('does not start on a changelog that would lose state, if it may not correct its settings', async () => {

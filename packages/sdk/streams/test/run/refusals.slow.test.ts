@@ -77,7 +77,8 @@ it('restores a time that the changelog does not take as a timestamp', async () =
     .to('out')
   const ahead = Date.now() + 2 * HOUR
   for (const [at, time] of [ahead, Date.now()].entries()) {
-    await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+    // The settings of the changelog are completed, which the row for streams does not allow.
+    await using _ = await startWorker(cluster, app, { ...cluster.connection, stateDir: await stateFolder() })
     await cluster.send('in', [{ key: 'a', value: `${time}` }])
     expect((await cluster.records('out', { count: at + 1, ...PATIENT }))[at]).toMatchObject({ timestamp: ahead })
   }

@@ -33,7 +33,8 @@ it('internal topics have all settings on which results depend, whatever the defa
   const { admin } = cluster.client
   // As an earlier version has created it.
   await admin.createTopic({ name: 'cities-per-hour-repartition', configs: { 'retention.ms': '-1' } })
-  await using _ = await startWorker(cluster, cities(), { stateDir: await stateFolder() })
+  // The row for streams has no alter-configs.
+  await using _ = await startWorker(cluster, cities(), { ...cluster.connection, stateDir: await stateFolder() })
   const [result] = await cluster.records('counts', { count: 1, timeoutMs: 60_000, value: json<object>() })
   expect(result?.value).toMatchObject({ key: 'Rome', start: Date.UTC(2024, 0, 1, 12), n: 1 })
   const settings = async (name: string): Promise<Record<string, string | null>> =>
@@ -90,8 +91,9 @@ it('refuses an application that shares internal topics or transactional ids with
     app.stream(topic).aggregate(store, { n: count() })
     return app
   }
+  // As one user, who sees both topologies.
   const start = async (app: App): Promise<void> =>
-    (await startWorker(cluster, app, { stateDir: await stateFolder() })).close()
+    (await startWorker(cluster, app, { ...cluster.connection, stateDir: await stateFolder() })).close()
   await start(version('shop', 'orders', 'eu-totals'))
   await expect(start(version('shop-eu', 'sales', 'totals'))).rejects.toThrow(
     'The applications shop-eu and shop would both use shop-eu-totals-changelog',
