@@ -4,6 +4,7 @@ import { TAG } from './der.ts'
 
 export { subjectNameOf } from './certificate.ts'
 export { type DerValue, objectIdOf, partsOf, TAG } from './der.ts'
+export { subjectOf } from './distinguished-name.ts'
 export { type Pkcs12Content, readPkcs12 } from './pkcs12.ts'
 
 /** A certificate with its private key, both as PEM text. The key has the format PKCS #8, which Java needs, too. */

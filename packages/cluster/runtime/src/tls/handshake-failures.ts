@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { RateLimitedLog } from '@millrace/base'
-import { subjectOf } from './distinguished-name.ts'
+import { subjectOf } from '@millrace/certificates'
 
 /** What the peer probably did wrong, by the code of OpenSSL's error. */
 const REASONS: readonly (readonly [code: RegExp, reason: string])[] = [

@@ -9,9 +9,9 @@ import {
   type Tls,
   type TlsSettings,
 } from '@millrace/base'
+import { subjectOf } from '@millrace/certificates'
 import { GrpcPeers } from '../peers/grpc-peers.ts'
 import type { TcpOptions } from '../streams/tcp-streams.ts'
-import { subjectOf } from './distinguished-name.ts'
 import { HANDSHAKE_LIMITS, type HandshakeLimits } from './handshakes.ts'
 import { KeyWatch } from './key-watch.ts'
 import { PeerSecurity } from './peer-security.ts'

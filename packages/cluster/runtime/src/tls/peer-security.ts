@@ -3,7 +3,7 @@ import { createServer, isIP, type Server } from 'node:net'
 import { checkServerIdentity, type PeerCertificate, type TLSSocket } from 'node:tls'
 import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js'
 import type { Address, NodeCertificates, RateLimitedLog, TlsSettings } from '@millrace/base'
-import { subjectOf } from './distinguished-name.ts'
+import { subjectOf } from '@millrace/certificates'
 import { type HandshakeLimits, Handshakes } from './handshakes.ts'
 import type { KeyWatch } from './key-watch.ts'
 

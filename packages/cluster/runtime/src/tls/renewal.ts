@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto'
 import { duplexPair } from 'node:stream'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import type { NodeCertificates } from '@millrace/base'
-import { subjectOf } from './distinguished-name.ts'
+import { subjectOf } from '@millrace/certificates'
 import type { KeyMaterial } from './key-files.ts'
 
 /**

@@ -11,9 +11,9 @@ import type {
   RateLimitedLog,
   TlsSettings,
 } from '@millrace/base'
+import { subjectOf } from '@millrace/certificates'
 import { TcpStream, unsentBytesOf } from '../streams/tcp-stream.ts'
 import { bindServer, NO_DELAY } from '../streams/tcp-streams.ts'
-import { subjectOf } from './distinguished-name.ts'
 import { closeAfterFailure } from './handshake-failures.ts'
 import { type HandshakeLimits, Handshakes, remoteOf } from './handshakes.ts'
 import type { KeyWatch } from './key-watch.ts'

@@ -1,8 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { createCa, subjectNameOf } from '@millrace/certificates'
+import { createCa, subjectNameOf, subjectOf } from '@millrace/certificates'
 import { expect, test } from 'vitest'
-import { subjectOf } from '../../src/tls/distinguished-name.ts'
 
 test('the subject of a certificate is written as Java writes it', () => {
   const certificate = new X509Certificate(readFileSync(new URL('subject.pem', import.meta.url)))

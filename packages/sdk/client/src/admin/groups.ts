@@ -25,6 +25,7 @@ import { Coordinators, type Query } from '../cluster/coordinators.ts'
 import { ConnectionError, KafkaError, TimeoutError } from '../errors.ts'
 import { check } from '../options.ts'
 import { byTopic, nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
+import { rethrowNeeding } from '../security/authorization-error.ts'
 import { GROUPS } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 import { askEach, describeGroups, describeShareGroups } from './describe-groups.ts'
@@ -151,7 +152,7 @@ export class GroupAdmin {
    */
   async alterOffsets(groupId: string, offsets: readonly NewOffset[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.alterOffsets', GROUPS.alterOffsets, { groupId, offsets, options })
-    await this.calls.run(options, (call) => this.commit(call, groupId, offsets))
+    await this.calls.run(options, (call) => this.commit(call, groupId, offsets)).catch(rethrowNeeding('read'))
   }
 
   /** `offsetsOfAll` for tools that mirror offsets between clusters. It also reports which offsets are copies, and which a transaction may still change. */
@@ -172,7 +173,7 @@ export class GroupAdmin {
   async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.copyOffsets', GROUPS.copyOffsets, { groupId, offsets, options })
     const epochs = new Map(offsets.map((one) => [nameOf(one), epochOfCopy(one)]))
-    await this.calls.run(options, (call) => this.commit(call, groupId, offsets, epochs))
+    await this.calls.run(options, (call) => this.commit(call, groupId, offsets, epochs)).catch(rethrowNeeding('read'))
   }
 
   /**
@@ -182,17 +183,19 @@ export class GroupAdmin {
    */
   async resetOffsets(groupId: string, reset: OffsetReset, options: CallOptions = {}): Promise<readonly NewOffset[]> {
     check('admin.groups.resetOffsets', GROUPS.resetOffsets, { groupId, reset, options })
-    return this.calls.run(options, async (call) => {
-      const type = (await this.isShareGroup(call, groupId)) ? 'share' : 'consumer'
-      const committed = reset.topics === undefined ? await this.positions(call, groupId, type) : []
-      const offsets = await resetTargets(call, reset, committed)
-      if (offsets.length === 0) return offsets
-      const alter = (connection: Connection): Promise<void> => alterShareOffsets(connection, groupId, offsets)
-      await (type === 'share'
-        ? this.coordinators.askOne(groupId, alter, call.rules)
-        : this.commit(call, groupId, offsets))
-      return offsets
-    })
+    return this.calls
+      .run(options, async (call) => {
+        const type = (await this.isShareGroup(call, groupId)) ? 'share' : 'consumer'
+        const committed = reset.topics === undefined ? await this.positions(call, groupId, type) : []
+        const offsets = await resetTargets(call, reset, committed)
+        if (offsets.length === 0) return offsets
+        const alter = (connection: Connection): Promise<void> => alterShareOffsets(connection, groupId, offsets)
+        await (type === 'share'
+          ? this.coordinators.askOne(groupId, alter, call.rules)
+          : this.commit(call, groupId, offsets))
+        return offsets
+      })
+      .catch(rethrowNeeding('read'))
   }
 
   /** Deletes committed offsets of a group. Rejects with GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the topic. */
@@ -211,7 +214,9 @@ export class GroupAdmin {
       checkResponse(response, `group ${groupId}`)
       checkEach(response.topics, partitions, `offset of group ${groupId}`)
     }
-    await this.calls.run(options, ({ rules }) => this.coordinators.askOne(groupId, ask, rules))
+    await this.calls
+      .run(options, ({ rules }) => this.coordinators.askOne(groupId, ask, rules))
+      .catch(rethrowNeeding('delete'))
   }
 
   /**
@@ -251,7 +256,7 @@ export class GroupAdmin {
       const { results } = await connection.send(DeleteGroupsApi, { groupsNames: [groupId] })
       const result = results.find((one) => one.groupId === groupId)
       if (!(uncertain && result?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND)) checkResponse(result, `group ${groupId}`)
-    })
+    }).catch(rethrowNeeding('delete'))
   }
 
   private async isShareGroup(call: AdminCall, groupId: string): Promise<boolean> {

@@ -3,7 +3,7 @@ import type { FetchResponse } from '@millrace/protocol'
 import { responseError } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
-import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
+import { type Denials, denialsAmong, MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { type FetchPosition, fetchRecords } from '../consumer/fetch-requests.ts'
 import { ClosedError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
@@ -90,7 +90,7 @@ export class BatchReader {
     this.closed = closed
     this.busy = { pool: new ConnectionPool(cluster.options), maxWaitMs: BUSY_WAIT_MS, asked: new Set() }
     this.idle = { pool: new ConnectionPool(cluster.options), maxWaitMs: IDLE_WAIT_MS, asked: new Set() }
-    this.refresher = new MetadataRefresher(cluster, () => undefined)
+    this.refresher = new MetadataRefresher(cluster, (denials) => this.deny(denials))
   }
 
   /**
@@ -130,8 +130,15 @@ export class BatchReader {
   private async learnTopics(): Promise<void> {
     const { cluster } = this
     const unknown = new Set(this.reads.map(({ topic }) => topic).filter((topic) => cluster.stale(topic)))
-    // Reads of topics that have an error are rejected below.
-    if (unknown.size > 0) await cluster.update([...unknown]).catch(() => undefined)
+    // `send` rejects the reads of topics that have another error.
+    if (unknown.size > 0) this.deny(denialsAmong([...unknown], await cluster.update([...unknown]).catch(() => null)))
+  }
+
+  private deny(denials: Denials): void {
+    if (denials.size === 0) return
+    for (const { topic, reject } of this.reads)
+      if (denials.has(topic)) reject(denials.get(topic)?.needing('read') as Error)
+    this.reads = this.reads.filter(({ topic }) => !denials.has(topic))
   }
 
   private send(): void {

@@ -1,18 +1,24 @@
+import { AuthorizationError } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
 import type { Cluster } from './cluster.ts'
+import type { TopicErrors } from './metadata-requests.ts'
+
+/** By topic name. */
+export type Denials = ReadonlyMap<string, AuthorizationError>
 
 /**
  * Refreshes the metadata of topics after errors. There is one request at a time, for all topics
- * that were requested meanwhile. Errors are ignored: the caller retries.
+ * that were requested meanwhile. Errors are ignored, because the caller retries, except denials: without
+ * metadata it would never find a new leader.
  */
 export class MetadataRefresher {
   private readonly cluster: Cluster
-  private readonly done: () => void
+  private readonly done: (denials: Denials) => void
   private readonly wanted = new Set<string>()
   private running = false
 
   /** `done` is called after each request, also if it failed. */
-  constructor(cluster: Cluster, done: () => void) {
+  constructor(cluster: Cluster, done: (denials: Denials) => void) {
     this.cluster = cluster
     this.done = done
   }
@@ -28,14 +34,21 @@ export class MetadataRefresher {
     while (this.wanted.size > 0 && !signal.aborted) {
       const names = [...this.wanted]
       this.wanted.clear()
-      const responded = await this.cluster.refresh(names).then(
-        () => true,
-        () => false,
-      )
+      const errors = await this.cluster.update(names).catch(() => null)
       // The caller may retry immediately. The delay prevents a tight loop while the cluster refuses connections.
-      if (!responded) await sleep(world, options.retryBackoffMs, signal)
-      this.done()
+      if (errors === null || names.some((name) => errors.has(name))) await sleep(world, options.retryBackoffMs, signal)
+      this.done(denialsAmong(names, errors))
     }
     this.running = false
   }
+}
+
+/** The errors of those of these topics that the client is not authorized to describe. */
+export function denialsAmong(names: readonly string[], errors: TopicErrors | null): Denials {
+  return new Map(
+    names.flatMap((name) => {
+      const error = errors?.get(name)
+      return error instanceof AuthorizationError ? [[name, error] as const] : []
+    }),
+  )
 }

@@ -7,7 +7,7 @@ import { check } from '../options.ts'
 import { RecordDecoder } from '../records/decoder.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { PARTITION } from '../records/topic-partition.ts'
-import { needing } from '../security/authorization-error.ts'
+import { rethrowNeeding } from '../security/authorization-error.ts'
 import type { Ownership } from './lease.ts'
 import { type ConsumerOptions, type ConsumerSettings, consumerSettings } from './options.ts'
 import { Reading } from './reading.ts'
@@ -131,9 +131,7 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     const { cluster, pool, signal, reading } = this
     const { assign, until, committedOnly } = this.options
     const rules = { pool, signal, committedOnly, untilEnd: until === 'end' }
-    const starts = await startPositions(cluster, assign, rules).catch((error: Error) =>
-      Promise.reject(needing('read', error)),
-    )
+    const starts = await startPositions(cluster, assign, rules).catch(rethrowNeeding('read'))
     for (const { place, terms } of starts) reading.add(place, terms)
     this.hasStarted = true
     reading.responded()

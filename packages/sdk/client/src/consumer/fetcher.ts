@@ -3,7 +3,7 @@ import type { FetchResponse } from '@millrace/protocol'
 import { responseError } from '../cluster/check-response.ts'
 import { EARLIEST, LATEST, listOffsets, type OffsetOptions, readingRanges } from '../cluster/list-offsets.ts'
 import type { FoundOffset, ReadingRange, StartPosition } from '../cluster/list-offsets.ts'
-import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
+import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { KafkaError, mayContinue, ProtocolError } from '../errors.ts'
 import { BatchReader, extentOf } from '../records/batch-reader.ts'
 import { nameOf } from '../records/topic-partition.ts'
@@ -39,7 +39,7 @@ export class Fetcher {
     this.reading = reading
     this.place = place
     this.rules = rules
-    this.refresher = new MetadataRefresher(place.cluster, () => this.refreshed())
+    this.refresher = new MetadataRefresher(place.cluster, (denials) => this.refreshed(denials))
   }
 
   /** Sends all requests that are possible now. Returns the time of the next attempt after an error. */
@@ -258,9 +258,11 @@ export class Fetcher {
     this.reading.changed()
   }
 
-  private refreshed(): void {
+  private refreshed(denials: Denials): void {
     const { cluster } = this.place
     if (this.reading.isStopped) return
+    for (const [topic, error] of denials)
+      if (this.reading.all.some((owner) => owner.topic === topic)) this.fail(error.needing('read'))
     const soon = cluster.world.now() + cluster.options.retryBackoffMs
     for (const { lease } of this.reading.all)
       if (cluster.leader(lease.topic, lease.partition) !== lease.lastLeader)

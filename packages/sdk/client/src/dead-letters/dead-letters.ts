@@ -2,6 +2,7 @@ import { argument, ErrorCode, MillraceError } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
 import { KafkaError } from '../errors.ts'
 import { abortSignal, callback, check, nonEmpty, topicName } from '../options.ts'
+import { rethrowNeeding } from '../security/authorization-error.ts'
 import { Causes } from './causes.ts'
 import { Selection } from './selection.ts'
 import { sendBack } from './send-back.ts'
@@ -94,7 +95,7 @@ export class DeadLetters {
     options: DeadLetterOptions,
   ): Promise<{ batches: AsyncIterable<readonly DeadLetter[]> } & Pick<DeadLetterList, 'unread' | 'sentUnknown'>> {
     const call = this.callWith(options)
-    const source = await this.client.admin.describeTopic(topic, call.options)
+    const source = await this.client.admin.describeTopic(topic, call.options).catch(rethrowNeeding('read'))
     const selection = await Selection.of(call, source, options)
     const sent = new SentOffsets(call, source)
     const sentUnknown = await sent.load().then(() => null, whyUnreadable)

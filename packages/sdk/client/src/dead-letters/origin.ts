@@ -5,6 +5,7 @@ import type { GroupListing } from '../admin/groups.ts'
 import { BatchError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ConsumedRecord } from '../records/record.ts'
+import { rethrowNeeding } from '../security/authorization-error.ts'
 import { PROGRESS_SUFFIX } from './sent-offsets.ts'
 import { type Call, configOf, unless } from './topic-scan.ts'
 import type { SendBackResult } from './types.ts'
@@ -34,9 +35,11 @@ export async function originOf(call: Call, name: string, source: string): Promis
   if (isInternal(name))
     throw refusal('it is an internal topic', 'Write the records to the input topic of the application instead.')
   const { client, options } = call
-  const topic = await unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.describeTopic(name, options))
+  const topic = await unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.describeTopic(name, options)).catch(
+    rethrowNeeding('write'),
+  )
   if (topic === null) throw refusal('it does not exist', 'Check the name, or create the topic first.')
-  const config = await configOf(call, name)
+  const config = await configOf(call, name, 'predict which records the origin rejects')
   return {
     name,
     partitions: topic.partitions.length,

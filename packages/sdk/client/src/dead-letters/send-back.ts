@@ -4,6 +4,7 @@ import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
 import { AbortError, KafkaError, TimeoutError } from '../errors.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { SentRecord } from '../records/record.ts'
+import { rethrowNeeding } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
 import { headersToSend } from './headers.ts'
 import { bytesOf, expectedRejection, type Origin, originOf, type Payload, readersOf } from './origin.ts'
@@ -39,7 +40,7 @@ interface Outgoing extends DeadLetterPosition, Pick<Selected, 'first'> {
 }
 
 export async function sendBack(call: Call, topic: string, options: SendBackOptions): Promise<SendBackResult> {
-  const source = await call.client.admin.describeTopic(topic, call.options)
+  const source = await call.client.admin.describeTopic(topic, call.options).catch(rethrowNeeding('read'))
   const origin = await originOf(call, options.origin, topic)
   // Dead letters of other origins are counted, so that the result says what it left out.
   const selection = await Selection.of(call, source, { ...options, origin: undefined, last: undefined })

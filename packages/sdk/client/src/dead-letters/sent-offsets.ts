@@ -6,6 +6,7 @@
 import { ErrorCode, MillraceError, ZERO_UUID } from '@millrace/base'
 import type { TopicMetadata } from '../cluster/known-topics.ts'
 import type { ProducerRecord } from '../records/record.ts'
+import { rethrowNeeding } from '../security/authorization-error.ts'
 import { type Call, configOf, rangesOf, scan, unless } from './topic-scan.ts'
 import type { DeadLetterPosition } from './types.ts'
 
@@ -57,7 +58,10 @@ export class SentOffsets {
   /** Reads the committed progress, if there is any. It can lag behind a concurrent run. */
   async load(): Promise<void> {
     const { client, options } = this.call
-    const topic = await unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.describeTopic(this.name, options))
+    const topic = await unless(
+      [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
+      client.admin.describeTopic(this.name, options),
+    ).catch(rethrowNeeding('read'))
     this.exists = topic !== null
     if (topic !== null) await this.read(topic, 0)
   }
@@ -82,7 +86,9 @@ export class SentOffsets {
     // A run creates the topic before it uses the transactional id, so they are looked up in the opposite order.
     const { client, options } = this.call
     const absent = [ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION]
-    const used = await unless(absent, client.admin.transactions.describe([this.transactionalId], options))
+    const used = await unless(absent, client.admin.transactions.describe([this.transactionalId], options)).catch(
+      rethrowNeeding('write'),
+    )
     await this.load()
     if (this.exists) await this.checkRetention()
     // The controller knows a topic that another run has just created, while a broker may not.
@@ -123,7 +129,9 @@ export class SentOffsets {
   }
 
   private async checkRetention(): Promise<void> {
-    const policy = (await configOf(this.call, this.name))?.get('cleanup.policy') ?? 'compact'
+    const policy =
+      (await configOf(this.call, this.name, 'check that its progress does not expire'))?.get('cleanup.policy') ??
+      'compact'
     if (policy !== 'compact')
       throw refusal(
         `Topic ${this.name} records which dead letters were sent back, but with cleanup.policy=${policy} its records expire.`,

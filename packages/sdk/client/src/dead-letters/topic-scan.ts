@@ -10,6 +10,7 @@ import type { ProducerOptions } from '../producer/options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { retrying } from '../retry.ts'
+import { AuthorizationError } from '../security/authorization-error.ts'
 
 /** The parts of a client that dead letters need. */
 export interface ClientParts {
@@ -102,10 +103,18 @@ export async function unless<T>(codes: readonly ErrorCode[], request: Promise<T>
   }
 }
 
-/** The configuration of a topic; null without permission to describe it. */
-export async function configOf({ client, options }: Call, topic: string): Promise<Map<string, string | null> | null> {
+/** The configuration of a topic. Without permission to describe it, warns about the check that is skipped, and resolves with null. */
+export async function configOf(
+  { client, cluster, options }: Call,
+  topic: string,
+  check: string,
+): Promise<Map<string, string | null> | null> {
   // A broker may not know a new topic yet.
-  const unknown = [ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
-  const entries = await unless(unknown, client.admin.topicConfigs(topic, options))
+  const reading = unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.topicConfigs(topic, options))
+  const entries = await reading.catch((error: unknown) => {
+    if (!(error instanceof AuthorizationError)) throw error
+    cluster.world.warn('MILLRACE_NOT_AUTHORIZED', error.with({ what: `sending back cannot ${check}` }).message)
+    return null
+  })
   return entries === null ? null : new Map(entries.map(({ name, value }) => [name, value]))
 }

@@ -282,6 +282,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private async join(deadLetter?: string): Promise<void> {
     // A consumer that read its own dead letters would write each of them again, until the disks are full.
     const subscribed = new SubscribedTopics(this.cluster, this.rules.topics, (topic) => topic === deadLetter)
+    await subscribed.checkAccess(this.rules.group, this.stopped)
     const topics = await subscribed.names()
     await this.beginning.look(topics, this.stopped)
     await this.member.join(topics)

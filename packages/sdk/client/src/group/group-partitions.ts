@@ -6,7 +6,7 @@ import { FOLLOWING, type Ownership } from '../consumer/lease.ts'
 import type { Reading } from '../consumer/reading.ts'
 import { KafkaError, mayContinue } from '../errors.ts'
 import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
-import { needing } from '../security/authorization-error.ts'
+import { isAccessError, needing } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
 import type { PartitionReading } from './membership/assignment-reconciler.ts'
 import type { Committer } from './offsets/committer.ts'
@@ -100,7 +100,10 @@ export class GroupPartitions implements PartitionReading {
       this.halt(busy.filter(isDrained))
       busy = busy.filter((owner) => !isDrained(owner))
       // What was not committed is read again by the next owner.
-      if (this.rules.commit === 'handled') await committer.commit(held()).catch(() => undefined)
+      if (this.rules.commit === 'handled')
+        await committer.commit(held()).catch((error: unknown) => {
+          if (isAccessError(error)) this.parts.fail(error)
+        })
       if (busy.length === 0) break
     }
     const open = held().filter((owner) => owner.lease.terms.search === null && !this.revoking.has(owner))

@@ -70,6 +70,8 @@ export class ProduceRequests {
   private readonly beforeRequest: () => void
   /** With acks 0: the last connection to each broker. The broker signals an error only by closing it. */
   private readonly unanswered = new Map<number, Connection>()
+  /** With acks 0: the brokers that have closed a connection. They are asked for responses until they accept a request, so that a denial is reported. */
+  private readonly suspected = new Set<number>()
   /** Resolves when the last request to a broker was passed to its connection, so that requests are sent in the order of their batches. */
   private readonly lastSent = new Map<number, Promise<void>>()
 
@@ -100,7 +102,6 @@ export class ProduceRequests {
     leader: number,
     batches: readonly SentBatch[],
   ): Promise<ReadonlyMap<string, PartitionResponse>> {
-    const { acks, requestTimeoutMs } = this.options
     const before = this.lastSent.get(leader)
     const sent = Promise.withResolvers<void>()
     this.lastSent.set(leader, sent.promise)
@@ -111,11 +112,9 @@ export class ProduceRequests {
       this.beforeRequest()
       for (const { batch } of batches) batch.attempted()
       const response =
-        acks === 0
+        request.acks === 0 && !this.suspected.has(leader)
           ? this.sendWithoutResponse(leader, connection, request)
-          : connection
-              .send(this.apiFor(request), request, requestTimeoutMs + RESPONSE_SLACK_MS)
-              .then(({ responses }) => byPartition(request, responses))
+          : this.sendWithResponse(leader, connection, request)
       sent.resolve()
       return await response
     } finally {
@@ -168,6 +167,25 @@ export class ProduceRequests {
     }
   }
 
+  private async sendWithResponse(
+    leader: number,
+    connection: Connection,
+    request: ProduceRequest,
+  ): Promise<ReadonlyMap<string, PartitionResponse>> {
+    const timeoutMs = this.options.requestTimeoutMs + RESPONSE_SLACK_MS
+    const { responses } = await connection.send(
+      this.apiFor(request),
+      { ...request, acks: request.acks || 1 },
+      timeoutMs,
+    )
+    const results = byPartition(request, responses)
+    if (request.acks === 0 && [...results.values()].every(({ errorCode }) => errorCode === ErrorCode.NONE)) {
+      this.suspected.delete(leader)
+      this.unanswered.delete(leader)
+    }
+    return results
+  }
+
   private async sendWithoutResponse(
     leader: number,
     connection: Connection,
@@ -176,8 +194,10 @@ export class ProduceRequests {
     const last = this.unanswered.get(leader)
     this.unanswered.set(leader, connection)
     // A broker that is not the leader any more can only close the connection. The leaders must be looked up before anything else is sent to it.
-    if (last !== undefined && last !== connection)
+    if (last !== undefined && last !== connection) {
+      this.suspected.add(leader)
       throw new ConnectionError(`broker ${leader} closed the connection after requests with acks 0`)
+    }
     await connection.sendOnly(this.apiFor(request), request, this.options.requestTimeoutMs + RESPONSE_SLACK_MS)
     const responses = request.topicData.map(({ name, topicId, partitionData }) => ({
       name,

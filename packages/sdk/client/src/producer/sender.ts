@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
-import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
+import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { KafkaError, TimeoutError } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import type { ClientTimer } from '../world.ts'
@@ -69,7 +69,7 @@ export class ProducerSender {
       signal: hooks.signal,
       beforeRequest: hooks.beforeRequest,
     })
-    this.refresher = new MetadataRefresher(cluster, () => this.refreshed())
+    this.refresher = new MetadataRefresher(cluster, (denials) => this.refreshed(denials))
     this.failed = new FailedBatches({
       cluster,
       refresher: this.refresher,
@@ -262,17 +262,23 @@ export class ProducerSender {
       const what = `partition ${partition} of topic ${topic}`
       const error = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, 'it no longer exists')
       queue.missingSince = null
-      for (const batch of queue.clear()) {
-        this.report({ queue, batch }, error)
-        this.finish(batch, () => batch.fail(error))
-      }
-      return
+      return this.failWaiting(queue, error)
     }
     const { head } = queue
     if (head !== null)
       head.lastError = new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${topic} partition ${partition}`)
     queue.notBefore = now + backoff(this.cluster.retryPolicy(), queue.leaderless++)
     this.refresher.ask(topic)
+  }
+
+  private failWaiting(queue: PartitionQueue, error: Error): void {
+    const batches = queue.clear()
+    // Later batches must not continue sequence numbers that the leader may never have seen.
+    if (batches.some(({ numbers }) => numbers !== null)) queue.sequence?.beginEpoch()
+    for (const batch of batches) {
+      this.report({ queue, batch }, error)
+      this.finish(batch, () => batch.fail(error))
+    }
   }
 
   /** Never rejects. */
@@ -344,8 +350,12 @@ export class ProducerSender {
     this.hooks.released()
   }
 
-  /** Cancels long backoffs of partitions whose leader has changed. */
-  private refreshed(): void {
+  /** Cancels long backoffs of partitions whose leader has changed, and fails the waiting batches of denied topics. */
+  private refreshed(denials: Denials): void {
+    for (const queue of this.active) {
+      const denial = denials.get(queue.topic)
+      if (denial !== undefined && !queue.hasInFlight) this.failWaiting(queue, denial.needing('write'))
+    }
     const soon = this.cluster.world.now() + this.cluster.options.retryBackoffMs
     for (const queue of this.active)
       if (this.cluster.leader(queue.topic, queue.partition) !== queue.lastLeader)

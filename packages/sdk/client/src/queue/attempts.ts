@@ -4,18 +4,22 @@ import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts
 import { observedHandler, type RunContext } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
 import { backoff } from '../retry.ts'
+import { findAuthorizationError, isAccessError } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
+import type { ShareGroupConfig } from './group-config.ts'
 import type { Job } from './job.ts'
 import type { Acknowledgement, QueueRunOptions } from './options.ts'
 
 export interface AttemptContext<K, V> extends Pick<RunContext<K, V>, 'cluster' | 'group' | 'decoder' | 'signal'> {
-  readonly config: { readonly deliveryLimit: number; readonly deadLetterTopic: string | null }
+  readonly config: Pick<ShareGroupConfig, 'deliveryLimit' | 'isLimitKnown' | 'deadLetterTopic'>
 }
 
 /** An acknowledgement, or what to do after a delay: retry the record, or only its dead letter. */
 export type Verdict = Acknowledgement['type'] | { readonly delayMs: number; readonly next: 'retry' | 'dead letter' }
 
 const DEAD_LETTER_RETRY_MS = 5_000
+const ACCESS_RETRY = { backoffMs: 1_000, backoffMaxMs: 10_000 }
+const MAX_WARNINGS = 100
 
 /**
  * Calls the handler, and decides what becomes of the record.
@@ -29,6 +33,8 @@ export class Attempts<K, V> {
   private readonly handler: RecordHandler
   private readonly deadLetters: DeadLetterWriter | null
   private isFormatWaiting = false
+  /** The denials that were reported since a job last recovered from one. */
+  private readonly warned = new Set<string>()
 
   constructor(context: AttemptContext<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
     const { deadLetter: topic, retry = {} } = options
@@ -51,32 +57,56 @@ export class Attempts<K, V> {
 
   async make(job: Job): Promise<Verdict> {
     const { cluster, decoder } = this.context
-    const { counts } = cluster.options.telemetry
     if (this.isDeadLetter(job)) return this.giveUp(job, job.failure ?? exhausted(job))
     const loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
     if (loading !== undefined && !(await this.loaded(job, loading))) return 'release'
-    try {
-      await this.handler(job.record, {
-        attempt: job.attempt,
-        get signal() {
-          return job.signal
-        },
-      })
-      counts.recordsHandled++
-      return 'accept'
-    } catch (error) {
-      counts.handlerErrors++
-      return job.loss === null ? this.afterFailure(job, error) : 'release'
-    }
+    const { counts } = cluster.options.telemetry
+    for (let denials = 0; ; denials++)
+      try {
+        await this.handler(job.record, {
+          attempt: job.attempt,
+          get signal() {
+            return job.signal
+          },
+        })
+        counts.recordsHandled++
+        if (denials > 0) this.warned.clear()
+        return 'accept'
+      } catch (error) {
+        counts.handlerErrors++
+        if (job.loss !== null) return 'release'
+        if (!isAccessError(error)) return this.afterFailure(job, error)
+        if (!(await this.waitForAccess(job, error, denials))) return 'release'
+      }
   }
 
-  /** Whether the next delivery would not be the last. */
+  /** Whether the next delivery is known not to be the last. */
   mayRelease(job: Job): boolean {
-    return job.deliveryCount + 1 < this.context.config.deliveryLimit
+    const { deliveryLimit, isLimitKnown } = this.context.config
+    return isLimitKnown && job.deliveryCount + 1 < deliveryLimit
   }
 
   async close(): Promise<void> {
     await this.deadLetters?.close()
+  }
+
+  /**
+   * A missing permission is not the job's fault, so it counts no attempt. The job keeps its lock, because a release or a restart would use up a delivery,
+   * and its slot, so that the worker does not take every other job, too. False if the job is no longer to be handled.
+   */
+  private async waitForAccess(job: Job, error: unknown, tries: number): Promise<boolean> {
+    const { cluster, group, signal } = this.context
+    const { world } = cluster
+    const { message } = findAuthorizationError(error) ?? (error as Error)
+    if (!this.warned.has(message) && this.warned.size < MAX_WARNINGS) {
+      this.warned.add(message)
+      world.warn(
+        'MILLRACE_NOT_AUTHORIZED',
+        `group ${group}: ${job.name} is kept and retried, without using up attempts: ${message}`,
+      )
+    }
+    await sleep(world, backoff({ world, ...ACCESS_RETRY }, tries), AbortSignal.any([signal, job.signal]))
+    return !signal.aborted && job.loss === null
   }
 
   private afterFailure(job: Job, error: unknown): Verdict | Promise<Verdict> {
@@ -106,7 +136,7 @@ export class Attempts<K, V> {
     if (job.failure === null && job.loss === null && !signal.aborted)
       cluster.world.warn(
         'MILLRACE_DEAD_LETTER_WAITS',
-        `group ${group}: the dead letter of ${job.name} cannot be written: ${String(error)}. The worker keeps the record and retries. Repair the deadLetter topic before you restart the worker, because each restart uses up a delivery.`,
+        `group ${group}: the dead letter of ${job.name} cannot be written. The worker keeps the record and retries. Repair the deadLetter topic before you restart the worker, because each restart uses up a delivery. ${String(error)}`,
       )
     job.failure = failure
     return { delayMs: DEAD_LETTER_RETRY_MS, next: 'dead letter' }
@@ -131,21 +161,30 @@ export class Attempts<K, V> {
    */
   private async loaded(job: Job, first: Promise<void>): Promise<boolean> {
     const { cluster, decoder, signal } = this.context
+    let denials = 0
     for (let loading: Promise<void> | undefined = first; loading !== undefined;) {
       try {
         await loading
         break
       } catch (error) {
         if (signal.aborted || job.loss !== null) return false
-        const problem = `${job.name} waits, because its format cannot load what it needs: ${(error as Error).message}`
-        if (!this.isFormatWaiting) cluster.world.warn('MILLRACE_FORMAT_WAITS', problem)
-        this.isFormatWaiting = true
-        await sleep(cluster.world, cluster.options.retryBackoffMaxMs, signal)
+        await (isAccessError(error)
+          ? this.waitForAccess(job, error, denials++)
+          : this.waitForFormat(job, error as Error))
         loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
       }
     }
     this.isFormatWaiting = false
+    if (denials > 0) this.warned.clear()
     return job.loss === null
+  }
+
+  private async waitForFormat(job: Job, { message }: Error): Promise<void> {
+    const { cluster, signal } = this.context
+    const problem = `${job.name} waits, because its format cannot load what it needs: ${message}`
+    if (!this.isFormatWaiting) cluster.world.warn('MILLRACE_FORMAT_WAITS', problem)
+    this.isFormatWaiting = true
+    await sleep(cluster.world, cluster.options.retryBackoffMaxMs, signal)
   }
 }
 

@@ -6,6 +6,7 @@ import { only } from '../admin/outcomes.ts'
 import { checkResponse } from '../cluster/check-response.ts'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
+import type { Connection } from '../cluster/connection.ts'
 import { KafkaError } from '../errors.ts'
 import { before } from '../retry.ts'
 import { sleep } from '../world.ts'
@@ -24,7 +25,7 @@ const REFRESH_MS = 30_000
 /** A decision that depends on a config accepts a value of this age, and waits as long for a newer one. */
 const FRESH_MS = 1_000
 
-interface ConfigContext {
+export interface ConfigContext {
   readonly cluster: Cluster
   readonly pool: ConnectionPool
   readonly group: string
@@ -40,7 +41,9 @@ export class ShareGroupConfig {
   private readonly call: AdminCall
   /** Null if the brokers report none for the group. In Apache Kafka 4.2 only brokers have a limit. */
   private groupLimit: number | null = null
-  private brokerLimit = DEFAULT_DELIVERY_LIMIT
+  private brokerLimit: number | null = null
+  /** Whether a warning says that the configs cannot be read. */
+  private isUnreadable = false
   private lastRefresh = { sentMs: Number.NEGATIVE_INFINITY, done: Promise.resolve() }
 
   constructor(context: ConfigContext) {
@@ -51,16 +54,32 @@ export class ShareGroupConfig {
 
   /** The broker drops a record that is not accepted or rejected at this delivery. */
   get deliveryLimit(): number {
-    return this.groupLimit ?? this.brokerLimit
+    return this.groupLimit ?? this.brokerLimit ?? DEFAULT_DELIVERY_LIMIT
   }
 
-  /** Reads the configs, and applies `from`. Warns about what the brokers refuse, and rejects if they do not respond. */
-  async start(from: 'earliest' | 'latest'): Promise<void> {
-    const hasReset = await this.call
-      .retrying(`group ${this.context.group}`, () => this.read())
-      .catch((error: unknown) => this.cannotRead(error))
-    if (hasReset !== null) await this.readBrokerLimit().catch((error: unknown) => this.cannotReadBrokers(error))
-    if (hasReset === false && from === 'earliest') await this.setEarliest().catch((error) => this.cannotSet(error))
+  /** False while `deliveryLimit` is only assumed. */
+  get isLimitKnown(): boolean {
+    return (this.groupLimit ?? this.brokerLimit) !== null
+  }
+
+  /** Reads the configs. Warns if the brokers refuse, and rejects if they do not respond. */
+  async start(): Promise<void> {
+    await this.call.retrying(`group ${this.context.group}`, () => this.readAll())
+  }
+
+  /** Sets `share.auto.offset.reset=earliest`, unless the group has a value of its own. Rejects if the brokers refuse to read or to set it. */
+  async setEarliest(): Promise<void> {
+    const { group } = this.context
+    if (await this.call.retrying(`group ${group}`, () => this.read())) return
+    only(await alterConfigs(this.call, [{ type: 'group', name: group, changes: { [OFFSET_RESET]: 'earliest' } }]))
+  }
+
+  /** Whether the broker of this connection knows that the group has its own `share.auto.offset.reset`. */
+  async hasOffsetReset(connection: Connection): Promise<boolean> {
+    const { group } = this.context
+    const { results } = await connection.send(DescribeConfigsApi, requestFor(GROUP_RESOURCE, group, [OFFSET_RESET]))
+    checkResponse(results[0], `group ${group}`)
+    return results[0]?.configs.find(({ name }) => name === OFFSET_RESET)?.configSource === GROUP_SOURCE
   }
 
   /** Follows changes until the signal is aborted. Never rejects. */
@@ -69,9 +88,7 @@ export class ShareGroupConfig {
     for (;;) {
       await sleep(cluster.world, REFRESH_MS, signal)
       if (signal.aborted) return
-      await this.read()
-        .then(() => this.readBrokerLimit())
-        .catch(() => undefined)
+      await this.readAll().catch(() => undefined)
     }
   }
 
@@ -83,13 +100,29 @@ export class ShareGroupConfig {
     return this.lastRefresh.done
   }
 
+  /** Warns once about a refusal, until a read succeeds again. */
+  private async readAll(): Promise<void> {
+    const { cluster, group } = this.context
+    try {
+      await this.read()
+      await this.readBrokerLimit()
+      this.isUnreadable = false
+    } catch (error) {
+      if (!isRefusal(error)) throw error
+      const effect = this.isLimitKnown
+        ? 'keeps the values that it has'
+        : `assumes that ${DELIVERY_LIMIT} is ${DEFAULT_DELIVERY_LIMIT}, and retries failed jobs itself instead of releasing them`
+      const problem = `group ${group}: this worker cannot read the configs, so it ${effect}: ${error.message}`
+      if (!this.isUnreadable) cluster.world.warn('MILLRACE_QUEUE_CONFIG', problem)
+      this.isUnreadable = true
+    }
+  }
+
   /** Resolves with whether the group has its own `share.auto.offset.reset`. */
-  private async read(broker?: number): Promise<boolean> {
+  private async read(): Promise<boolean> {
     const { group } = this.context
     const request = requestFor(GROUP_RESOURCE, group, [OFFSET_RESET, DELIVERY_LIMIT, RENEW, DEAD_LETTER_TOPIC])
-    const { results } = await (broker === undefined
-      ? this.call.toAny(DescribeConfigsApi, request)
-      : this.call.toBroker(broker, DescribeConfigsApi, request))
+    const { results } = await this.call.toAny(DescribeConfigsApi, request)
     checkResponse(results[0], `group ${group}`)
     const configs = new Map(results[0]?.configs.map((config) => [config.name, config]))
     this.groupLimit = Number(configs.get(DELIVERY_LIMIT)?.value) || null
@@ -118,19 +151,6 @@ export class ShareGroupConfig {
     if (refusal !== undefined) throw refusal
   }
 
-  /** Waits until the brokers have the value, because each partition leader applies its own copy at the first fetch. */
-  private async setEarliest(): Promise<void> {
-    const { cluster, group, signal } = this.context
-    const { world } = cluster
-    only(await alterConfigs(this.call, [{ type: 'group', name: group, changes: { [OFFSET_RESET]: 'earliest' } }]))
-    const deadline = world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
-    const arrival = async (broker: number): Promise<void> => {
-      while (!signal.aborted && world.now() < deadline && !(await this.read(broker)))
-        await sleep(world, cluster.options.retryBackoffMs, signal)
-    }
-    await this.wait(Promise.allSettled(cluster.brokerIds.map(arrival)), UNKNOWN_TOPIC_TIMEOUT_MS)
-  }
-
   /** Resolves when the work has ended in any way, after `timeoutMs`, or when the signal is aborted. */
   private async wait(work: Promise<unknown>, timeoutMs: number): Promise<void> {
     const { cluster, signal } = this.context
@@ -138,33 +158,10 @@ export class ShareGroupConfig {
     const limit = { world, deadline: world.now() + timeoutMs, signal, problem: 'a broker did not respond' }
     await before(work, limit).catch(() => undefined)
   }
-
-  private cannotRead(error: unknown): null {
-    const effect = `This worker assumes that ${DELIVERY_LIMIT} is ${DEFAULT_DELIVERY_LIMIT}, and ignores the option from: unless ${OFFSET_RESET} is set, a new group skips existing records.`
-    return this.warn(error, `cannot read its configs`, `${effect} Allow DescribeConfigs on the group.`)
-  }
-
-  private cannotReadBrokers(error: unknown): null {
-    const effect = `This worker assumes ${DEFAULT_DELIVERY_LIMIT}. If the limit is lower, the broker drops failing records before they reach deadLetter.`
-    return this.warn(error, `cannot read ${BROKER_LIMIT}`, `${effect} Allow DescribeConfigs on the cluster.`)
-  }
-
-  private cannotSet(error: unknown): null {
-    const effect = 'In a topic that it has never read, the group skips the existing records.'
-    const fix = "Set that config, allow AlterConfigs on the group, or use from: 'latest'."
-    return this.warn(error, `cannot set ${OFFSET_RESET}=earliest`, `${effect} ${fix}`)
-  }
-
-  /** Rethrows an error that is not a refusal. */
-  private warn(error: unknown, problem: string, advice: string): null {
-    const { cluster, group } = this.context
-    if (!isRefusal(error)) throw error
-    cluster.world.warn('MILLRACE_QUEUE_CONFIG', `group ${group}: ${problem} (${error.codeName}). ${advice}`)
-    return null
-  }
 }
 
-function isRefusal(error: unknown): error is KafkaError {
+/** Whether the brokers have responded, and would respond the same again. */
+export function isRefusal(error: unknown): error is KafkaError {
   return error instanceof KafkaError && !error.retriable && error.code !== ErrorCode.UNKNOWN_SERVER_ERROR
 }
 

@@ -7,6 +7,7 @@ import { reactionTo } from '../error-reactions.ts'
 import { isUnsupported, KafkaError, mayContinue } from '../errors.ts'
 import { leaveSoon } from '../group/membership/leaving.ts'
 import { responseTimeoutMs } from '../group/membership/membership.ts'
+import { withTopicNames } from '../group/membership/subscribed-topics.ts'
 import { WakeUp } from '../group/membership/wake-up.ts'
 import { backoff } from '../retry.ts'
 import { FETCH } from './requests.ts'
@@ -68,10 +69,10 @@ export class ShareMember {
   async run(): Promise<void> {
     const { identity, signal } = this.context
     while (!signal.aborted) {
-      const intervalMs = await this.heartbeat().catch((error: unknown) => {
+      const intervalMs = await this.heartbeat().catch(async (error: unknown) => {
         if (signal.aborted || (this.hasJoined ? mayContinue(error) : isRetriable(error))) return RETRY_MS
         if (isUnsupported(error)) return this.refused(unsupported(identity.groupId), 'the cluster supports them again')
-        throw error
+        throw await withTopicNames(this.context.cluster, this.topics, error)
       })
       await this.wakeUp.wait(intervalMs, signal)
     }

@@ -10,6 +10,7 @@ import { Shutdown } from '../group/shutdown.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import { RecordDecoder } from '../records/decoder.ts'
 import { Attempts } from './attempts.ts'
+import { EarliestStart } from './earliest-start.ts'
 import { ShareGroupConfig } from './group-config.ts'
 import type { Job } from './job.ts'
 import { ShareMember } from './member.ts'
@@ -32,6 +33,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   private readonly ending: Shutdown
   private readonly leaving = new AbortController()
   private readonly config: ShareGroupConfig
+  private readonly earliest: EarliestStart | null
   private readonly sessions: ShareSessions
   private readonly member: ShareMember
   private worker: Worker | null = null
@@ -54,11 +56,14 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
       },
     })
     const identity = { groupId: options.group, memberId: cluster.world.uuid() }
-    this.config = new ShareGroupConfig({ cluster, pool: this.pool, group: options.group, signal: this.ending.stopped })
+    const context = { cluster, pool: this.pool, group: options.group, signal: this.ending.stopped }
+    this.config = new ShareGroupConfig(context)
+    this.earliest = options.from === 'latest' ? null : new EarliestStart(context, this.config)
     this.sessions = new ShareSessions({
       cluster,
       identity,
       config: this.config,
+      earliest: this.earliest,
       demand: () => this.worker?.demand() ?? null,
       acquired: (jobs) => this.worker?.add(jobs),
       ended: (job, error) => this.ended(job, error),
@@ -146,9 +151,11 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     const isOwn = (topic: string): boolean => topic === deadLetter || topic === config.deadLetterTopic
     const subscribed = new SubscribedTopics(this.cluster, this.options.topics, isOwn)
     await member.check()
+    await subscribed.checkAccess(this.options.group, stopped)
     await attempts.check()
-    await config.start(this.options.from ?? 'earliest')
+    await config.start()
     const topics = await subscribed.names()
+    await this.earliest?.prepare(topics)
     if (stopped.aborted) return
     member.subscribe(topics)
     const following = subscribed.follow(topics, stopped, (names) => member.subscribe(names))

@@ -10,6 +10,7 @@ import { reactionTo } from '../error-reactions.ts'
 import { isUnsupported, type KafkaError, mayContinue } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import { acquiredOf } from './acquired.ts'
+import type { EarliestStart } from './earliest-start.ts'
 import { type Job, keyOf, type SharePartition } from './job.ts'
 import { Locks, type PartitionAcknowledgements } from './locks.ts'
 import { ACKNOWLEDGE, type Demand, errorOf, FETCH, forgottenOf, limitsOf, partitionsOf, topicsOf } from './requests.ts'
@@ -21,6 +22,8 @@ export interface SessionContext {
   readonly cluster: Cluster
   readonly identity: { readonly groupId: string; readonly memberId: string }
   readonly config: { readonly mayRenew: boolean; refresh(maxAgeMs: number): Promise<void> }
+  /** Null with `from: 'latest'`. */
+  readonly earliest: EarliestStart | null
   /** Receives the jobs that were acquired. */
   readonly acquired: (jobs: readonly Job[]) => void
   /** See `Locks`. */
@@ -123,10 +126,12 @@ export class ShareSession {
   }
 
   private fetch(sent: readonly PartitionAcknowledgements[], demand: Demand, waitMs: number): Promise<void> {
-    const { cluster, identity } = this.context
+    const { cluster, identity, earliest } = this.context
     const { wanted } = this
     return this.exchange(sent, waitMs, {
-      send: (connection) => {
+      send: async (connection) => {
+        const confirming = earliest?.beforeFetch(this.leader, connection, wanted.values())
+        if (confirming) await confirming
         const forgotten = [...this.joined].flatMap(([key, place]) => (wanted.has(key) ? [] : [place]))
         const request = {
           ...identity,

@@ -33,7 +33,10 @@ export class ShareSessions {
 
   constructor(context: SessionsContext) {
     this.context = context
-    this.refresher = new MetadataRefresher(context.cluster, () => this.route())
+    this.refresher = new MetadataRefresher(context.cluster, (denials) => {
+      for (const [topic, error] of denials) if (this.topics.includes(topic)) context.fail(error.needing('read'))
+      this.route()
+    })
   }
 
   get isIdle(): boolean {

@@ -1,5 +1,6 @@
 import { commandText, ErrorCode } from '@millrace/base'
 import { BatchError, KafkaError } from '../errors.ts'
+import { CertificateError } from './certificate-error.ts'
 
 /** An operation on a resource that no ACL allows. It can be spread into a `NewAcl`. */
 export interface MissingPermission {
@@ -59,9 +60,9 @@ export class AuthorizationError extends KafkaError {
     this.#denial = denial
   }
 
-  /** The same error with details that only the caller knows. */
-  with(details: Partial<Denial>): AuthorizationError {
-    return new AuthorizationError(this.#what, { ...this.#denial, ...details })
+  /** The same error with details that only the caller knows. `what` is the beginning of the message. */
+  with({ what = this.#what, ...details }: Partial<Denial> & { readonly what?: string }): AuthorizationError {
+    return new AuthorizationError(what, { ...this.#denial, ...details })
   }
 
   /**
@@ -78,6 +79,13 @@ export function needing<E>(operation: MissingPermission['operation'], error: E):
   return error instanceof AuthorizationError ? error.needing(operation) : error
 }
 
+/** `needing` for the `catch` of a promise. */
+export function rethrowNeeding(operation: MissingPermission['operation']): (error: unknown) => never {
+  return (error) => {
+    throw needing(operation, error)
+  }
+}
+
 /** Whether the error is, or was caused by, an `AuthorizationError` or a 401 or 403 of the schema registry. Also looks at each item of a `BatchError`. */
 export function isAuthorizationError(error: unknown): boolean {
   return findAuthorizationError(error) !== null
@@ -91,7 +99,7 @@ export function findAuthorizationError(error: unknown): Error | null {
 /** Whether the error is about the application's permissions or credentials, so that it says nothing about the record that was being handled. */
 export function isAccessError(error: unknown): boolean {
   const isRejectedLogin = (one: Error): boolean =>
-    one instanceof KafkaError && one.code === ErrorCode.SASL_AUTHENTICATION_FAILED
+    one instanceof CertificateError || (one instanceof KafkaError && one.code === ErrorCode.SASL_AUTHENTICATION_FAILED)
   return findCause(error, (one) => isDenial(one) || isRejectedLogin(one)) !== null
 }
 

@@ -22,6 +22,11 @@ export function refusedSecurity(name: string, value: unknown): argument.Refusal 
   }
 }
 
+/** An ignored option inside `tls` or `sasl` could weaken the connection, or change its user. */
+function refuseUnknown(fix: string): { refusal: (name: string, value: unknown) => argument.Refusal | null } {
+  return { refusal: (_name, value) => (value === null ? null : { why: 'it would be ignored.', fix }) }
+}
+
 const isText = (value: unknown): boolean => typeof value === 'string' || value instanceof Uint8Array
 /** Its content is validated when it is used, because there are many formats. */
 const certificate: argument.Kind = {
@@ -47,12 +52,9 @@ const tlsOptions = objectOf<TlsOptions>(
     checkName: optional(flag),
     rejectUnauthorized: optional(flag),
   },
-  {
-    instead: {
-      serverName: 'write servername',
-      checkServerIdentity: 'use checkName: false, or servername',
-    },
-  },
+  refuseUnknown(
+    'Use ca, cert, key, pfx, passphrase, crl, ciphers, minVersion, maxVersion, servername, checkName or rejectUnauthorized.',
+  ),
 )
 
 export const TLS_OPTION: argument.Kind = {
@@ -68,11 +70,15 @@ export const TLS_OPTION: argument.Kind = {
 const passwordFields = { expected: 'a non-empty string, or a function that returns one', secret: true }
 const callback = (value: unknown): boolean => typeof value === 'function'
 
-const passwordOptions = objectOf<PasswordOptions>('an object', {
-  mechanism: text,
-  username: text,
-  password: { ...passwordFields, fits: (value) => secret.fits(value) || callback(value) },
-})
+const passwordOptions = objectOf<PasswordOptions>(
+  'an object',
+  {
+    mechanism: text,
+    username: text,
+    password: { ...passwordFields, fits: (value) => secret.fits(value) || callback(value) },
+  },
+  refuseUnknown('Use mechanism, username and password.'),
+)
 
 const tokenOptions = objectOf<TokenOptions>(
   'an object',
@@ -81,7 +87,7 @@ const tokenOptions = objectOf<TokenOptions>(
     token: { expected: 'a function that returns a token', fits: callback, secret: true },
     extensions: optional(valuesOf(text, 'an object with string values')),
   },
-  { instead: { oauthBearerProvider: 'use token, a function that returns the token as a string' } },
+  refuseUnknown('Use token, a function that returns the token as a string.'),
 )
 
 const mechanism = objectOf<{ readonly mechanism: unknown }>(

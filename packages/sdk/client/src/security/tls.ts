@@ -1,4 +1,5 @@
 import { type Address, MillraceError, pemText } from '@millrace/base'
+import { subjectOf } from '@millrace/certificates'
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { PassThrough } from 'node:stream'
@@ -59,7 +60,7 @@ function ownSubject(secureContext: SecureContext): string | null {
   const socket = new TLSSocket(new PassThrough(), { secureContext })
   const certificate = socket.getX509Certificate()
   socket.destroy()
-  return certificate?.subject?.split('\n').toReversed().join(',') ?? null
+  return certificate === undefined ? null : subjectOf(certificate)
 }
 
 function contextOf(options: SecureContextOptions): ReturnType<typeof createSecureContext> {

@@ -272,13 +272,27 @@ test.each([
   expect(model.offsetReset).toBe(result)
 })
 
-test.each(['DescribeConfigs', 'IncrementalAlterConfigs'])('a worker that is denied %s warns and works', async (api) => {
-  const model = new ShareModel()
-  model.errors.set(api, ErrorCode.GROUP_AUTHORIZATION_FAILED)
+test.each(['DescribeConfigs', 'IncrementalAlterConfigs'])(
+  'a worker that is denied %s does not join a new group',
+  async (api) => {
+    const model = new ShareModel()
+    model.errors.set(api, ErrorCode.GROUP_AUTHORIZATION_FAILED)
+    const { running } = start(model, {}, fail)
+    await expect(model.time.within(60_000, running)).rejects.toThrow('--group workers --allow alter-configs')
+    expect(model.count('ShareGroupHeartbeat')).toBe(0)
+  },
+)
+
+test('a worker that may not read the delivery limit warns, and releases no failed job', async () => {
+  const model = new ShareModel({ deliveryLimit: 2 })
+  model.errors.set('DescribeConfigs', ErrorCode.GROUP_AUTHORIZATION_FAILED)
   model.append(['job'])
-  const { told } = start(model, {}, () => undefined)
+  const { told } = start(model, {}, (_, { attempt }) => attempt > 3 || fail(), { from: 'latest' })
   await model.until(() => told().length === 1)
-  expect(model.warnings).toEqual([{ code: 'MILLRACE_QUEUE_CONFIG', message: expect.stringContaining('skips') }])
+  expect(told()).toEqual(['accept 4'])
+  expect(model.warnings).toEqual([
+    { code: 'MILLRACE_QUEUE_CONFIG', message: expect.stringContaining('--allow describe-configs') },
+  ])
 })
 
 test.each([

@@ -237,6 +237,7 @@ export class ShareModel {
     if (api === 'DescribeConfigs' && (request as DescribeConfigsRequest).resources[0]?.resourceType === BROKER_RESOURCE)
       return { ...FINE, results: [this.brokerConfigs(broker)] }
     if (api === 'DescribeConfigs') return { ...FINE, results: [{ ...group, configs: this.configs() }] }
+    if (api === 'DescribeShareGroupOffsets') return { ...FINE, groups: [] }
     if (api === 'IncrementalAlterConfigs') {
       if (fields.errorCode === 0) this.offsetReset = 'earliest'
       return { ...FINE, responses: [group] }

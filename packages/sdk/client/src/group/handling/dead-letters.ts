@@ -1,7 +1,7 @@
 import type { Cluster } from '../../cluster/cluster.ts'
 import { Producer } from '../../producer/producer.ts'
 import type { ConsumedRecord, RecordHeader } from '../../records/record.ts'
-import { needing } from '../../security/authorization-error.ts'
+import { rethrowNeeding } from '../../security/authorization-error.ts'
 
 /** Kafka Connect's dead letter queue headers, which tools and scripts know; the values are strings. */
 const PREFIX = '__connect.errors.'
@@ -39,7 +39,7 @@ export class DeadLetterWriter {
   /** Rejects with `KafkaError` when the topic neither exists nor can be created: better at the start than at the first record. */
   async check(): Promise<void> {
     const { cluster, topic, signal } = this.place
-    await cluster.topicOrNew(topic, signal).catch((error: Error) => Promise.reject(needing('write', error)))
+    await cluster.topicOrNew(topic, signal).catch(rethrowNeeding('write'))
   }
 
   /** Resolves when all in-sync replicas have the record. */

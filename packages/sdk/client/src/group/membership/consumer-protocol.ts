@@ -14,6 +14,7 @@ import type { GroupSettings } from '../options.ts'
 import { leaveSoon } from './leaving.ts'
 import { responseTimeoutMs, type AssignmentTarget, type MemberIdentity, type Membership } from './membership.ts'
 import type { Session } from './session.ts'
+import { withTopicNames } from './subscribed-topics.ts'
 import { WakeUp } from './wake-up.ts'
 
 /** Special member epochs. */
@@ -107,7 +108,8 @@ export class ConsumerProtocolMember implements Membership {
         intervalMs = await this.heartbeat()
       } catch (error) {
         const continues = this.hasJoined ? mayContinue(error) : isRetriable(error)
-        if (!continues && !signal.aborted) return target.fail(error as Error)
+        if (!continues && !signal.aborted)
+          return target.fail(await withTopicNames(this.place.cluster, this.topics, error as Error))
       }
       await this.wakeUp.wait(intervalMs, signal)
     }

@@ -1,4 +1,7 @@
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
+import { denialsAmong } from '../../cluster/metadata-refresher.ts'
+import { retrying } from '../../retry.ts'
+import { AuthorizationError } from '../../security/authorization-error.ts'
 import { sleep } from '../../world.ts'
 
 /** The interval of topic discovery. It is short, because users wait for the first records of a topic that they have just created. */
@@ -42,6 +45,16 @@ export class SubscribedTopics {
     return [...new Set([...names, ...this.matching.keys()])].toSorted()
   }
 
+  /** Rejects with `AuthorizationError` if a named topic is denied: a classic group would assign no partitions of it, and report no error. */
+  async checkAccess(group: string, signal: AbortSignal): Promise<void> {
+    const names = this.given.filter((topic) => typeof topic === 'string')
+    if (names.length === 0) return
+    const denial = await retrying(`group ${group}`, this.cluster.retryPolicy(signal), () =>
+      deniedTopics(this.cluster, names),
+    )
+    if (denial !== null) throw denial
+  }
+
   /** Looks for new topics until the signal is aborted, and reports when the names change. */
   async follow(
     first: readonly string[],
@@ -65,14 +78,38 @@ export class SubscribedTopics {
   private async updateMatching(): Promise<void> {
     const now = this.cluster.world.now()
     const listed = new Set<string>()
+    const dropped: string[] = []
     const patterns = this.given.filter((topic) => topic instanceof RegExp).map(forWholeNames)
     for (const { name, internal } of await this.cluster.allTopics())
       if (!internal && !this.isExcluded(name) && patterns.some((pattern) => pattern.test(name))) listed.add(name)
     for (const [name, missingSince] of this.matching)
       if (missingSince === null) this.matching.set(name, now)
-      else if (now - missingSince > UNKNOWN_TOPIC_TIMEOUT_MS) this.matching.delete(name)
+      else if (now - missingSince > UNKNOWN_TOPIC_TIMEOUT_MS && !listed.has(name)) dropped.push(name)
+    for (const name of dropped) this.matching.delete(name)
     for (const name of listed) this.matching.set(name, null)
+    // Brokers list neither deleted topics nor denied ones.
+    const denial = dropped.length === 0 ? null : await deniedTopics(this.cluster, dropped).catch(() => null)
+    if (denial !== null)
+      this.cluster.world.warn('MILLRACE_NOT_AUTHORIZED', denial.with({ what: 'a pattern no longer matches' }).message)
   }
+}
+
+/** Heartbeats deny a subscription without naming the topic. Resolves with such an error with the names, and with other errors as they are. */
+export async function withTopicNames<E>(
+  cluster: Cluster,
+  topics: readonly string[],
+  error: E,
+): Promise<E | AuthorizationError> {
+  if (!(error instanceof AuthorizationError) || error.missing.length > 0) return error
+  const denial = await deniedTopics(cluster, topics).catch(() => null)
+  return denial ?? error.needing('read').with({ resourceNames: topics })
+}
+
+/** One error for all of these topics that the client may not even describe; null if there are none. */
+async function deniedTopics(cluster: Cluster, names: readonly string[]): Promise<AuthorizationError | null> {
+  const denials = denialsAmong(names, await cluster.update(names))
+  const [first] = denials.values()
+  return first?.with({ what: 'subscription', resourceNames: [...denials.keys()], operation: 'read' }) ?? null
 }
 
 function forWholeNames(pattern: RegExp): RegExp {

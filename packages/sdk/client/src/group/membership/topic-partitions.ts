@@ -1,4 +1,5 @@
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
+import { denialsAmong } from '../../cluster/metadata-refresher.ts'
 import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
 import type { SharedWork } from './classic-protocol.ts'
 import { CONSUMER_PROTOCOL } from './subscription-messages.ts'
@@ -22,6 +23,8 @@ export class TopicPartitions implements SharedWork {
   readonly protocolType = CONSUMER_PROTOCOL
   private readonly cluster: Cluster
   private readonly topics = new Map<string, Topic>()
+  /** Topics of other members that this client is not authorized to describe, and has warned about. */
+  private readonly denied = new Set<string>()
 
   constructor(cluster: Cluster) {
     this.cluster = cluster
@@ -35,8 +38,15 @@ export class TopicPartitions implements SharedWork {
       topic.refuted = new Set(claimed.filter((partition) => topic.refuted.has(partition)))
       topic.missing = [...new Set([...topic.missing, ...missing])].toSorted((a, b) => a - b)
     }
-    // This client assigns no partitions of a topic that another member reads but that it is not authorized to describe.
-    await this.cluster.update(topics)
+    const denials = denialsAmong(topics, await this.cluster.update(topics))
+    for (const name of topics) {
+      const denial = denials
+        .get(name)
+        ?.with({ what: `this member leads its group, and cannot assign all partitions of topic ${name}` })
+      if (denial === undefined) this.denied.delete(name)
+      else if (!this.denied.has(name)) this.cluster.world.warn('MILLRACE_NOT_AUTHORIZED', denial.message)
+    }
+    for (const name of denials.keys()) this.denied.add(name)
   }
 
   isOld(topic: string): boolean {

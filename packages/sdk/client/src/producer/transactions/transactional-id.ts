@@ -19,6 +19,7 @@ import { KafkaError, TimeoutError } from '../../errors.ts'
 import type { ProducerEpoch } from '../../records/batch-writer.ts'
 import { byTopic, nameOf, type TopicPartition } from '../../records/topic-partition.ts'
 import type { RetryPolicy } from '../../retry.ts'
+import { DENIAL_CODES } from '../../security/authorization-error.ts'
 import type { ProducerIds } from '../idempotence.ts'
 
 /** The APIs of one version of the protocol. */
@@ -186,7 +187,12 @@ export class TransactionalId implements ProducerIds {
     this.isUnused = errorCode === ErrorCode.NONE && this.protocol.raisesEpoch
     if (this.isUnused) this.producer = { producerId, producerEpoch }
     if (errorCode === ErrorCode.NONE) return true
-    if (!NOT_OPEN.has(errorCode)) checkResponse(response, this.name)
+    if (!NOT_OPEN.has(errorCode)) {
+      // A denied retry does not reveal whether an earlier attempt has committed.
+      if (outcome === 'commit' && this.commitsSent > 1 && errorCode === DENIAL_CODES['transactional-id'])
+        this.unanswered = 'commit'
+      throw responseError(response, this.name)
+    }
     if (outcome === 'commit') {
       await this.end('abort').catch(() => undefined)
       if (this.fenced === null) return false

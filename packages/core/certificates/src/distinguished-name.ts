@@ -1,5 +1,6 @@
-import { type DerValue, objectIdOf, partsOf, subjectNameOf, TAG } from '@millrace/certificates'
 import type { X509Certificate } from 'node:crypto'
+import { subjectNameOf } from './certificate.ts'
+import { type DerValue, objectIdOf, partsOf, TAG } from './der.ts'
 
 /** The names that Java writes; for other attributes it writes their OID and the encoded value. */
 const KEYWORDS: Readonly<Record<string, string>> = {
