@@ -8,7 +8,7 @@ let cluster: TestCluster
 const changes = (...args: string[]): Promise<Ended> => run(['changes', ...args, ...connectTo(cluster)])
 
 beforeAll(async () => {
-  cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' } })
+  cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' }, secured: false })
 })
 
 afterAll(() => cluster?.close())

@@ -34,7 +34,7 @@ describe('millrace chaos', () => {
     'names the missing ACL $operation on a $resourceType',
     async (missing) => {
       const acls = aclsFor({ user: 'chaos', kind: 'chaos' }).filter((acl) => !isDeepStrictEqual(acl, missing))
-      await using cluster = await createTestCluster({ nodes: 3, users: { chaos: 'secret' }, acls })
+      await using cluster = await createTestCluster({ users: { chaos: 'secret' }, acls })
       const file = propertiesFile(cluster.login('chaos'))
       const { code, stderr } = await runProcess([
         'chaos',
@@ -48,7 +48,7 @@ describe('millrace chaos', () => {
       expect(stderr).toMatch(
         new RegExp(`millrace acl add --user chaos --${missing.resourceType} \\S+ --allow ${missing.operation}`),
       )
-      expect(code).toBe(1)
+      expect(code).toBe(missing.operation === 'delete' ? 0 : 1)
     },
   )
 })

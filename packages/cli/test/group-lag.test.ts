@@ -71,9 +71,18 @@ describe('millrace group lag', () => {
   })
 
   it('uses the endpoints in --http instead of those that the brokers report', async () => {
-    const http = cluster.http.map((url) => url.replace('http://', '')).join(',')
+    const http = cluster.http.map((url) => new URL(url).host).join(',')
     const [port] = await freePorts(1)
-    const { code, stdout } = await run(['group', 'lag', 'late', '--http', http, '-b', `127.0.0.1:${port}`])
+    const { code, stdout } = await run([
+      'group',
+      'lag',
+      'late',
+      '--http',
+      http,
+      ...connectTo(cluster).slice(2),
+      '-b',
+      `127.0.0.1:${port}`,
+    ])
     expect([code, /orders/.test(stdout)]).toEqual([0, true])
   })
 

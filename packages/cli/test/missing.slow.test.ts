@@ -11,7 +11,7 @@ let cluster: TestCluster
 let at: string[]
 
 beforeAll(async () => {
-  cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' } })
+  cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' }, secured: false })
   at = connectTo(cluster)
 })
 

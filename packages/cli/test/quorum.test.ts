@@ -8,7 +8,7 @@ const quorum = (...args: string[]): Promise<Ended> => run(['quorum', ...args, ..
 
 beforeAll(async () => {
   const properties = { 'controller.quorum.voters': '1@node1:1' }
-  cluster = await createTestCluster({ nodes: 2, properties })
+  cluster = await createTestCluster({ nodes: 2, properties, secured: false })
 })
 
 afterAll(() => cluster?.close())

@@ -28,7 +28,7 @@ async function held(name: string): Promise<void> {
   await producer.send({ topic: name, value: 'x' })
   await producer.close()
   // Node 2 is known and does not answer any more.
-  cluster.network.cut('node1', 'node2', 'silent')
+  cluster.cut(1, 2, 'silent')
 }
 
 async function moved(topic: string): Promise<void> {
@@ -74,7 +74,7 @@ describe('millrace topic reassign', () => {
       expect(await replicas('held')).toEqual([[1]])
       expect((await reassign('held', '--cancel')).stderr).toBe('No reassignments of held are in progress.\n')
     } finally {
-      cluster.network.heal('node1', 'node2')
+      await cluster.heal(1, 2)
     }
   })
 
@@ -128,7 +128,13 @@ describe('millrace topic elect', () => {
     await broken.start(3)
     await broken.advance('10s')
     await expect.poll(async () => (await there.describeTopic('torn')).partitions[0]?.leader).toBe(-1)
-    const elected = await run(['topic', 'elect', 'torn', '--unclean', '-b', broken.bootstrap[0] as string])
+    const elected = await run([
+      'topic',
+      'elect',
+      'torn',
+      '--unclean',
+      ...connectTo(broken).with(1, broken.bootstrap[0] as string),
+    ])
     expect(elected.stderr).toBe('Records of torn-0 that only brokers that are offline have (2) are permanently lost.\n')
     expect(elected.stdout).toBe('Elected a leader of torn-0.\n')
   })

@@ -6,7 +6,7 @@ import { IoError } from '@millrace/base'
 import { createClient, type RestoreReport } from '@millrace/client'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connectTo, type Ended, ended, run, startProcess, watchOutput } from './command.ts'
+import { connectTo, propertiesFile, type Ended, ended, run, startProcess, watchOutput } from './command.ts'
 
 const TIERED = { 'remote.storage.enable': 'true' }
 const QUICK = {
@@ -270,9 +270,7 @@ describe('millrace restore', { timeout: 120_000 }, () => {
     const site = new Site()
     await using source = await createTestCluster({ topics: { _schemas: { partitions: 1 } } })
     await source.send('_schemas', [{ key: 'k', value: 'schema' }])
-    const file = join(new Site().directory, 'source.properties')
-    writeFileSync(file, `bootstrap.servers=${source.bootstrap.join()}`)
-    const lost = await site.cluster({ properties: { 'migration.source.config': file } })
+    const lost = await site.cluster({ properties: { 'migration.source.config': propertiesFile(source) } })
     const { topicId } = await source.client.admin.describeTopic('_schemas')
     const configs = { 'mirror.source': `${topicId}:_schemas` }
     await lost.client.admin.createTopic({ name: '_schemas', partitions: 1, configs })

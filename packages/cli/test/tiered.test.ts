@@ -11,7 +11,7 @@ let cluster: TestCluster
 const topic = (...args: string[]): Promise<Ended> => run(['topic', ...args, ...connectTo(cluster)])
 
 beforeAll(async () => {
-  cluster = await createTestCluster({ tieredStorage: true, http: true })
+  cluster = await createTestCluster({ tieredStorage: true, http: true, secured: false })
   const configs = ['remote.storage.enable=true', 'segment.bytes=1MiB', 'local.retention.bytes=1']
   await topic('create', 'events', ...configs.flatMap((config) => ['--config', config]))
   for (const value of VALUES) await cluster.send('events', [{ value }])

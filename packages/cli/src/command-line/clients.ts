@@ -139,6 +139,7 @@ const APPLICATION_KINDS: readonly ApplicationKind[] = [
   'console',
   'monitor',
   'migration',
+  'migration-back',
   'chaos',
 ]
 

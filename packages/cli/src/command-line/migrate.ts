@@ -27,6 +27,7 @@ export function addMigrate(program: Command): void {
     .description('cut over: make the copies writable, provided they have caught up (default: all)')
     .option('--dry-run', 'only report what blocks the promotion')
     .option('--source-is-lost', 'promote without contacting the source, and report possible data loss')
+    .option('--ignore-acl-errors', 'promote even if ACLs or quotas cannot be copied')
     .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that the brokers report)')
     .action(async (topics, options) => (await load()).promoteTopics(topics, options))
   withSource(migrate.command('back [topics...]'))

@@ -91,7 +91,11 @@ async function run(
       clients: {
         prefix: bootstrap === undefined ? 'chaos-' : `millrace-chaos-${seed}-`,
         deletesAll: bootstrap !== undefined,
-        onTrouble: (trouble) => log.write(`${JSON.stringify(trouble)}\n`),
+        onTrouble: (trouble) => {
+          log.write(`${JSON.stringify(trouble)}\n`)
+          if (trouble.client === 'cleanup')
+            printError(`The topics and groups of this run were not all deleted: ${trouble.message}\n`)
+        },
       },
     })
   } finally {

@@ -23,9 +23,10 @@ export class MachineHealth {
   private async refusalOf(caller: HttpCaller | null): Promise<HttpResponse | null> {
     for (const node of this.nodes) {
       const answer = await node.ask('/', caller)
-      if (answer !== null) return answer.status === 200 ? null : answer
+      // A node that is starting does not know them yet.
+      if (answer !== null && answer.status !== 503) return answer.status === 200 ? null : answer
     }
-    return problem(503, 'NO_NODE_ANSWERS', 'No node on this machine responds. Check their logs.')
+    return problem(503, 'NO_NODE_ANSWERS', 'No node on this machine is ready. Check their logs.')
   }
 
   private responseTo(path: string): Promise<HttpResponse> | HttpResponse {

@@ -19,6 +19,7 @@ export type ApplicationKind =
   | 'console'
   | 'monitor'
   | 'migration'
+  | 'migration-back'
   | 'chaos'
 
 /** An application and the resources that it uses. A name that ends with `*` is a prefix, and `*` alone stands for all names. */
@@ -95,7 +96,7 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     grants: [
       ['topic', '{topics}', ['read'], 'Jobs'],
       ['group', '{group}', ['read'], 'Membership and acknowledgements'],
-      ['group', '{group}', ['alter-configs'], 'The start position, the lock duration and the delivery limit'],
+      ['group', '{group}', ['alter-configs'], 'The start position, and reading the delivery limit'],
       OUTPUTS,
       DEAD_LETTERS,
     ],
@@ -105,7 +106,12 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     required: ['topics', 'deadLetterTopic'],
     grants: [
       ['topic', '{deadLetterTopic}', ['read'], 'Dead letters'],
-      ['topic', '{deadLetterTopic}.sent-back', ['create', 'read', 'write'], 'Progress'],
+      [
+        'topic',
+        '{deadLetterTopic}.sent-back',
+        ['create', 'read', 'write', 'describe-configs'],
+        'Progress, and whether it expires',
+      ],
       ['topic', '{topics}', ['write', 'describe-configs'], 'The records that are sent back, and their limits'],
       ['transactional-id', '{deadLetterTopic}.sent-back.*', ['write'], 'Transactions'],
     ],
@@ -163,6 +169,14 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ['topic', '{topics}', ['read', 'describe-configs'], 'Records and settings'],
       ['group', '*', ['describe'], 'Offsets'],
       ['cluster', CLUSTER, ['describe', 'describe-configs'], 'ACLs and quotas'],
+    ],
+  },
+  'migration-back': {
+    description: '`millrace migrate back`, on the source cluster',
+    required: ['topics'],
+    grants: [
+      ['topic', '{topics}', ['read', 'write'], 'Comparing and returning records'],
+      ['group', '*', ['read'], 'Offsets'],
     ],
   },
   chaos: {

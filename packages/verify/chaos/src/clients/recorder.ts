@@ -1,3 +1,4 @@
+import { findAuthorizationError } from '@millrace/client'
 import { Ledger, type Operation, type Place } from '@millrace/history-checker'
 import { SentValues } from './values.ts'
 
@@ -17,6 +18,7 @@ export class Recorder {
   readonly nowUs: () => number
   private readonly report: (trouble: ClientTrouble) => void
   private readonly lastMessages = new Map<string, string>()
+  private readonly denial = new AbortController()
   private successes = 0
 
   constructor(nowUs: () => number, report: (trouble: ClientTrouble) => void = () => undefined) {
@@ -27,6 +29,11 @@ export class Recorder {
   /** The number of operations and transactions that have succeeded. */
   get progress(): number {
     return this.successes
+  }
+
+  /** Aborted, with the error as its reason, when a client lacks an ACL. A run without that client would prove too little. */
+  get denied(): AbortSignal {
+    return this.denial.signal
   }
 
   /** Adds an operation that begins now. `end` must follow. */
@@ -60,6 +67,8 @@ export class Recorder {
 
   /** Reports an error, unless the client had the same one before. */
   trouble(client: string, error: unknown): void {
+    const denial = findAuthorizationError(error)
+    if (denial !== null) this.denial.abort(denial)
     const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
     if (this.lastMessages.get(client) === message) return
     this.lastMessages.set(client, message)

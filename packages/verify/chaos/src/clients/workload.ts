@@ -70,6 +70,10 @@ export class ClientWorkload implements Workload {
     return this.recorder.progress
   }
 
+  get denied(): AbortSignal {
+    return this.recorder.denied
+  }
+
   async start(): Promise<void> {
     await this.once((client) => createTopics(client, this.names))
     const { commits } = this
@@ -97,7 +101,8 @@ export class ClientWorkload implements Workload {
   }
 
   async readAll(timeoutMs: number): Promise<void> {
-    await readEverything(this.role('final', AbortSignal.timeout(Math.ceil(timeoutMs))), GROUPS)
+    const signal = AbortSignal.any([AbortSignal.timeout(Math.ceil(timeoutMs)), this.denied])
+    await readEverything(this.role('final', signal), GROUPS)
   }
 
   async close(): Promise<void> {

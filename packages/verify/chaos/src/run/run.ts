@@ -52,7 +52,7 @@ const FIRST_OPERATIONS = 100
 
 /**
  * Runs clients against a cluster while it injects faults, then heals all faults, reads everything and checks it. Rejects with `MillraceError` if the cluster does
- * not start.
+ * not start, and with the client's error if an ACL is missing.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const run = new ChaosRun(options)
@@ -97,7 +97,8 @@ class ChaosRun {
       random: new SeededRandom(`damage ${seed}`),
     })
     this.progressTimer = setInterval(() => this.reportProgress(), 1_000)
-    signal?.addEventListener('abort', () => this.ending.abort(), { once: true })
+    for (const one of [signal, this.workload.denied])
+      one?.addEventListener('abort', () => this.ending.abort(), { once: true })
     if (signal?.aborted === true) this.ending.abort()
   }
 
@@ -110,6 +111,7 @@ class ChaosRun {
     const unhealed = await this.heal()
     this.enter('reading')
     const unread = await this.readAll(healedUs)
+    this.workload.denied.throwIfAborted()
     const readUs = this.nowUs()
     this.enter('checking')
     const { environment, seed, version } = this.options
@@ -136,7 +138,11 @@ class ChaosRun {
 
   async close(): Promise<void> {
     clearInterval(this.progressTimer)
-    await this.workload.close().catch((error: Error) => this.onProblem(error.message))
+    await this.workload
+      .close()
+      .catch(({ message }: Error) =>
+        this.options.clients?.onTrouble?.({ client: 'cleanup', atUs: this.nowUs(), message }),
+      )
     await this.health[Symbol.asyncDispose]()
   }
 
