@@ -12,7 +12,7 @@ export type Page =
   | 'from-kafka'
   | 'disaster-recovery'
   | '../develop/schemas'
-  | '../develop/dead-letters'
+  | 'share-groups'
 
 const textOf = (page: Page): string =>
   readFileSync(fileURLToPath(new URL(`../../../../docs/operate/${page}.md`, import.meta.url)), 'utf8')

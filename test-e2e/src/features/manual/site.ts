@@ -46,13 +46,11 @@ export interface Load {
   topics(): Promise<readonly string[]>
   /** Resolves when more records are written. */
   more(): Promise<void>
-  close(): Promise<void>
 }
 
 const NO_LOAD: Load = {
   topics: () => Promise.resolve([]),
   more: () => Promise.resolve(),
-  close: () => Promise.resolve(),
 }
 
 export interface SiteOptions {
@@ -91,7 +89,6 @@ export class Site {
   readonly cut: boolean
   /** The environment of the commands. */
   readonly env: NodeJS.ProcessEnv
-  /** It is closed with the site. */
   load = NO_LOAD
 
   private constructor(cluster: ProcessCluster, connection: ClientOptions, { cut, security }: SiteOptions) {
@@ -230,7 +227,7 @@ export class Site {
     return running
   }
 
-  private shell(command: string, killAfterMs = 120_000): Running {
+  private shell(command: string, killAfterMs = 180_000): Running {
     const child = spawn('bash', ['-c', `exec ${command}`], {
       env: this.env,
       cwd: this.cluster.folder,
@@ -250,14 +247,13 @@ export class Site {
   /** Resolves when the controllers vote again, which one with a new disk does only after it has copied the metadata. */
   async allVote(): Promise<void> {
     await waitFor('three voters', 60_000, async () => {
-      const { voters, observers } = await this.view.ask((wire) => wire.quorum())
-      return (voters.length === VOTERS && !observers.some((id) => voters.includes(id))) || null
+      const { voters, observers } = await this.client.admin.quorum.describe()
+      return (voters.length === VOTERS && !observers.some(({ id }) => voters.some((voter) => voter.id === id))) || null
     })
   }
 
   /** With `keep`, the files and logs remain. */
   async close(keep?: boolean): Promise<void> {
-    await this.load.close()
     // After a failure there may be no cluster to which it could send a leave request.
     await this.client.close({ timeoutMs: 5_000 })
     await this.cluster.stop(keep)

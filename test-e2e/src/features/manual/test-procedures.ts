@@ -14,11 +14,16 @@ const REPEATED = ['interrupted and repeated', true] as const
 export function testProcedures(procedures: readonly Procedure[]): void {
   const isDeep = inject('depth') > 1
   let site: Site | undefined
-  let load: RecordLoad
+  let load: RecordLoad | undefined
   /** The procedure that has left `site` in order. */
   let passed: Procedure | undefined
 
-  afterAll(() => site?.close())
+  const close = async (): Promise<void> => {
+    await load?.close()
+    await site?.close()
+  }
+
+  afterAll(close)
 
   describe.each(procedures)('$name', (procedure) => {
     it.for(isDeep ? [UNDISTURBED, REPEATED] : [REPEATED])('%s', async ([, cut], context) => {
@@ -26,14 +31,14 @@ export function testProcedures(procedures: readonly Procedure[]): void {
       passed = undefined
       if (follows && site !== undefined) await site.allVote()
       else {
-        await site?.close()
+        await close()
         site = await Site.open({ ...procedure.site, settings: () => SETTINGS, cut })
         load = new RecordLoad(site)
         site.load = load
         await load.start()
       }
       await procedure.run(site, context)
-      expect(await load.lost()).toEqual([])
+      expect(await load?.lost()).toEqual([])
       passed = procedure
     })
   })

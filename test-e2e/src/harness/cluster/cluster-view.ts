@@ -18,6 +18,7 @@ export async function waitFor<T>(
   what: string,
   timeoutMs: number,
   look: () => Promise<T | null> | T | null,
+  pauseMs = 25,
 ): Promise<T> {
   const deadline = Date.now() + timeoutMs
   for (let trouble = ''; ;) {
@@ -29,7 +30,7 @@ export async function waitFor<T>(
       })
     if (found !== null) return found
     if (Date.now() > deadline) throw new Error(`${what}: timed out after ${timeoutMs} ms${trouble}`)
-    await sleep(25)
+    await sleep(pauseMs)
   }
 }
 

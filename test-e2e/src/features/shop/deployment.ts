@@ -1,0 +1,189 @@
+// The shop as an operator has it: a secured site, a database, and services that are started from a copy of their sources.
+import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { type Service, SERVICE_NAMES } from '../../../../examples/shop/src/layout.ts'
+import { query } from '../../../../examples/shop/src/run/database.ts'
+import { Shop } from '../../../../examples/shop/src/shop.ts'
+import type { Facts, Verdict } from '../../../../examples/shop/src/verdict/judge.ts'
+import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import type { NodeProgram } from '../../harness/cluster/node-program.ts'
+import { ADMIN_CONFIG, type Load, Site } from '../manual/site.ts'
+
+const EXAMPLE = join(import.meta.dirname, '../../../../examples/shop')
+const ORDERS_PER_SECOND = 10
+/** So many new orders and e-mails show that the shop works. */
+const PROGRESS = 10
+/** It detects a hang, also on a busy machine. */
+export const TIMEOUT_MS = 180_000
+/** The node of each site that is not started at first. */
+export const SPARE = 4
+
+export interface ShopSite {
+  readonly site: Site
+  /** Of all nodes, separated by commas. */
+  readonly registryUrl: string
+}
+
+/** Three nodes that require TLS, SCRAM and ACLs, with a directory as their bucket. */
+function openSite(settings: (id: number) => readonly string[], program?: NodeProgram): Promise<Site> {
+  return Site.open({
+    later: 1,
+    security: 'required',
+    cut: false,
+    ...(program !== undefined && { program }),
+    settings: ({ id }, folder) => {
+      const bucket = join(folder, 'bucket')
+      mkdirSync(bucket, { recursive: true })
+      return [`remote.log.storage.url=${pathToFileURL(bucket).href}`, ...settings(id)]
+    },
+  })
+}
+
+/** Reserves an address for the schema registry in each node. */
+export async function registryListeners(): Promise<{ listenerOf: (id: number) => string; registryUrl: string }> {
+  const listeners = (await freePorts(SPARE)).map((port) => `127.0.0.1:${port}`)
+  return {
+    listenerOf: (id) => listeners[id - 1] as string,
+    registryUrl: listeners.map((listener) => `https://${listener}`).join(),
+  }
+}
+
+/** Resolves when `isTrue` returns true. An error counts as false. */
+export async function until(what: string, isTrue: () => boolean | Promise<boolean>): Promise<void> {
+  await waitFor(what, TIMEOUT_MS, async () => (await isTrue()) || null, 200)
+}
+
+export class Deployment implements Load {
+  readonly shop: Shop
+  /** Has the ledger, and the properties file and the log of each service. */
+  readonly directory: string
+  /** Writes off what a failover has lost. */
+  amend = (facts: Facts): Facts => facts
+  #current: ShopSite
+  readonly #sites: Site[]
+
+  private constructor(shop: Shop, directory: string, first: ShopSite) {
+    this.shop = shop
+    this.directory = directory
+    this.#current = first
+    this.#sites = [first.site]
+    first.site.load = this
+  }
+
+  /** Starts the nodes, by default those of this checkout, and the services. */
+  static async open(databaseUrl: string, program?: NodeProgram): Promise<Deployment> {
+    const { listenerOf, registryUrl } = await registryListeners()
+    const site = await openSite((id) => [`schema.registry.listener=${listenerOf(id)}`], program)
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-shop-events-'))
+    try {
+      const [sources, adminConfig] = [join(directory, 'src'), join(directory, 'admin.properties')]
+      cpSync(join(EXAMPLE, 'src'), sources, { recursive: true })
+      copyFileSync(join(EXAMPLE, 'package.json'), join(directory, 'package.json'))
+      symlinkSync(join(EXAMPLE, 'node_modules'), join(directory, 'node_modules'))
+      copyFileSync(site.file(ADMIN_CONFIG), adminConfig)
+      const options = { directory, sources, adminConfig, registryUrl, databaseUrl }
+      const shop = await Shop.open({ ...options, ordersPerSecond: ORDERS_PER_SECOND })
+      shop.start()
+      return new Deployment(shop, directory, { site, registryUrl })
+    } catch (error) {
+      await site.close()
+      rmSync(directory, { recursive: true })
+      throw error
+    }
+  }
+
+  get site(): Site {
+    return this.#current.site
+  }
+
+  get registryUrl(): string {
+    return this.#current.registryUrl
+  }
+
+  /** The directories with the logs of the services and the nodes. */
+  get directories(): string[] {
+    return [this.directory, ...this.#sites.map(({ cluster }) => cluster.folder)]
+  }
+
+  /** Starts another site, which is closed with the shop. */
+  async addSite(settings: readonly string[]): Promise<Site> {
+    const site = await openSite(() => settings)
+    this.#sites.push(site)
+    return site
+  }
+
+  /** Lets later events and verdicts use this site. It does not move the services. */
+  switchTo(next: ShopSite): void {
+    this.#current = next
+    next.site.load = this
+    copyFileSync(next.site.file(ADMIN_CONFIG), join(this.directory, 'admin.properties'))
+  }
+
+  async topics(): Promise<readonly string[]> {
+    return (await this.site.client.admin.listTopics()).map(({ name }) => name)
+  }
+
+  /** Resolves when new orders have been placed, billed and confirmed by e-mail. */
+  async more(): Promise<void> {
+    const { shop } = this
+    const [before, placed] = [new Set(shop.ledger.orders().map(({ id }) => id)), shop.placed()]
+    await until('new orders', () => shop.placed() >= placed + PROGRESS)
+    await until('e-mails for new orders', () => shop.ledger.emails().filter((id) => !before.has(id)).length >= PROGRESS)
+  }
+
+  /** Resolves when all services work. */
+  async ready(): Promise<void> {
+    await this.more()
+    const reported = async (): Promise<string> =>
+      JSON.stringify(await query(this.shop.databaseUrl, 'SELECT sum(orders) FROM revenue'))
+    const before = await reported()
+    await until('new revenue in the database', async () => (await reported()) !== before)
+  }
+
+  verdict(): Promise<Verdict> {
+    return this.shop.verdict({ timeoutMs: TIMEOUT_MS, amend: this.amend })
+  }
+
+  /** How often each service has failed, so that its supervisor had to restart it. */
+  crashes(): Map<Service, number> {
+    const count = (service: Service): number =>
+      this.shop.output(service).match(/^The process exited with [1-9]/gm)?.length ?? 0
+    return new Map(SERVICE_NAMES.map((service) => [service, count(service)]))
+  }
+
+  async restart(service: Service, signal?: NodeJS.Signals): Promise<void> {
+    await this.shop.stop(service, signal)
+    this.shop.start(service)
+  }
+
+  /** Returns a function that resolves when the service has printed a text since this call. */
+  watch(service: Service): (text: string) => Promise<void> {
+    const from = this.shop.output(service).length
+    return (text) => until(`${service} to print "${text}"`, () => this.shop.output(service).includes(text, from))
+  }
+
+  read(file: string): string {
+    return readFileSync(join(this.directory, file), 'utf8')
+  }
+
+  /** Changes a file of `directory`. The services see that at their next start. */
+  edit(file: string, from: string | RegExp, to: string): void {
+    const text = this.read(file)
+    if (!(typeof from === 'string' ? text.includes(from) : from.test(text)))
+      throw new Error(`${file} does not contain ${String(from)}: adapt the event to the shop`)
+    writeFileSync(join(this.directory, file), text.replace(from, to))
+  }
+
+  /** With `keep`, the `directories` remain. */
+  async close(keep = false): Promise<void> {
+    try {
+      await this.shop.close()
+    } finally {
+      for (const site of this.#sites) await site.close(keep)
+      if (!keep) rmSync(this.directory, { recursive: true })
+    }
+  }
+}

@@ -1,0 +1,45 @@
+// All events, and the pairs of them that may happen at once.
+import { chanceOf } from '../../harness/cluster/chance.ts'
+import type { ShopEvent } from './event.ts'
+import { FAILOVER } from './failover.ts'
+import { MIGRATION } from './migration.ts'
+import { NODE_EVENTS, UPGRADE } from './node-events.ts'
+import { SERVICE_EVENTS } from './service-events.ts'
+import { TOPIC_EVENTS } from './topic-events.ts'
+
+/** In an order in which few shops suffice. */
+export const EVENTS: readonly ShopEvent[] = [
+  UPGRADE,
+  ...TOPIC_EVENTS,
+  ...SERVICE_EVENTS,
+  MIGRATION,
+  ...NODE_EVENTS,
+  FAILOVER,
+]
+
+/** The events of a name such as `kill-billing`, or `kill-billing+broker-killed` for two at once. */
+export function eventsNamed(names: string): ShopEvent[] {
+  const events = names.split('+').map((name) => {
+    const event = EVENTS.find((candidate) => candidate.name === name)
+    if (event === undefined)
+      throw new Error(`There is no event "${name}". Use one of: ${EVENTS.map((one) => one.name).join(', ')}.`)
+    return event
+  })
+  if (!canCoincide(events)) throw new Error(`The events of ${names} cannot happen at once.`)
+  return events
+}
+
+function canCoincide(events: readonly ShopEvent[]): boolean {
+  const needs = events.flatMap(({ name, exclusive = [] }) => [name, ...exclusive])
+  return new Set(needs).size === needs.length
+}
+
+/** An endless sequence that the seed determines. */
+export function* randomPairs(seed: number): Generator<readonly ShopEvent[], never> {
+  const chance = chanceOf(seed)
+  const pick = (): ShopEvent => EVENTS[Math.floor(chance() * EVENTS.length)] as ShopEvent
+  for (;;) {
+    const pair = [pick(), pick()]
+    if (canCoincide(pair)) yield pair
+  }
+}

@@ -1,0 +1,140 @@
+// The first site is lost with the shop's services, and they start again on a second one, as docs/operate/disaster-recovery.md says.
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'vitest'
+import { APPLICATIONS, TOPICS } from '../../../../examples/shop/src/layout.ts'
+import { query } from '../../../../examples/shop/src/run/database.ts'
+import type { Facts } from '../../../../examples/shop/src/verdict/judge.ts'
+import type { Site } from '../manual/site.ts'
+import { type Deployment, until } from './deployment.ts'
+import type { ShopEvent } from './event.ts'
+import { copyTopics, createUsers, openSecondSite, pointTo, prepareQueue, repeat, untilInStep } from './second-site.ts'
+
+const ORDER_ID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/
+
+/** By topic, the offsets of its partitions from which the promotion says that records are missing. */
+type Ends = ReadonlyMap<string, readonly number[]>
+
+interface Stored {
+  readonly partition: number
+  readonly offset: number
+  /** Its bytes, as Latin-1. */
+  readonly value: string
+}
+
+export const FAILOVER: ShopEvent = {
+  name: 'failover',
+  exclusive: ['cutover'],
+  isFinal: true,
+  run: async (deployment, others) => {
+    const first = deployment.site
+    const second = await openSecondSite(deployment)
+    await others
+    await deployment.ready()
+    await copyTopics(second.site)
+    await untilInStep(first, second.site)
+    await createUsers(deployment, second.site)
+
+    const lostNodes = await loseFirstSite(deployment, second.site)
+    const ends = await promote(second.site)
+    await Promise.all(lostNodes.map((id) => first.start(id)))
+    await checkEnds(first, second.site, ends)
+    await Promise.all(first.running().map((node) => node.kill('SIGKILL')))
+
+    deployment.switchTo(second)
+    deployment.amend = await writeOff(deployment)
+    await prepareQueue(second.site, '--to-earliest')
+    await recomputeRevenue(deployment)
+    for (const { user } of APPLICATIONS) pointTo(deployment, user, second)
+    deployment.shop.start()
+  },
+}
+
+/** The second site is paused first, so that there is something to lose. Returns the IDs of the lost nodes. */
+async function loseFirstSite({ shop, site: first }: Deployment, second: Site): Promise<number[]> {
+  const nodes = first.running()
+  await Promise.all(second.running().map((node) => node.kill('SIGSTOP')))
+  await first.more()
+  await Promise.all([...nodes.map((node) => node.kill('SIGKILL')), shop.stop(undefined, 'SIGKILL')])
+  await Promise.all(second.running().map((node) => node.kill('SIGCONT')))
+  return nodes.map(({ id }) => id)
+}
+
+async function promote(site: Site): Promise<Ends> {
+  const words = 'millrace migrate promote --source-is-lost'
+  await repeat(site, 'disaster-recovery', `${words} --dry-run`)
+  const { code, out, err } = await (await site.begun('disaster-recovery', words, { '--dry-run': '--json' })).ended
+  if (code !== 0) throw new Error(`"${words}" ended with ${code}: ${out}${err}`)
+  const losses = out
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as { topic: string; ends: number[] })
+  return new Map(losses.map(({ topic, ends }) => [topic, ends]))
+}
+
+/** Compares the copies with the disks of the lost site: exactly the records from the printed offsets on must be missing. */
+async function checkEnds(first: Site, second: Site, ends: Ends): Promise<void> {
+  // Compaction removes records only on the source.
+  const topics = TOPICS.filter(({ configs }) => configs?.['cleanup.policy'] !== 'compact')
+  await until('the lost site to serve its records', async () => {
+    for (const { name } of topics) await first.whole(name)
+    return true
+  })
+  for (const { name } of topics) {
+    const written = await read(first, name, { committedOnly: false })
+    const kept = written.filter(({ partition, offset }) => offset < (ends.get(name)?.[partition] ?? 0))
+    expect(await read(second, name, { committedOnly: false }), `the copy of ${name}`).toEqual(kept)
+    if (name === 'orders') expect(kept.length, 'the orders that were not lost').toBeLessThan(written.length)
+  }
+}
+
+async function read({ client }: Site, topic: string, options = { committedOnly: true }): Promise<Stored[]> {
+  const records: Stored[] = []
+  for await (const { partition, offset, value } of client.consumer({ assign: [{ topic }], until: 'end', ...options }))
+    records.push({ partition, offset, value: Buffer.from(value ?? []).toString('latin1') })
+  return records.toSorted((a, b) => a.partition - b.partition || a.offset - b.offset)
+}
+
+/**
+ * Derives from the promoted copies what must become of each order of the ledger, before any service runs there. An order is lost unless the copy has it.
+ * It keeps the invoice and the e-mail job that were copied, and gets another of each if billing's copied offset makes it read the order again.
+ */
+async function writeOff({ shop, site }: Deployment): Promise<(facts: Facts) => Facts> {
+  const idOf = ({ value }: Stored): string => ORDER_ID.exec(value)?.[0] ?? ''
+  const idsIn = async (topic: string): Promise<Set<string>> => new Set((await read(site, topic)).map(idOf))
+  const [orders, invoiced, queued] = await Promise.all([read(site, 'orders'), idsIn('invoices'), idsIn('emails')])
+  const offsets = await site.client.admin.groups.offsets('billing')
+  expect(offsets, "billing's offsets on the second site").not.toEqual([])
+  const resumesAt = (partition: number): number => offsets.find((one) => one.partition === partition)?.offset ?? 0
+  const reread = new Set(orders.filter(({ partition, offset }) => offset >= resumesAt(partition)).map(idOf))
+  const copied = new Set(orders.map(idOf))
+  const before = shop.ledger.orders()
+  const lost = new Set(before.map(({ id }) => id).filter((id) => !copied.has(id)))
+  const billedOnce = before.filter(({ id }) => copied.has(id) && !reread.has(id))
+  const lostInvoices = billedOnce.filter(({ id }) => !invoiced.has(id)).map(({ id, cents }) => ({ orderId: id, cents }))
+  const lostJobs = billedOnce.map(({ id }) => id).filter((id) => !queued.has(id))
+  const surplus = [...invoiced].filter((id) => lost.has(id) || reread.has(id))
+  return (facts) => {
+    // `delete` is true once for each order, so that any further invoice is still judged.
+    const pending = new Set(surplus)
+    return {
+      ...facts,
+      orders: facts.orders.filter(({ id }) => !lost.has(id)),
+      invoices: [...facts.invoices.filter(({ orderId }) => !pending.delete(orderId)), ...lostInvoices],
+      emailsSent: [...facts.emailsSent.filter((id) => !lost.has(id)), ...lostJobs],
+    }
+  }
+}
+
+/** The state, the offsets and the results of streams end at different moments, so the totals are computed again from the orders that are left. */
+async function recomputeRevenue({ shop, site, directory }: Deployment): Promise<void> {
+  const { admin } = site.client
+  await admin.groups.delete('revenue')
+  const topics = (await admin.listTopics()).map(({ name }) => name)
+  await admin.deleteTopics(topics.filter((name) => name.startsWith('revenue-')))
+  rmSync(join(directory, 'state'), { recursive: true })
+  await admin.groups.resetOffsets('connect-reports', { to: 'latest' })
+  await query(shop.databaseUrl, 'DELETE FROM revenue')
+  // The database has released the changes that only the lost site had received.
+  await query(shop.databaseUrl, 'UPDATE customers SET email = email')
+}

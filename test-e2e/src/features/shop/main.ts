@@ -1,0 +1,65 @@
+// Lets the shop of examples/shop live through events on a secured cluster, under load, with a verdict from its ledger after each.
+// Takes about 15 minutes for all events, and needs PostgreSQL.
+import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
+import { markdownTable } from '../../harness/report/markdown-table.ts'
+import type { ShopEvent } from './event.ts'
+import { EVENTS, eventsNamed, randomPairs } from './events.ts'
+import { EventRunner, type Outcome } from './runner.ts'
+
+const USAGE = `npm run e2e -- shop [options]
+
+  --event NAME  run this event, or two at once with NAME+NAME; may be repeated
+  --all         run every event (the default without --event and --pairs)
+  --pairs N     then run N random pairs of events at once
+  --seed N      selects the pairs (default 1)
+  --minutes N   begin no further pair after this time
+  --json        print the outcomes as JSON
+
+Events: ${EVENTS.map(({ name }) => name).join(', ')}`
+
+const run = program(USAGE, { event: [], all: false, pairs: '0', seed: '1', minutes: null, json: false })
+
+function* plan(): Generator<readonly ShopEvent[]> {
+  const [named, pairs, seed] = [run.values.event.map(eventsNamed), run.whole('pairs', 0), run.whole('seed', 0)]
+  const endMs = run.values.minutes === undefined ? Infinity : run.whole('minutes', 1) * 60_000
+  yield* named
+  if (run.values.all || named.length + pairs === 0) yield* EVENTS.map((event) => [event])
+  for (const pair of randomPairs(seed).take(pairs)) {
+    if (performance.now() > endMs) return
+    yield pair
+  }
+}
+
+function rowOf({ event, seconds, orders, crashes, problems }: Outcome): string[] {
+  const restarts = Object.entries(crashes).map(([service, count]) => `${service} ${count}`)
+  return [event, String(seconds), String(orders), restarts.join(', ') || '-', problems.length === 0 ? 'ok' : 'FAILED']
+}
+
+function report(outcome: Outcome): void {
+  const [event, seconds, orders, crashes, verdict] = rowOf(outcome)
+  run.say(`${event}: ${verdict} after ${seconds} s and ${orders} orders; crashes: ${crashes}`)
+  for (const problem of outcome.problems) run.say(`  ${problem}`)
+  if (outcome.problems.length === 0) return
+  run.say(`  The logs are in ${outcome.logs.join(' and ')}. To repeat it: npm run e2e -- shop --event ${event}`)
+}
+
+async function main(): Promise<boolean> {
+  const runner = new EventRunner()
+  cleanAtSignal(() => runner.close())
+  const outcomes: Outcome[] = []
+  try {
+    for (const events of plan()) {
+      run.say(`${events.map(({ name }) => name).join('+')} ...`)
+      const outcome = await runner.run(events)
+      outcomes.push(outcome)
+      report(outcome)
+    }
+  } finally {
+    await runner.close()
+  }
+  const table = markdownTable(['Event', 'Seconds', 'Orders', 'Crashes', 'Verdict'], outcomes.map(rowOf))
+  process.stdout.write(run.values.json ? `${JSON.stringify(outcomes)}\n` : `\n${table}\n`)
+  return outcomes.every(({ problems }) => problems.length === 0)
+}
+
+await exitWith(main())

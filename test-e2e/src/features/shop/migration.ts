@@ -1,0 +1,62 @@
+// The shop moves to a second secured cluster, as docs/operate/from-kafka.md says. Nothing may be lost or repeated.
+import { expect } from 'vitest'
+import { SUPPORT } from '../../../../examples/shop/src/layout.ts'
+import { type Deployment, type ShopSite, until } from './deployment.ts'
+import type { ShopEvent } from './event.ts'
+import {
+  copyTopics,
+  createUsers,
+  openSecondSite,
+  pointTo,
+  prepareQueue,
+  repeat,
+  untilInStep,
+  untilStatus,
+} from './second-site.ts'
+
+/** The services with a consumer group. They write, too, and have to wait for the promotion with that. */
+const CONSUMERS = { reports: 'connect-reports', revenue: 'revenue', billing: 'billing' } as const
+
+export const MIGRATION: ShopEvent = {
+  name: 'migration',
+  exclusive: ['cutover'],
+  run: async (deployment, others) => {
+    const first = deployment.site
+    const second = await openSecondSite(deployment)
+    // Until the cutover, changes are made on the source. They may create topics.
+    await others
+    await copyTopics(second.site)
+    await untilInStep(first, second.site)
+    await createUsers(deployment, second.site)
+    await cutOver(deployment, second)
+    expect(await second.site.run('from-kafka', 'millrace migrate verify')).toContain('all are the same')
+    // From here on, orders can only flow through the second site.
+    await Promise.all(first.running().map((node) => node.kill('SIGKILL')))
+  },
+}
+
+async function cutOver(deployment: Deployment, second: ShopSite): Promise<void> {
+  const { shop, site: first } = deployment
+  for (const [service, group] of Object.entries(CONSUMERS) as [keyof typeof CONSUMERS, string][]) {
+    await shop.stop(service)
+    await untilStatus(second.site, `the group ${group} to be ready`, ({ groups }) =>
+      groups.some((one) => one.group === group && one.state === 'ready'),
+    )
+    pointTo(deployment, service, second)
+    shop.start(service)
+  }
+  await until('the queue to finish its jobs', async () =>
+    (await first.client.admin.shareGroups.offsets('emails')).every(({ lag }) => lag === 0),
+  )
+  await shop.stop('emails')
+  for (const service of ['customers', 'checkout'] as const) {
+    pointTo(deployment, service, second)
+    await deployment.restart(service)
+  }
+  await untilInStep(first, second.site)
+  await prepareQueue(second.site, '--to-latest')
+  await repeat(second.site, 'from-kafka', 'millrace migrate promote', { ' --dry-run': '' })
+  for (const user of ['emails', SUPPORT.user]) pointTo(deployment, user, second)
+  shop.start('emails')
+  deployment.switchTo(second)
+}

@@ -1,0 +1,117 @@
+// What a migration and a failover have in common: a second secured site that copies the first.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { APPLICATIONS, SERVICES } from '../../../../examples/shop/src/layout.ts'
+import { clientProperties, createUser } from '../../../../examples/shop/src/run/access.ts'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import type { Page } from '../manual/page.ts'
+import { ADMIN_CONFIG, type Site } from '../manual/site.ts'
+import { type Deployment, registryListeners, type ShopSite, TIMEOUT_MS, until } from './deployment.ts'
+
+/** The settings of a service that do not depend on the cluster: those of a Connect worker. */
+const WORKER_SETTINGS = /^group\.id=[^]*/m
+
+const ALL_TOPICS = { " 'orders*'": '' }
+
+interface Status {
+  readonly copies: readonly { readonly topic: string; readonly state: string }[]
+  readonly groups: readonly { readonly group: string; readonly state: string }[]
+}
+
+/** Starts a site that copies all topics of the current one, as a user with the ACLs of a migration. */
+export async function openSecondSite(deployment: Deployment): Promise<ShopSite> {
+  const { site, registryUrl } = deployment
+  const password = await createUser(site.client, { user: 'migration', kind: 'migration', topics: ['*'] })
+  const source = site.file('source.properties')
+  writeFileSync(source, clientProperties(site.file(ADMIN_CONFIG), registryUrl, { user: 'migration', password }))
+  const second = await deployment.addSite([`migration.source.config=${source}`])
+  second.env['MILLRACE_MIGRATE_FROM'] = source
+  await repeat(second, 'from-kafka', 'millrace migrate plan', ALL_TOPICS)
+  await copyTopics(second)
+  return { site: second, registryUrl: await enableRegistry(second) }
+}
+
+/** Starts copying the topics that have no copy yet. */
+export async function copyTopics(site: Site): Promise<void> {
+  await repeat(site, 'from-kafka', 'millrace migrate start', ALL_TOPICS)
+}
+
+/** A registry that ran earlier would have created `_schemas`, and only a new topic can be a copy. Returns its URLs. */
+async function enableRegistry(site: Site): Promise<string> {
+  const { listenerOf, registryUrl } = await registryListeners()
+  for (const { id } of site.cluster.nodes) site.set(id, 'schema.registry.listener', listenerOf(id))
+  for (const { id } of site.running()) {
+    await site.stop(id)
+    await site.start(id)
+    await site.whole('_schemas')
+  }
+  return registryUrl
+}
+
+/** Repeats a command of the manual until it succeeds, as its page says. Returns what it printed then. */
+export function repeat(site: Site, page: Page, words: string, changes?: Record<string, string>): Promise<string> {
+  return waitFor(words, TIMEOUT_MS, () => site.run(page, words, changes), 1000)
+}
+
+export async function untilStatus(site: Site, what: string, isReached: (status: Status) => boolean): Promise<void> {
+  await until(what, async () => {
+    const printed = await site.run('from-kafka', 'millrace migrate status', { status: 'status --json' })
+    if (!isReached(JSON.parse(printed) as Status)) throw new Error(printed)
+    return true
+  })
+}
+
+/** Resolves when the second site follows the first, with all its current partitions and ACLs. */
+export async function untilInStep(first: Site, second: Site): Promise<void> {
+  const layoutOf = async ({ client }: Site): Promise<string[]> => {
+    const topics = (await client.admin.listTopics()).filter(({ name }) => !name.startsWith('__'))
+    const acls = await client.admin.acls.list()
+    return [
+      ...topics.map(({ name, partitions }) => `${partitions.length} partitions of ${name}`),
+      ...acls.map((acl) => JSON.stringify(acl)),
+    ]
+  }
+  await until('the same topics and ACLs on both sites', async () => {
+    const copied = new Set(await layoutOf(second))
+    const missing = (await layoutOf(first)).filter((item) => !copied.has(item))
+    if (missing.length > 0) throw new Error(`missing: ${missing.join(', ')}`)
+    return true
+  })
+  await untilStatus(second, 'copies that are in step', ({ copies }) => copies.every(({ state }) => state === 'in step'))
+}
+
+function passwordOf(deployment: Deployment, user: string): string {
+  return /password="([^"]*)"/.exec(deployment.read(`${user}.properties`))?.[1] ?? ''
+}
+
+/** Credentials are not copied. ACLs are. */
+export async function createUsers(deployment: Deployment, { client }: Site): Promise<void> {
+  const mechanism = 'SCRAM-SHA-512'
+  await client.admin.scram.set(
+    APPLICATIONS.map(({ user }) => ({ user, mechanism, password: passwordOf(deployment, user) })),
+  )
+}
+
+/** Points the properties file of a user to the site, from the next start of its service on. */
+export function pointTo(deployment: Deployment, user: string, { site, registryUrl }: ShopSite): void {
+  const file = `${user}.properties`
+  const login = { user, password: passwordOf(deployment, user) }
+  const worker = WORKER_SETTINGS.exec(deployment.read(file))?.[0] ?? ''
+  writeFileSync(
+    join(deployment.directory, file),
+    clientProperties(site.file(ADMIN_CONFIG), registryUrl, login) + worker,
+  )
+}
+
+/** Neither the settings nor the progress of a share group are copied. */
+export async function prepareQueue(site: Site, position: '--to-earliest' | '--to-latest'): Promise<void> {
+  const { group } = SERVICES.emails
+  await site.run('share-groups', 'millrace group reset-offsets thumbnails', {
+    thumbnails: group,
+    uploads: 'emails',
+    '--to-earliest': `${position} --share`,
+  })
+  await site.client.admin.configs.alter([
+    { type: 'group', name: group, changes: { 'share.isolation.level': 'read_committed' } },
+  ])
+}

@@ -1,0 +1,126 @@
+// Services that are killed or redeployed, or lose their password or a permission.
+import { randomBytes } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { connectionOptions, createClient, grantCommand } from '@millrace/client'
+import { expect } from 'vitest'
+import { APPLICATIONS, type Service, SERVICE_NAMES } from '../../../../examples/shop/src/layout.ts'
+import { type Deployment, until } from './deployment.ts'
+import type { ShopEvent } from './event.ts'
+
+function killed(service: Service): ShopEvent {
+  return {
+    name: `kill-${service}`,
+    run: async (deployment) => {
+      const printed = deployment.watch(service)
+      await until(`${service} to run`, () => deployment.shop.isRunning(service))
+      await deployment.restart(service, 'SIGKILL')
+      await printed('exited with SIGKILL')
+    },
+  }
+}
+
+/** Makes a version of a service that differs from all earlier ones. */
+type Change = (deployment: Deployment, service: Service, version: number) => Promise<void>
+
+function changedSource(from: RegExp, to: (version: number) => string): Change {
+  return async (deployment, service, version) => {
+    const [file, printed] = [`src/services/${service}.ts`, deployment.watch(service)]
+    deployment.edit(file, from, to(version))
+    deployment.edit(file, /^/, `console.log('version ${version} starts')\n`)
+    await deployment.restart(service)
+    await printed(`version ${version} starts`)
+  }
+}
+
+function changedConnector(setting: string): Change {
+  return async (deployment, service, version) => {
+    const worker = /^listeners=(.*)$/m.exec(deployment.read(`${service}.properties`))?.[1]
+    const url = `${worker}/connectors/${service}/config`
+    const configOf = async (): Promise<Record<string, string>> => {
+      const response = await fetch(url)
+      if (!response.ok) throw new Error(await response.text())
+      return (await response.json()) as Record<string, string>
+    }
+    const value = String(100 + version)
+    await until(`${service} to accept its configuration`, async () => {
+      const body = JSON.stringify({ ...(await configOf()), [setting]: value })
+      const response = await fetch(url, { method: 'PUT', headers: { 'content-type': 'application/json' }, body })
+      if (!response.ok) throw new Error(await response.text())
+      return true
+    })
+    await deployment.restart(service)
+    await until(`the new configuration of ${service}`, async () => (await configOf())[setting] === value)
+  }
+}
+
+const CHANGES: Readonly<Record<Service, Change>> = {
+  checkout: changedSource(/randomInt\(\d+, 20_000\)/, (version) => `randomInt(${100 + version}, 20_000)`),
+  customers: changedConnector('max.batch.size'),
+  // A new stateful step, with its internal topics.
+  revenue: changedSource(
+    /^const worker = /m,
+    (version) => `sales.keyBy(({ hour }) => hour).aggregate('added-${version}', { orders: count() })\n$&`,
+  ),
+  reports: changedConnector('batch.size'),
+  billing: changedSource(/value: \{ orderId, cents/, (version) => `$&, added${version}: true`),
+  emails: changedSource(/concurrency: \d+/, (version) => `concurrency: ${2 + (version % 7)}`),
+}
+
+let lastVersion = 1
+
+function redeployed(service: Service): ShopEvent {
+  return { name: `redeploy-${service}`, run: (deployment) => CHANGES[service](deployment, service, ++lastVersion) }
+}
+
+/** For each service, a permission without which no order gets through it. */
+const PERMISSIONS = {
+  checkout: ['orders', 'write'],
+  customers: ['customers', 'write'],
+  revenue: ['revenue', 'write'],
+  reports: ['revenue', 'read'],
+  billing: ['invoices', 'write'],
+  emails: ['emails', 'read'],
+} as const satisfies Record<Service, unknown>
+
+function aclRemoved(service: Service): ShopEvent {
+  const [topic, operation] = PERMISSIONS[service]
+  const changes = { orders: topic, alice: service, 'read,write': operation }
+  return {
+    name: `acl-${service}`,
+    run: async (deployment) => {
+      const { site } = deployment
+      const printed = deployment.watch(service)
+      await site.run('users-and-acls', 'millrace acl remove --topic orders', changes)
+      await printed(grantCommand(`User:${service}`, { resourceType: 'topic', resourceName: topic, operation }))
+      await site.run('users-and-acls', 'millrace acl add --topic orders', changes)
+    },
+  }
+}
+
+const passwordsRotated: ShopEvent = {
+  name: 'passwords-rotated',
+  run: async (deployment) => {
+    const { site } = deployment
+    for (const { user } of APPLICATIONS) {
+      const file = `${user}.properties`
+      const former = await connectionOptions(join(deployment.directory, file))
+      const password = randomBytes(16).toString('hex')
+      writeFileSync(site.file('password'), password)
+      await site.run('users-and-acls', 'millrace user add alice', { alice: `${user} --password-file password` })
+      deployment.edit(file, /password="[^"]*"/, `password="${password}"`)
+      const service = SERVICE_NAMES.find((name) => name === user)
+      if (service !== undefined) await deployment.restart(service)
+      await until(`the former password of ${user} to be rejected`, async () => {
+        await using client = createClient(former)
+        await expect(client.admin.describeCluster()).rejects.toThrow('invalid credentials')
+        return true
+      })
+    }
+  },
+}
+
+export const SERVICE_EVENTS: readonly ShopEvent[] = [
+  ...[killed, redeployed, aclRemoved].flatMap((event) => SERVICE_NAMES.map(event)),
+  passwordsRotated,
+]

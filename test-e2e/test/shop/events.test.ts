@@ -1,0 +1,31 @@
+// A few events on one shop. `npm run e2e -- shop` has all of them.
+import { afterAll, describe, expect, it } from 'vitest'
+import { eventsNamed, randomPairs } from '../../src/features/shop/events.ts'
+import { EventRunner } from '../../src/features/shop/runner.ts'
+
+describe('the shop on a secured cluster', () => {
+  const runner = new EventRunner()
+  afterAll(() => runner.close())
+
+  it.for(['schema-evolved', 'acl-billing+kill-revenue', 'broker-killed'])(
+    'agrees with its ledger after %s',
+    { timeout: 900_000 },
+    async (names) => {
+      const { orders, problems, logs } = await runner.run(eventsNamed(names))
+      expect(problems, `the logs are in ${logs.join(' and ')}`).toEqual([])
+      expect(orders).toBeGreaterThan(0)
+    },
+  )
+})
+
+describe('events at once', () => {
+  it('never take two nodes down', () => {
+    expect(() => eventsNamed('broker-killed+rolling-restart')).toThrow('cannot happen at once')
+  })
+
+  it('follow from the seed', () => {
+    const pairs = (seed: number): unknown[] => randomPairs(seed).take(5).toArray()
+    expect(pairs(1)).toEqual(pairs(1))
+    expect(pairs(1)).not.toEqual(pairs(2))
+  })
+})
