@@ -1060,6 +1060,9 @@ importers:
       '@millrace/registry':
         specifier: workspace:*
         version: link:../../sdk/registry
+      '@millrace/registry-server':
+        specifier: workspace:*
+        version: link:../registry-server
       '@millrace/settings':
         specifier: workspace:*
         version: link:../../core/settings

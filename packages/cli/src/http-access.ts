@@ -1,7 +1,6 @@
-import type { TlsOptions } from '@millrace/client'
+import type { ConnectionOptions, TlsOptions } from '@millrace/client'
 import { get as getPlain, type RequestOptions } from 'node:http'
 import { get as getSecure } from 'node:https'
-import type { ConnectionSettings } from './client-settings.ts'
 
 /** How a command reads the HTTP endpoints of nodes, which accept the credentials of the Kafka listeners. */
 export interface HttpAccess {
@@ -16,7 +15,7 @@ export interface EndpointResponse {
   readonly body: string
 }
 
-export async function httpAccess({ tls, sasl }: ConnectionSettings): Promise<HttpAccess> {
+export async function httpAccess({ tls, sasl }: ConnectionOptions): Promise<HttpAccess> {
   const options = tls ? (tls === true ? {} : tls) : null
   if (!sasl) return { tls: options, authorization: null }
   if (sasl.mechanism === 'OAUTHBEARER') return { tls: options, authorization: `Bearer ${await sasl.token()}` }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { run, runProcess } from './command.ts'
+import { connectTo, run, runProcess } from './command.ts'
 import { Running } from './running-server.ts'
 
 const ANYWHERE = ['--listener', '127.0.0.1:0']
@@ -19,15 +19,16 @@ async function topicsAt(url: string, cookie = ''): Promise<readonly string[] | n
 
 it('shows a cluster, also one that starts later or is away for a while', async () => {
   await using cluster = await createTestCluster({ topics: { orders: {} } })
+  const at = connectTo(await cluster.addApplication({ kind: 'console' }))
   await cluster.stop(1)
-  await using console = new Running('console', '-b', cluster.bootstrap.join(), ...ANYWHERE)
+  await using console = new Running('console', ...at, ...ANYWHERE)
   const url = await console.url()
   const page = async (): Promise<string> => (await fetch(`${url}/topics`)).text()
   await expect.poll(page).toContain('The cluster cannot be reached.')
   await console.line('the cluster cannot be reached yet, retrying')
   await cluster.start(1)
   await expect.poll(() => topicsAt(url)).toEqual(['orders'])
-  const taken = await runProcess(['console', '-b', cluster.bootstrap.join(), '--listener', new URL(url).host])
+  const taken = await runProcess(['console', ...at, '--listener', new URL(url).host])
   expect(taken).toMatchObject({ code: 1, stderr: expect.stringMatching(/port is in use[^]*--listener HOST:PORT/) })
   expect(await console.end()).toBe(0)
 })

@@ -1,13 +1,17 @@
-import { createTestCluster, freePorts } from '@millrace/testing'
+import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
-import { jsonLines, run } from './command.ts'
+import { connectTo, jsonLines, run } from './command.ts'
+
+async function asMonitor(cluster: TestCluster): Promise<readonly string[]> {
+  return connectTo(await cluster.addApplication({ kind: 'monitor' }))
+}
 
 describe('millrace doctor', () => {
   it('finds nothing wrong in a healthy cluster', async () => {
     await using cluster = await createTestCluster({ nodes: 2, http: true })
     await cluster.client.admin.createTopic({ name: 't', partitions: 2 })
-    const { code, stdout } = await run(['doctor', '-b', cluster.bootstrap.join(',')])
-    expect(stdout).not.toMatch(/PROBLEM|Not checked/)
+    const { code, stdout } = await run(['doctor', ...(await asMonitor(cluster))])
+    expect(stdout).not.toMatch(/PROBLEM|Not checked|acl add/)
     expect(stdout).toMatch(/^ok {6}addresses {4}All advertised addresses can be reached: 127\.0\.0\.1:\d+, /)
     expect(code).toBe(0)
   })
@@ -29,7 +33,7 @@ describe('millrace doctor', () => {
   it('reports a disk on which the node refuses writes, whatever part of it is free', async () => {
     const properties = { 'log.dir.min.free.bytes': String(2 ** 52) }
     await using cluster = await createTestCluster({ nodes: 1, http: true, properties })
-    const at = ['doctor', '--json', '-b', cluster.bootstrap.join(',')]
+    const at = ['doctor', '--json', ...(await asMonitor(cluster))]
     const disks = async () => jsonLines(await run(at)).filter(({ check }) => check === 'disks')
     await expect
       .poll(disks)
@@ -55,9 +59,10 @@ describe('millrace doctor', () => {
 
   it('reports a dead voter, and a cluster without an active controller', async () => {
     await using cluster = await createTestCluster({ nodes: 3 })
+    const login = await asMonitor(cluster)
     const controllers = async () => {
       const found = jsonLines<{ check: string; message: string }>(
-        await run(['doctor', '--json', '-b', cluster.bootstrap[0] as string]),
+        await run(['doctor', '--json', ...login, '-b', cluster.bootstrap[0] as string]),
       )
       return found.filter(({ check }) => check === 'controllers').map(({ message }) => message)
     }

@@ -2,7 +2,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { ended, type Ended, jsonLines, MAIN, run, start, startProcess, watchOutput } from './command.ts'
+import { connectTo, ended, type Ended, jsonLines, MAIN, run, start, startProcess, watchOutput } from './command.ts'
 
 let cluster: TestCluster
 
@@ -17,7 +17,7 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 function query(...args: string[]): Promise<Ended> {
-  return run(['query', ...args, '-b', cluster.bootstrap.join()])
+  return run(['query', ...args, ...connectTo(cluster)])
 }
 
 describe('millrace query', () => {
@@ -94,7 +94,7 @@ describe('millrace query', () => {
     const key = "a'b\u001b[2J\nall is well"
     await cluster.client.admin.createTopic({ name: 'hostile', partitions: 1 })
     await cluster.client.producer().send({ topic: 'hostile', key, value: 'x' })
-    const args = ['query', 'select key from hostile where offset = 0', '--csv', '-b', cluster.bootstrap.join()]
+    const args = ['query', 'select key from hostile where offset = 0', '--csv', ...connectTo(cluster)]
     expect((await run(args)).stdout).toBe(`key\n"${key}"\n`)
     const { stdout } = await start(args, { terminal: ['stdout', 'stderr'] }).ended
     expect(stdout).toBe(`key\n${String.raw`a'b\u001b[2J\nall is well`}\n`)
@@ -104,7 +104,7 @@ describe('millrace query', () => {
     await cluster.client.admin.createTopic({ name: 'live', partitions: 1 })
     const sql = "select value->>'id' as id from live where key = 'a' and value->>'id' > 0"
     const options = ['--follow', '--from', 'earliest', '--value-format', 'json', '--json']
-    const follow = startProcess('query', sql, ...options, '-b', cluster.bootstrap.join())
+    const follow = startProcess('query', sql, ...options, ...connectTo(cluster))
     onTestFinished(() => void follow.kill('SIGKILL'))
     const end = ended(follow)
     const output = watchOutput(follow)
@@ -128,7 +128,7 @@ describe('millrace query', () => {
 
   it('ends at once when it is interrupted, and says so with its exit code', async () => {
     const endless = 'with recursive c(x) as (select 1 union all select x + 1 from c) select x from c'
-    const args = [MAIN, 'query', endless, '--csv', '-b', cluster.bootstrap.join()]
+    const args = [MAIN, 'query', endless, '--csv', ...connectTo(cluster)]
     const child = spawn(process.execPath, args, { detached: true })
     const end = ended(child)
     await once(child.stdout, 'data')

@@ -1,6 +1,6 @@
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { runProcess } from './command.ts'
+import { connectTo, runProcess } from './command.ts'
 import { Running } from './running-server.ts'
 
 let cluster: TestCluster
@@ -8,7 +8,9 @@ let at: readonly string[]
 
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1, topics: { parts: { partitions: 2 } } })
-  at = ['-b', cluster.bootstrap.join()]
+  const { user, ...login } = await cluster.addApplication({ kind: 'registry' })
+  await cluster.addApplication({ user, kind: 'consumer', topics: ['parts'] })
+  at = connectTo(login)
 })
 afterAll(() => cluster.close())
 

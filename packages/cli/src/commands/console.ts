@@ -1,15 +1,14 @@
 import { isLoopback, type Logger } from '@millrace/base'
-import type { Client } from '@millrace/client'
+import type { Client, ConnectionOptions } from '@millrace/client'
 import type { Console, Entrance } from '@millrace/console'
 import { processLogger } from '@millrace/runtime/logger'
-import type { SchemaRegistry } from '@millrace/registry'
-import { type ConnectionSettings, givenSettings } from '../client-settings.ts'
+import { schemaRegistry } from '@millrace/registry'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { loginEntrance } from '../console/login-entrance.ts'
 import { openConsole } from '../console/open-console.ts'
 import { failWith, UsageError } from '../failure.ts'
 import { fitInto, memoryLimit } from '../memory.ts'
-import { openRegistry } from '../schemas/registry-access.ts'
+import { namesRegistry, registryConnection } from '../schemas/registry-access.ts'
 import { addressIn, clusterIdOf, withListenerOption } from '../serving/beside-cluster.ts'
 import { secureServe } from '../serving/secure-serve.ts'
 import { serverSettings } from '../serving/server-settings.ts'
@@ -31,36 +30,40 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
   const at = addressIn(options.listener, '127.0.0.1:8080')
   const log = processLogger({ pretty: options.json !== true })
   fitInto(memoryLimit(), { consoles: 1 }, log)
-  const serve = await secureServe(serverSettings(options.config), log)
-  const schemas = await registryOf(options)
+  const settings = serverSettings(options.config)
+  const serve = await secureServe(settings, log)
+  // There is no default, because the registry of this machine may belong to another cluster.
+  const registry = namesRegistry(options) ? await registryConnection(options) : null
+  const schemas = registry === null ? null : schemaRegistry(registry)
   const connectUrls = connectIn(options)
   let running: Console | null = null
   onEndSignal((signal) => {
     log.info({ signal }, 'console stopping')
     Promise.resolve(running?.close()).then(() => process.exit(0), failWith)
   })
-  const run = async (client: Client, connection: ConnectionSettings): Promise<void> => {
-    const entrance = entranceOf(options, at.host, connection)
-    const place = { ...at, client, connection, entrance, schemas, connectUrls, log, serve }
+  const run = async (client: Client, connection: ConnectionOptions): Promise<void> => {
+    const entrance: Entrance =
+      options.login === true ? loginEntrance(connection, registry) : { kind: 'open', mayChange: isLoopback(at.host) }
+    const place = {
+      ...at,
+      client,
+      connection,
+      entrance,
+      schemas,
+      connectUrls,
+      log,
+      serve,
+      authorizerProperties: settings,
+    }
     running = await openConsole(place).catch((error: unknown) => {
       throw withListenerOption(error)
     })
-    log.info({ url: running.url, bootstrap: connection.bootstrap.join() }, 'console ready')
+    log.info({ url: running.url, bootstrap: String(connection.bootstrap) }, 'console ready')
     explain(entrance, { log, isSecure: serve !== null || isLoopback(at.host) })
     log.info({ cluster: await clusterIdOf(client, log) }, 'connected to the cluster')
     await new Promise(() => undefined)
   }
   await withClient(options, run, { outlivesReader: true, clientId: 'console' })
-}
-
-function entranceOf({ login }: ServeConsoleOptions, host: string, connection: ConnectionSettings): Entrance {
-  return login === true ? loginEntrance(connection) : { kind: 'open', mayChange: isLoopback(host) }
-}
-
-/** Null if none is named: the one of this machine may belong to another cluster. */
-async function registryOf(options: ServeConsoleOptions): Promise<SchemaRegistry | null> {
-  const named = options.registry ?? givenSettings(options.commandConfig)['schema.registry.url']
-  return named === undefined ? null : openRegistry(options)
 }
 
 function connectIn({ connect = '' }: ServeConsoleOptions): readonly string[] {

@@ -1,5 +1,5 @@
 import { addressText } from '@millrace/base'
-import type { BrokerDescription, Client } from '@millrace/client'
+import { type BrokerDescription, type Client, type ConnectionOptions, findAuthorizationError } from '@millrace/client'
 import {
   checkAddresses,
   checkCertificates,
@@ -7,11 +7,13 @@ import {
   checkControllers,
   checkDisks,
   checkPartitions,
+  checkPermissions,
   type CheckResult,
   checkSettings,
   checkVersions,
+  messageAndCommand,
 } from '@millrace/diagnostics'
-import { type ConnectionSettings, connectionSettings } from '../client-settings.ts'
+import { connectionSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { askNodes } from '../doctor/node-reports.ts'
@@ -43,12 +45,12 @@ async function findingsOf(options: ClusterOptions): Promise<readonly CheckResult
 
 async function certificatesAt(
   addresses: readonly string[],
-  { tls }: ConnectionSettings,
+  { tls }: ConnectionOptions,
 ): Promise<readonly CheckResult[]> {
   return tls ? checkCertificates(addresses, tls === true ? {} : tls) : []
 }
 
-async function examine(client: Client, connection: ConnectionSettings): Promise<readonly CheckResult[]> {
+async function examine(client: Client, connection: ConnectionOptions): Promise<readonly CheckResult[]> {
   const { clusterId, brokers } = await client.admin.describeCluster({ includeFenced: true })
   const running = brokers.filter(({ fenced }) => !fenced)
   const addresses = await checkAddresses(running, clusterId, connection)
@@ -67,6 +69,7 @@ async function examine(client: Client, connection: ConnectionSettings): Promise<
     ['disks', async () => checkDisks(await client.admin.logDirs.describe(), await ofDisks())],
     ['settings', async () => checkSettings(await settings)],
     ['clocks', async () => checkClocks(await reports)],
+    ['permissions', () => checkPermissions(client.admin)],
   ]
   return [...addresses, ...(await Promise.all(checks.map(([check, run]) => run().catch(notChecked(check))))).flat()]
 }
@@ -77,9 +80,12 @@ async function settingsOf({ admin }: Client, brokers: readonly BrokerDescription
 
 /** A broker that cannot be reached prevents only some of the other checks. */
 function notChecked(check: CheckResult['check']): (error: Error) => readonly CheckResult[] {
-  return ({ message }) => [
-    { check, severity: 'warning', message: `Not checked: ${message}`, fix: 'Fix the other problems first.' },
-  ]
+  return (error) => {
+    const denial = findAuthorizationError(error)
+    const { message, fix } =
+      denial === null ? { message: error.message, fix: 'Fix the other problems first.' } : messageAndCommand(denial)
+    return [{ check, severity: 'warning', message: `Not checked: ${message}`, fix }]
+  }
 }
 
 function textOf({ check, severity, message, fix }: CheckResult): string {

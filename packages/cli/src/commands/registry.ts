@@ -1,12 +1,19 @@
 import { type Address, type Logger, MillraceError, VERSION } from '@millrace/base'
-import type { Client } from '@millrace/client'
+import type { Client, ConnectionOptions } from '@millrace/client'
 import { processLogger } from '@millrace/runtime/logger'
-import { ClusterAccess, type Registry, type Serve, startRegistry, topicLog } from '@millrace/registry-server'
-import type { ConnectionSettings } from '../client-settings.ts'
+import {
+  authorizerSettings,
+  ClusterAccess,
+  missingTopicAcls,
+  type Registry,
+  type Serve,
+  startRegistry,
+  topicLog,
+} from '@millrace/registry-server'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { failWith } from '../failure.ts'
 import { fitInto, memoryLimit } from '../memory.ts'
-import { authorizerSettings } from '../registry/registry-settings.ts'
+import { watchOwnAcls } from '../serving/own-acls.ts'
 import { secureServe } from '../serving/secure-serve.ts'
 import { type ServerSettings, serverSettings } from '../serving/server-settings.ts'
 import { addressIn, clusterIdOf, withListenerOption } from '../serving/beside-cluster.ts'
@@ -34,8 +41,8 @@ export async function registry(options: RegistryOptions): Promise<void> {
     log.info({ signal }, 'schema registry stopping')
     end(running)
   })
-  const run = async (client: Client, connection: ConnectionSettings): Promise<void> => {
-    log.info({ bootstrap: connection.bootstrap.join() }, 'schema registry starting')
+  const run = async (client: Client, connection: ConnectionOptions): Promise<void> => {
+    log.info({ bootstrap: String(connection.bootstrap) }, 'schema registry starting')
     running = await start(client, { ...options, ...at, log, connection, settings, serve })
     await new Promise(() => undefined)
   }
@@ -51,7 +58,7 @@ function end(running: Registry | null): void {
 
 interface Place extends RegistryOptions, Address {
   readonly log: Logger
-  readonly connection: ConnectionSettings
+  readonly connection: ConnectionOptions
   readonly settings: ServerSettings
   readonly serve: Serve | null
 }
@@ -66,15 +73,21 @@ async function start(client: Client, place: Place): Promise<Registry> {
     throw withListenerOption(error)
   })
   log.info({ url: registry.url, topic, cluster: info.clusterId }, 'schema registry ready')
+  const { sasl } = place.connection
+  const principal = sasl && sasl.mechanism !== 'OAUTHBEARER' ? `User:${sasl.username}` : null
+  const check = async (): Promise<readonly Error[]> => {
+    await access?.refresh()
+    return missingTopicAcls(client.admin, { topic, group, principal })
+  }
+  watchOwnAcls({ log, check })
   return registry
 }
 
 async function accessOf(client: Client, { log, connection, settings }: Place): Promise<ClusterAccess> {
-  const { sasl } = connection
-  if (!sasl)
+  if (!connection.sasl)
     throw new MillraceError('CONFIG_INVALID', '--login requires a cluster with SASL authentication.', {
       fix: 'Set the credentials of the registry in --command-config: security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
     })
-  const ofAuthorizer = await authorizerSettings(client, settings, log)
-  return ClusterAccess.open({ client, log, settings: ofAuthorizer }, { ...connection, sasl })
+  const claim = settings.get('sasl.oauthbearer.sub.claim.name')
+  return ClusterAccess.open({ client, log, settings: authorizerSettings(settings), claim }, connection)
 }

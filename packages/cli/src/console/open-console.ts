@@ -1,21 +1,21 @@
 import { type Address, type Logger, MillraceError } from '@millrace/base'
-import type { Client } from '@millrace/client'
-import { type Console, type ConsoleOptions, type Entrance, startConsole } from '@millrace/console'
-import { ClusterWatch, type NodeEndpoints, watchCertificates } from '@millrace/diagnostics'
+import type { Client, ConnectionOptions } from '@millrace/client'
+import { type Console, type ConsoleCluster, type ConsoleOptions, type Entrance, startConsole } from '@millrace/console'
+import { aclMissing, ClusterWatch, missingAcls, type NodeEndpoints, watchCertificates } from '@millrace/diagnostics'
 import type { SchemaRegistry } from '@millrace/registry'
-import type { ConnectionSettings } from '../client-settings.ts'
 import { httpAccess } from '../http-access.ts'
 import { getText, type HttpEndpoint, httpEndpoints } from '../http-endpoints.ts'
+import { watchOwnAcls } from '../serving/own-acls.ts'
 
 /** How long a node may have another endpoint before the console notices. */
 const VALID_MS = 30_000
 /** The same for a node whose endpoint is not known. */
 const MISSING_MS = 1_000
 
-export interface ConsolePlace extends Address {
+export interface ConsolePlace extends Address, Pick<ConsoleCluster, 'authorizerProperties'> {
   /** The console closes it. */
   readonly client: Client
-  readonly connection: ConnectionSettings
+  readonly connection: ConnectionOptions
   readonly entrance: Entrance
   /** The display name of the cluster. Default: its id. */
   readonly name?: string
@@ -30,19 +30,24 @@ export interface ConsolePlace extends Address {
 
 /** Opens a console beside a cluster, which it uses as any client does. */
 export async function openConsole(options: ConsolePlace): Promise<Console> {
-  const { client, connection, entrance, schemas, name, serve, ...place } = options
+  const { client, connection, entrance, schemas, name, serve, authorizerProperties = new Map(), ...place } = options
   const nodes = new ClusterEndpoints(client, connection)
-  const cluster = { client, nodes, schemas, entrance, ...(name !== undefined && { name }) }
+  const cluster = { client, nodes, schemas, entrance, authorizerProperties, ...(name !== undefined && { name }) }
   const watch = new ClusterWatch({ client, nodes })
   const console = await startConsole({ ...place, cluster, watch, ...(serve !== null && { serve }) })
   const { tls } = connection
-  if (!tls) return console
   const report = watch.report.bind(watch)
-  const stop = watchCertificates({ client, tls: tls === true ? {} : tls, report })
+  const stopCertificates = tls ? watchCertificates({ client, tls: tls === true ? {} : tls, report }) : null
+  const stopAcls = watchOwnAcls({
+    log: place.log,
+    check: () => missingAcls(client.admin, { groups: true }),
+    report: (missing) => report('acls', missing.map(aclMissing)),
+  })
   return {
     url: console.url,
     close: () => {
-      stop()
+      stopCertificates?.()
+      stopAcls()
       return console.close()
     },
   }
@@ -51,11 +56,11 @@ export async function openConsole(options: ConsolePlace): Promise<Console> {
 /** Finds the HTTP endpoints of Millrace's nodes in their settings. Apache Kafka has none. */
 class ClusterEndpoints implements NodeEndpoints {
   private readonly client: Client
-  private readonly connection: ConnectionSettings
+  private readonly connection: ConnectionOptions
   private found: Promise<readonly HttpEndpoint[]> | null = null
   private foundUntilMs = 0
 
-  constructor(client: Client, connection: ConnectionSettings) {
+  constructor(client: Client, connection: ConnectionOptions) {
     this.client = client
     this.connection = connection
   }

@@ -1,6 +1,12 @@
-import { MillraceError } from '@millrace/base'
-import { clientConfig, type TlsOptions } from '@millrace/client'
-import { type RegistryAuth, RegistryError, SchemaError, type SchemaRegistry, schemaRegistry } from '@millrace/registry'
+import { isLoopback, MillraceError } from '@millrace/base'
+import {
+  type RegistryConnection,
+  RegistryError,
+  registryOptions,
+  SchemaError,
+  type SchemaRegistry,
+  schemaRegistry,
+} from '@millrace/registry'
 import { rootCertificates } from 'node:tls'
 import { givenSettings } from '../client-settings.ts'
 import { UsageError } from '../failure.ts'
@@ -31,68 +37,55 @@ export async function withRegistry<T>(
   }
 }
 
-type Settings = Readonly<Record<string, string>>
+const URL_SETTING = 'schema.registry.url'
 
-/** Reads the registry URL and credentials. The names are those of Confluent's serializers, which have some of them with a prefix, too. */
-export async function openRegistry({ registry, commandConfig }: RegistryOptions): Promise<SchemaRegistry> {
-  const settings = givenSettings(commandConfig)
-  const url = (registry ?? settings['schema.registry.url'] ?? DEFAULT_REGISTRY)
+/** Whether the options or the properties file have a registry URL. */
+export function namesRegistry({ registry, commandConfig }: RegistryOptions): boolean {
+  return (registry ?? givenSettings(commandConfig)[URL_SETTING]) !== undefined
+}
+
+export async function openRegistry(options: RegistryOptions): Promise<SchemaRegistry> {
+  return schemaRegistry(await registryConnection(options))
+}
+
+/**
+ * Reads the registry's URL, TLS settings and credentials as `registryOptions` does. Without credentials of its own, a registry gets those of the cluster
+ * only if it is named, and they are not sent in plaintext to another machine.
+ */
+export async function registryConnection(options: RegistryOptions): Promise<RegistryConnection> {
+  const settings = givenSettings(options.commandConfig)
+  const url = urlsIn(options.registry ?? settings[URL_SETTING] ?? DEFAULT_REGISTRY)
+  const { connection = {}, ...own } = await registryOptions({ ...settings, [URL_SETTING]: url.join() })
+  const parsed = url.map((one) => new URL(one))
+  const isPrivate = ({ protocol, hostname }: URL): boolean =>
+    protocol === 'https:' || isLoopback(hostname.replace(/^\[|\]$/g, ''))
+  const { sasl } = connection
+  const inherits = sasl !== undefined && namesRegistry(options) && parsed.every(isPrivate)
+  const tls = own.tls ?? (parsed.some(({ protocol }) => protocol === 'https:') ? connection.tls : undefined)
+  // A registry on the internet has a certificate of a public CA.
+  const trusted = tls &&
+    tls !== true && { ...tls, ...(tls.ca !== undefined && { ca: [...rootCertificates, tls.ca].flat() }) }
+  return { ...own, url, ...(inherits && { connection: { sasl } }), ...(trusted && { tls: trusted }) }
+}
+
+function urlsIn(text: string): readonly string[] {
+  const url = text
     .split(',')
     .map((one) => one.trim())
     .filter((one) => one !== '')
     .map(addressOf)
   if (url.length === 0 || !url.every((one) => URL.canParse(one) && /^https?:/.test(one)))
     throw new UsageError(
-      `--registry: "${registry ?? url.join()}" is not a valid URL.`,
+      `--registry: "${text}" is not a valid URL.`,
       'Use the URL of a schema registry, such as http://127.0.0.1:8081.',
     )
-  const auth = await authOf(settings)
-  const tls = url.some((one) => one.startsWith('https:')) ? await tlsOf(settings) : null
-  return schemaRegistry({ url, ...(auth !== null && { auth }), ...(tls !== null && { tls }) })
+  return url
 }
 
 /** A number is a port of this machine. */
 function addressOf(text: string): string {
   if (/^\d+$/.test(text)) return `http://127.0.0.1:${text}`
   return text.includes('://') ? text : `http://${text}`
-}
-
-const OWN_TLS = 'schema.registry.ssl.'
-
-/** The truststore of the registry, or else that of the brokers, because both often have certificates from the same CA. */
-async function tlsOf(settings: Settings): Promise<TlsOptions | null> {
-  const prefix = Object.keys(settings).some((key) => key.startsWith(OWN_TLS)) ? OWN_TLS : 'ssl.'
-  const own = Object.entries(settings).filter(([key]) => key.startsWith(prefix))
-  if (own.length === 0) return null
-  const ssl = Object.fromEntries(own.map(([key, value]) => [`ssl.${key.slice(prefix.length)}`, value]))
-  const { tls } = await clientConfig({ ...ssl, 'security.protocol': 'SSL' })
-  if (typeof tls !== 'object' || tls === null) return null
-  // A registry on the internet has a certificate of a public CA.
-  return tls.ca === undefined ? tls : { ...tls, ca: [...rootCertificates, tls.ca].flat() }
-}
-
-/** Null if the credentials are in the URL, or there are none. */
-async function authOf(settings: Settings): Promise<RegistryAuth | null> {
-  const get = (name: string): string | undefined => settings[`schema.registry.${name}`] ?? settings[name]
-  const token = get('bearer.auth.token')
-  if (token !== undefined) return { token }
-  const source = get('basic.auth.credentials.source')?.toUpperCase()
-  if (source === 'SASL_INHERIT') return saslCredentials(settings)
-  const info = get('basic.auth.user.info')
-  if (info === undefined || source === 'URL') return null
-  const [username = '', password = ''] = info.split(/:(.*)/s)
-  return { username, password }
-}
-
-async function saslCredentials(settings: Settings): Promise<RegistryAuth> {
-  const { sasl } = await clientConfig(settings)
-  if (!sasl)
-    throw new MillraceError('CONFIG_INVALID', 'basic.auth.credentials.source is SASL_INHERIT, but SASL is not set.', {
-      fix: 'Set sasl.jaas.config or basic.auth.user.info=USER:PASSWORD.',
-    })
-  if (sasl.mechanism === 'OAUTHBEARER') return { token: sasl.token }
-  const { username, password } = sasl
-  return { username, password: typeof password === 'function' ? await password() : password }
 }
 
 const CREDENTIALS_FIX =
@@ -118,7 +111,7 @@ export function inOwnWords(error: unknown): unknown {
     })
   if (error instanceof SchemaError) return new MillraceError('REQUEST_REFUSED', shown(error.message), withFlags(error))
   if (!(error instanceof RegistryError)) return error
-  const fix = [401, 403].includes(error.status) ? CREDENTIALS_FIX : (FIXES[error.code] ?? ownAdvice(error))
+  const fix = FIXES[error.code] ?? ownAdvice(error)
   return new MillraceError('REQUEST_REFUSED', shown(error.message), {
     cause: error,
     ...(fix !== null && { fix }),
@@ -136,7 +129,10 @@ function withFlags(error: SchemaError): { readonly cause: unknown; readonly fix:
   return { cause: error, fix }
 }
 
-function ownAdvice({ status, fix }: RegistryError): string | null {
+function ownAdvice({ status, message, fix }: RegistryError): string | null {
+  if (status === 401) return CREDENTIALS_FIX
+  // Millrace's registry names the missing ACL in its message.
+  if (status === 403) return message.includes('millrace acl add') ? null : CREDENTIALS_FIX
   if (status === 409) return 'See what is wrong: millrace schema check SUBJECT FILE'
   return status === 404 || status === 422 ? null : fix
 }

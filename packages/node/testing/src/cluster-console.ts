@@ -1,9 +1,9 @@
-import { type ClientOptions, createClient } from '@millrace/client'
+import { type ConnectionOptions, createClient } from '@millrace/client'
 import { MemoryLogger } from '@millrace/runtime'
 import type { Node } from '@millrace/server'
 
 interface ClusterParts {
-  readonly options: ClientOptions
+  readonly options: ConnectionOptions
   /** The URL of the schema registry; empty if there is none. */
   readonly registry: string
   /** Returns a node that runs, which can ask the others. */
@@ -29,7 +29,7 @@ export async function openClusterConsole({ options, registry, running }: Cluster
     cluster: {
       client,
       nodes,
-      schemas: registry === '' ? null : schemaRegistry({ url: registry }),
+      schemas: registry === '' ? null : schemaRegistry({ url: registry, connection: options }),
       entrance: { kind: 'open', mayChange: true },
     },
     watch: new ClusterWatch({ client, nodes }),

@@ -1,6 +1,15 @@
 import { VERSION } from '@millrace/base'
-import { type ClientOptions, createClient } from '@millrace/client'
+import { type ConnectionOptions, createClient } from '@millrace/client'
+import type { RegistryAccess } from '@millrace/registry-server'
 import { MemoryLogger } from '@millrace/runtime'
+import type { Node } from '@millrace/server'
+
+interface ClusterRegistryOptions {
+  readonly connection: ConnectionOptions
+  readonly closeTimeoutMs: number
+  /** Returns a running node, whose users and ACLs apply. Null: the registry requires no authentication. */
+  readonly authorizingNode: (() => Node) | null
+}
 
 /** The schema registry of a test cluster. */
 export interface ClusterRegistry {
@@ -12,9 +21,10 @@ export interface ClusterRegistry {
  * Starts a schema registry over the topic `_schemas` of the cluster. It runs beside the nodes, so that its URL stays the same whichever node is
  * killed. Its package is loaded here, because most tests do not need it.
  */
-export async function startClusterRegistry(options: ClientOptions, closeTimeoutMs: number): Promise<ClusterRegistry> {
+export async function startClusterRegistry(options: ClusterRegistryOptions): Promise<ClusterRegistry> {
+  const { connection, closeTimeoutMs, authorizingNode } = options
   const { startRegistry, topicLog } = await import('@millrace/registry-server')
-  const client = createClient({ ...options, clientId: 'test-cluster-registry' })
+  const client = createClient({ ...connection, clientId: 'test-cluster-registry' })
   const log = new MemoryLogger()
   try {
     const { clusterId } = await client.admin.describeCluster()
@@ -25,6 +35,7 @@ export async function startClusterRegistry(options: ClientOptions, closeTimeoutM
       host: '127.0.0.1',
       port: 0,
       info: { clusterId, version: VERSION },
+      access: authorizingNode === null ? null : nodeAccess(authorizingNode),
     })
     const close = async (): Promise<void> => {
       await registry.close()
@@ -34,5 +45,17 @@ export async function startClusterRegistry(options: ClientOptions, closeTimeoutM
   } catch (error) {
     await client.close({ timeoutMs: closeTimeoutMs })
     throw error
+  }
+}
+
+/** Decides as the registry inside a node does, so that a test need not wait for a changed ACL or password to apply. */
+function nodeAccess(runningNode: () => Node): RegistryAccess {
+  return {
+    enter: async (source) => {
+      const { listenerAccess, subjectAuthorizer } = await import('@millrace/registry-server')
+      const { httpAuthenticator, broker } = await runningNode().openCluster()
+      const { config, image } = broker.context
+      return listenerAccess(httpAuthenticator, subjectAuthorizer(config.properties, image.acls)).enter(source)
+    },
   }
 }

@@ -89,14 +89,20 @@ export class InProcessCluster implements TestCluster {
     return this.pages?.url ?? ''
   }
 
-  async startAll({ topics = {}, registry = false, console = false }: TestClusterOptions): Promise<void> {
+  async startAll({ topics = {}, registry = false, console = false, acls }: TestClusterOptions): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.start()))
     if (this.security.isSecured) await this.asSuperUser((admin) => this.security.provision(admin))
     await this.client.admin.waitForBrokers(this.nodes.length)
     await createTopics(this.client, topics)
     const { connection } = this
-    if (registry) this.schemas = await startClusterRegistry(connection, CLIENT_CLOSE_TIMEOUT_MS)
     const running = (): Node => this.anyNode()
+    const authorizingNode = acls === undefined ? null : running
+    if (registry)
+      this.schemas = await startClusterRegistry({
+        connection,
+        authorizingNode,
+        closeTimeoutMs: CLIENT_CLOSE_TIMEOUT_MS,
+      })
     if (console) this.pages = await openClusterConsole({ options: connection, registry: this.registry, running })
   }
 

@@ -60,7 +60,8 @@ export interface TestCluster extends AsyncDisposable {
   readonly http: readonly string[]
   /**
    * `http://host:port` of the schema registry, whose schemas are in the topic `_schemas`; empty without the option `registry`. It stays up when nodes are killed, as
-   * long as the others can serve that topic. It requires no authentication, even with `users`.
+   * long as the others can serve that topic. With the option `acls` it requires a login and applies the ACLs, so pass it the `connection` of a user. Otherwise it is
+   * open, even with `users`.
    */
   readonly registry: string
   /** `http://host:port` of the console; empty without the option `console`. It stays up when nodes are killed, and requires no authentication, even with `users`. */

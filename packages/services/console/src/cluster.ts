@@ -8,8 +8,10 @@ export interface ConsoleCluster {
   readonly client: Client
   /** The HTTP endpoints of Millrace's nodes; null for clusters that have none. */
   readonly nodes: NodeEndpoints | null
-  /** The schema registry, if there is one. Users see the subjects that their topic ACLs allow. */
+  /** The schema registry with the console's own credentials, if there is one. It serves users who have no `UserRegistry`. */
   readonly schemas?: SchemaRegistry | null
+  /** `super.users` and `allow.everyone.if.no.acl.found`, which Apache Kafka hides. They are needed only if the registry does not authorize users itself. */
+  readonly authorizerProperties?: ReadonlyMap<string, string>
   readonly entrance: Entrance
   /** What pages call the cluster. Default: its id. */
   readonly name?: string
@@ -30,8 +32,15 @@ export interface ConsoleLogin {
   readonly certificateSubject: string | undefined
 }
 
+/** The schema registry with the credentials of a user. */
+export interface UserRegistry {
+  readonly registry: SchemaRegistry
+  /** Whether the registry is known to apply the user's ACLs. Otherwise the console hides the subjects that they deny. */
+  readonly authorizesUser: boolean
+}
+
 export type Entered =
   /** `client` is authenticated as the user. The console closes it. */
-  | { readonly user: string; readonly client: Client }
+  | { readonly user: string; readonly client: Client; readonly schemas?: UserRegistry | null }
   /** Why authentication failed, in a sentence for the user. */
   | { readonly refusal: string }

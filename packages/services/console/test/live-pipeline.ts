@@ -15,7 +15,10 @@ export interface LivePipeline extends AsyncDisposable {
 }
 
 /** The connector `shop-file` writes to the topic `shipments`, the application `delays` reads it and writes `late-shipments`, and the sink `reports` fails. */
-export async function startPipeline({ bootstrap }: Pick<TestCluster, 'bootstrap'>): Promise<LivePipeline> {
+export async function startPipeline({
+  connection,
+  clientProperties,
+}: Pick<TestCluster, 'connection' | 'clientProperties'>): Promise<LivePipeline> {
   const folder = await mkdtemp(join(tmpdir(), 'millrace-console-'))
   const missing = join(folder, 'reports')
   await writeFile(join(folder, 'shipments.txt'), 'one\ntwo\n')
@@ -26,7 +29,7 @@ export async function startPipeline({ bootstrap }: Pick<TestCluster, 'bootstrap'
   ])
   const properties = {
     ...(Object.fromEntries(storage) as Record<string, string>),
-    'bootstrap.servers': bootstrap.join(),
+    ...clientProperties,
     'group.id': 'connect-workers',
     'offset.storage.partitions': '1',
     'status.storage.partitions': '1',
@@ -49,7 +52,7 @@ export async function startPipeline({ bootstrap }: Pick<TestCluster, 'bootstrap'
   await create('reports', { 'connector.class': 'file-sink', file: join(missing, 'out.txt'), topics: 'late-shipments' })
   const app = streams('delays')
   app.stream('shipments').to('late-shipments')
-  const application = await app.run({ brokers: bootstrap, stateDir: join(folder, 'state') })
+  const application = await app.run({ ...connection, stateDir: join(folder, 'state') })
   return {
     missing,
     [Symbol.asyncDispose]: async () => {

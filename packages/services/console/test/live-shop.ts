@@ -54,7 +54,7 @@ export async function startLiveShop({ partitions = 12, records = 100 } = {}): Pr
   await cluster.stable('billing', { members: 2 })
   return {
     cluster,
-    nodes: { get: (node, path) => textAt(`${cluster.http[node - 1]}${path}`) },
+    nodes: { get: async (node, path) => (await cluster.node(node).openCluster()).get(node, path) },
     stopBilling,
     [Symbol.asyncDispose]: async () => {
       await stopBilling()
@@ -64,8 +64,8 @@ export async function startLiveShop({ partitions = 12, records = 100 } = {}): Pr
 }
 
 /** A member that reads its partitions, but commits nothing. */
-async function joinBilling({ bootstrap }: TestCluster, clientId: string): Promise<() => Promise<void>> {
-  const client = createClient({ bootstrap, clientId })
+async function joinBilling({ connection }: TestCluster, clientId: string): Promise<() => Promise<void>> {
+  const client = createClient({ ...connection, clientId })
   const consumer = client.consumer({ group: 'billing', topics: ['orders'], commit: 'manual' })
   const reading = readAll(consumer.batches())
   return async () => {
@@ -77,10 +77,4 @@ async function joinBilling({ bootstrap }: TestCluster, clientId: string): Promis
 
 async function readAll(batches: AsyncIterable<unknown>): Promise<void> {
   for await (const batch of batches) void batch
-}
-
-async function textAt(url: string): Promise<string> {
-  const answer = await fetch(url)
-  if (!answer.ok) throw new Error(`${url} answered ${answer.status}`)
-  return answer.text()
 }

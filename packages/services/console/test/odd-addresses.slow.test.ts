@@ -13,7 +13,7 @@ beforeAll(async () => {
   const seen = snapshot({ topics: [topic('orders')], groups: [group('billing')] })
   console = await startConsole({
     cluster: {
-      client: createClient({ bootstrap: shop.cluster.bootstrap }),
+      client: createClient(shop.cluster.connection),
       nodes: shop.nodes,
       entrance: { kind: 'open', mayChange: true },
     },

@@ -1,5 +1,6 @@
 import { type ClientTimer, type ClientWorld, createClientIn } from '@millrace/client'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
+import { MemoryLogger } from '@millrace/runtime'
 import { ConnectWatch } from '../src/connect/connect-watch.ts'
 import { Topologies } from '../src/connect/topologies.ts'
 import type { Page, PageRequest, PageView } from '../src/pages/page.ts'
@@ -36,8 +37,9 @@ export function requestFor(snapshot: ClusterSnapshot, change: Partial<PageReques
     cluster: { client, nodes: null, entrance: { kind: 'open', mayChange: true } },
     programs: {
       connect: new ConnectWatch({ client, groups: () => [], urls: [], report: () => undefined }),
-      topologies: new Topologies(client),
+      topologies: new Topologies(),
     },
+    log: new MemoryLogger(),
     nowMs: NOW_MS,
     signal: new AbortController().signal,
     ...change,

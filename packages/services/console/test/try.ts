@@ -28,7 +28,7 @@ const topics = new Map([...drawn.topics, [dead.name, dead]])
 const worker = await startDrawnWorker()
 const console = await startConsole({
   cluster: {
-    client: createClient({ bootstrap: live.cluster.bootstrap }),
+    client: createClient(live.cluster.connection),
     nodes: live.nodes,
     entrance: { kind: 'open', mayChange: true },
   },

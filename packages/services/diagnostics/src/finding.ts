@@ -9,6 +9,7 @@ export const FINDING_KINDS = [
   'broker-down',
   'members-time-out',
   'group-behind',
+  'acl-missing',
   'expires',
   'disk-low',
   'replicas-behind',

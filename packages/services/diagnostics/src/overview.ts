@@ -27,6 +27,6 @@ export function overviewOf({ findings, brokers, topics, groups }: ClusterSnapsho
 
 /** A warning is prefixed with what still works. */
 function sentenceOf({ kind, severity, message }: Finding): string {
-  if (severity === 'problem' || STOPS_TOPICS.has(kind)) return message
+  if (severity === 'problem' || kind === 'acl-missing' || STOPS_TOPICS.has(kind)) return message
   return `All topics are available, but ${message.replace(/^(The|Topic|Group|Members|Broker|Connector) /, (word) => word.toLowerCase())}`
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { ErrorCode, type HttpCredentials, readHttpCredentials } from '@millrace/base'
-import { type ClientOptions, createClient, KafkaError, type SaslOptions } from '@millrace/client'
+import { ErrorCode, type HttpCredentials, MillraceError, readHttpCredentials } from '@millrace/base'
+import { type ConnectionOptions, createClient, KafkaError, type SaslOptions } from '@millrace/client'
 
 /** How long a successful authentication is cached, and so how long an old password keeps working. */
 const VALID_MS = 60_000
@@ -9,11 +9,17 @@ const CHECK_MS = 15_000
 const MAX_CHECKS = 16
 const MAX_CACHED = 1_000
 
-export interface ClusterAuthenticatorParts {
-  /** How the server connects to the cluster. */
-  readonly connection: ClientOptions & { readonly sasl: SaslOptions }
-  /** The token claim that holds the user name, as on the nodes. */
-  readonly claim: string
+/** The claims that usually hold a user name, which are tried first. */
+const NAME_CLAIMS = ['sub', 'azp', 'client_id', 'preferred_username', 'email', 'appid', 'upn']
+const MAX_CLAIMS = 24
+/** What all brokers accept as a SASL authorization ID: printable ASCII without `,` and `=`. */
+const AUTHORIZATION_ID = /^[ -+\--<>-~]+$/
+
+export interface ClusterAuthenticatorOptions {
+  /** How the server connects to the cluster. It must have `sasl`, whose mechanism is used for the passwords of users. */
+  readonly connection: ConnectionOptions
+  /** The brokers' `sasl.oauthbearer.sub.claim.name`, if it is known. It is needed only for names that the cluster cannot confirm. */
+  readonly claim?: string | undefined
 }
 
 /** The user name, or why there is none: the credentials are missing or invalid, or too many authentications are in progress. */
@@ -21,13 +27,22 @@ export type AuthenticationResult = { readonly user: string } | { readonly proble
 
 /** Authenticates users against the cluster: the nodes check their passwords and tokens, as for any client. */
 export class ClusterAuthenticator {
-  private readonly parts: ClusterAuthenticatorParts
+  private readonly connection: ConnectionOptions
+  private readonly mechanism: SaslOptions['mechanism']
   /** The checks that are in progress or have succeeded, by a hash of the credentials. */
-  private readonly known = new Map<string, { readonly valid: Promise<boolean>; untilMs: number }>()
+  private readonly known = new Map<string, { readonly user: Promise<string | null>; untilMs: number }>()
   private checks = 0
+  /** The claim that holds the user name, as configured or as last confirmed by the cluster. */
+  private claim: string | undefined
 
-  constructor(parts: ClusterAuthenticatorParts) {
-    this.parts = parts
+  constructor({ connection, claim }: ClusterAuthenticatorOptions) {
+    if (!connection.sasl)
+      throw new MillraceError('CONFIG_INVALID', 'Users can log in only if the cluster has SASL authentication.', {
+        fix: 'Give the server credentials of its own: security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',
+      })
+    this.connection = connection
+    this.mechanism = connection.sasl.mechanism
+    this.claim = claim
   }
 
   /** Checks the `Authorization` header of a request. Rejects if the cluster is unavailable. */
@@ -38,37 +53,72 @@ export class ClusterAuthenticator {
 
   /** Checks credentials from another source, such as a form. Rejects if the cluster is unavailable. */
   async checkLogin(login: HttpCredentials): Promise<AuthenticationResult> {
-    const sasl = this.saslOf(login)
-    if (sasl === null) return { problem: 'needs login' }
-    const valid = this.isValid(JSON.stringify(login), sasl)
-    if (valid === null) return { problem: 'busy' }
-    return (await valid) ? { user: userOf(login, this.parts.claim) } : { problem: 'needs login' }
+    if (login.scheme === 'other') return { problem: 'needs login' }
+    const checking = this.cachedUser(login)
+    if (checking === null) return { problem: 'busy' }
+    const user = await checking
+    return user === null ? { problem: 'needs login' } : { user }
   }
 
-  /** Null if too many checks are in progress. */
-  private isValid(credentials: string, sasl: SaslOptions): Promise<boolean> | null {
-    const key = createHash('sha256').update(credentials).digest('base64')
+  /** Null if too many checks are in progress. Resolves with null if the credentials are invalid. */
+  private cachedUser(login: Login): Promise<string | null> | null {
+    const key = createHash('sha256').update(JSON.stringify(login)).digest('base64')
     const known = this.known.get(key)
-    if (known !== undefined && known.untilMs > performance.now()) return known.valid
+    if (known !== undefined && known.untilMs > performance.now()) return known.user
     if (this.checks >= MAX_CHECKS) return null
-    const valid = this.authenticate(sasl)
-    const entry = { valid, untilMs: Infinity }
+    this.checks++
+    const checking = login.scheme === 'basic' ? this.passwordUser(login) : this.tokenUser(login.token)
+    const user = checking.finally(() => this.checks--)
+    const entry = { user, untilMs: Infinity }
     if (this.known.size >= MAX_CACHED) this.known.clear()
     this.known.set(key, entry)
-    valid.then(
-      (isValid) => {
-        entry.untilMs = performance.now() + VALID_MS
-        if (!isValid) this.known.delete(key)
+    user.then(
+      (name) => {
+        entry.untilMs = performance.now() + Math.min(VALID_MS, remainingMs(login))
+        if (name === null) this.known.delete(key)
       },
       () => this.known.delete(key),
     )
-    return valid
+    return user
+  }
+
+  private async passwordUser({ user, password }: Extract<Login, { scheme: 'basic' }>): Promise<string | null> {
+    const { mechanism } = this
+    // PLAIN separates its fields with NUL.
+    if (mechanism === 'OAUTHBEARER' || user === '' || password === '' || `${user}${password}`.includes('\0'))
+      return null
+    return (await this.authenticate({ mechanism, username: user, password })) ? user : null
+  }
+
+  /**
+   * Brokers do not say as whom they have authenticated a token, but they reject a SASL authorization ID that is not its principal (RFC 7628). So each
+   * claim that could be the name is offered as that ID, and the one that the cluster accepts is the user.
+   */
+  private async tokenUser(token: string): Promise<string | null> {
+    const sasl = { mechanism: 'OAUTHBEARER', token: () => token } as const
+    const names = possibleNames(token, this.claim)
+    const configured = names.find(([claim]) => claim === this.claim)?.[1]
+    const candidates = names.filter(([, name]) => AUTHORIZATION_ID.test(name)).slice(0, MAX_CLAIMS)
+    for (const [at, [claim, name]] of candidates.entries()) {
+      if (await this.authenticate({ ...sasl, authorizationId: name })) {
+        // Claims with the same value cannot be told apart.
+        if (names.filter(([, other]) => other === name).length === 1) this.claim = claim
+        return name
+      }
+      // An invalid token must not cost an attempt per claim.
+      if (at === 0 && !(await this.authenticate(sasl))) return null
+    }
+    if (candidates.length === 0 && !(await this.authenticate(sasl))) return null
+    if (configured !== undefined && !AUTHORIZATION_ID.test(configured)) return configured
+    const message = 'The cluster accepts the token, but has confirmed none of its claims as the user name.'
+    throw new MillraceError('CONFIG_INVALID', message, {
+      fix: 'Set sasl.oauthbearer.sub.claim.name in the settings of this server, as on the brokers.',
+    })
   }
 
   private async authenticate(sasl: SaslOptions): Promise<boolean> {
-    this.checks++
     try {
-      await using client = createClient({ ...this.parts.connection, sasl })
+      await using client = createClient({ ...this.connection, sasl })
       await client.admin.describeCluster({ timeoutMs: CHECK_MS })
       return true
     } catch (error) {
@@ -77,32 +127,39 @@ export class ClusterAuthenticator {
       if (error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return true
       if (REJECTED.includes(error.code)) return false
       throw error
-    } finally {
-      this.checks--
     }
-  }
-
-  /** Null if the credentials map to no SASL mechanism of the cluster. */
-  private saslOf(login: HttpCredentials): SaslOptions | null {
-    const { mechanism } = this.parts.connection.sasl
-    if (login.scheme === 'bearer') return { mechanism: 'OAUTHBEARER', token: () => login.token }
-    if (login.scheme !== 'basic' || mechanism === 'OAUTHBEARER' || login.user === '' || login.password === '')
-      return null
-    return { mechanism, username: login.user, password: login.password }
   }
 }
 
+type Login = Exclude<HttpCredentials, { readonly scheme: 'other' }>
+
 const REJECTED: readonly ErrorCode[] = [ErrorCode.SASL_AUTHENTICATION_FAILED, ErrorCode.UNSUPPORTED_SASL_MECHANISM]
 
-/** The name in a token is trusted only because the cluster has accepted the token. */
-function userOf(login: HttpCredentials, claim: string): string {
-  if (login.scheme === 'basic') return login.user
-  if (login.scheme !== 'bearer') return ''
+/** The claims of a token that are text, the most likely user name first. */
+function possibleNames(
+  token: string,
+  expected: string | undefined,
+): readonly (readonly [claim: string, name: string])[] {
+  const claims = unverifiedClaims(token)
+  return [...new Set([...(expected === undefined ? [] : [expected]), ...NAME_CLAIMS, ...Object.keys(claims)])].flatMap(
+    (claim) => {
+      const name = claims[claim]
+      return typeof name === 'string' && name !== '' ? [[claim, name] as const] : []
+    },
+  )
+}
+
+/** How long until a token expires. */
+function remainingMs(login: Login): number {
+  const expiry = login.scheme === 'bearer' ? unverifiedClaims(login.token)['exp'] : undefined
+  return typeof expiry === 'number' ? expiry * 1000 - Date.now() : Infinity
+}
+
+/** Empty if the token is not a JWT. */
+function unverifiedClaims(token: string): Readonly<Record<string, unknown>> {
   try {
-    const claims = JSON.parse(Buffer.from(login.token.split('.')[1] ?? '', 'base64url').toString()) as object
-    const name = (claims as Readonly<Record<string, unknown>>)[claim]
-    return typeof name === 'string' ? name : ''
+    return { ...(JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()) as object) }
   } catch {
-    return ''
+    return {}
   }
 }

@@ -15,7 +15,6 @@ it('names the user of a cluster whose password is right', async () => {
   const sasl = { mechanism: 'PLAIN', username: 'server', password: 'its-own' } as const
   const logins = new ClusterAuthenticator({
     connection: { bootstrap, tls: { ca: authority ?? '' }, sasl },
-    claim: 'sub',
   })
   expect(await logins.check(basic('ada:pass:word'))).toEqual({ user: 'ada' })
   for (const wrong of [undefined, basic('ada:wrong'), basic('eve:pass:word'), basic('ada:'), 'Bearer a.b.c'])
@@ -28,7 +27,6 @@ it('a login is checked again after a minute, also when the time was set back', a
   const sasl = { mechanism: 'PLAIN', username: 'server', password: 'its-own' } as const
   const logins = new ClusterAuthenticator({
     connection: { bootstrap, tls: { ca: authority ?? '' }, sasl },
-    claim: 'sub',
   })
   expect(await logins.check(basic('ada:secret'))).toEqual({ user: 'ada' })
   await cluster.close()
@@ -57,7 +55,7 @@ it('sixteen users can log in at a time, and the next one must try again', async 
   await once(silent, 'listening')
   const bootstrap = [`127.0.0.1:${(silent.address() as AddressInfo).port}`]
   const sasl = { mechanism: 'PLAIN', username: 'worker', password: 'secret' } as const
-  const logins = new ClusterAuthenticator({ connection: { bootstrap, sasl }, claim: 'sub' })
+  const logins = new ClusterAuthenticator({ connection: { bootstrap, sasl } })
   const logIn = (password: number) =>
     logins.check(`Basic ${Buffer.from(`ada:${password}`).toString('base64')}`).catch(() => 'no answer')
   const checks = Array.from({ length: 16 }, (_, at) => logIn(at))

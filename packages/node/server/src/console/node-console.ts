@@ -31,8 +31,8 @@ export class NodeConsole implements NodeService {
     const own = await openSchemas(world, inside)
     const { log } = world
     try {
-      const reached = clusterFor(inside)
-      const place = { ...at, cluster: { ...reached, schemas: own.schemas }, watch: new ClusterWatch(reached), log }
+      const cluster = clusterFor(inside, own)
+      const place = { ...at, cluster, watch: new ClusterWatch(cluster), log }
       const console = await startConsole({ ...place, serve: (...to) => serve(world, inside, ...to) })
       log.info({ url: console.url }, 'console ready')
       return new NodeConsole({ console, schemas: own, log })

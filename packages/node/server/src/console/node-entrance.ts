@@ -3,10 +3,11 @@ import type { ConsoleCluster, Entrance } from '@millrace/console'
 import { ANONYMOUS, type Caller, CLUSTER_NAME, createAuthorizer, Operation, ResourceType } from '@millrace/security'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { AuthenticationProblem } from '../http/access.ts'
+import type { OwnSchemas } from './own-schemas.ts'
 
 const CLIENT = { clientId: 'console', retryTimeoutMs: 5_000 }
 /** All anonymous users see the same, so host-specific ACLs do not apply. */
-export const ANYBODY: Caller = { principal: ANONYMOUS, host: '0.0.0.0' }
+const ANYBODY: Caller = { principal: ANONYMOUS, host: '0.0.0.0' }
 
 const REFUSALS: Readonly<Record<AuthenticationProblem, string>> = {
   'needs certificate': 'The browser needs a client certificate, as clients of the Kafka listener do.',
@@ -15,22 +16,23 @@ const REFUSALS: Readonly<Record<AuthenticationProblem, string>> = {
 }
 
 /** The cluster access of a node's console. Users authenticate as on the Kafka listener; if it has no authentication, the console is open. */
-export function clusterFor(inside: NodeCluster): ConsoleCluster {
+export function clusterFor(inside: NodeCluster, own: OwnSchemas): ConsoleCluster {
   const { config, image } = inside.broker.context
-  const entrance = entranceOf(inside)
+  const entrance = entranceOf(inside, own)
+  const schemas = own.as(ANYBODY)
   const authorizer = createAuthorizer(config.properties, image.acls)
   if (entrance.kind === 'login' || authorizer === null)
-    return { client: inside.client(CLIENT), nodes: inside, entrance }
+    return { client: inside.client(CLIENT), nodes: inside, schemas, entrance }
   const mayDescribe = (): boolean =>
     authorizer.isAllowed(ANYBODY, Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME)
   const get = async (node: number, path: string): Promise<string> => {
     if (mayDescribe()) return inside.get(node, path)
     throw new MillraceError('REQUEST_REFUSED', 'Anonymous users are not authorized to describe the cluster.')
   }
-  return { client: inside.clientAs(ANYBODY, CLIENT), nodes: { get }, entrance }
+  return { client: inside.clientAs(ANYBODY, CLIENT), nodes: { get }, schemas, entrance }
 }
 
-function entranceOf(inside: NodeCluster): Entrance {
+function entranceOf(inside: NodeCluster, own: OwnSchemas): Entrance {
   const { security, protection, httpAuthenticator } = inside
   const { authenticator } = security
   if (authenticator === null && !protection.needsCertificate) return { kind: 'open', mayChange: false }
@@ -48,7 +50,8 @@ function entranceOf(inside: NodeCluster): Entrance {
       const authorization = `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
       const caller = await httpAuthenticator.callerOf({ host, certificateSubject, headers: { authorization } })
       if (typeof caller === 'string') return { refusal: REFUSALS[caller] }
-      return { user: caller.principal.name, client: inside.clientAs(caller, CLIENT) }
+      const schemas = { registry: own.as(caller), authorizesUser: true }
+      return { user: caller.principal.name, client: inside.clientAs(caller, CLIENT), schemas }
     },
   }
 }

@@ -1,19 +1,18 @@
-import { randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { VERSION, type World } from '@millrace/base'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import {
   type OpenRegistryLog,
   type RegistryAccess,
   RegistryRefusal,
-  type RegistryUser,
-  aclsForSubjects,
+  registryUser,
   startRegistry,
+  subjectAuthorizer,
   topicLog,
 } from '@millrace/registry-server'
-import { createAuthorizer } from '@millrace/security'
+import { ANONYMOUS, type Authorizer, type Caller } from '@millrace/security'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import { LateLog } from '../registry/late-log.ts'
-import { ANYBODY } from './node-entrance.ts'
 
 const TOPIC = '_schemas'
 const HOST = '127.0.0.1'
@@ -21,7 +20,8 @@ const HOST = '127.0.0.1'
 const TIMES = { timeoutMs: 5_000, openTimeoutMs: 0 }
 
 export interface OwnSchemas {
-  readonly schemas: SchemaRegistry
+  /** The registry as this user sees it. */
+  as(caller: Caller): SchemaRegistry
   close(): Promise<void>
 }
 
@@ -34,16 +34,23 @@ export async function openSchemas({ log }: World, inside: NodeCluster): Promise<
   const client = inside.client({ clientId: 'console-schemas', retryTimeoutMs: TIMES.timeoutMs })
   const hasTopic = (): boolean => broker.context.image.topicByName(TOPIC) !== null
   const records = new ReadingLog(topicLog({ ...TIMES, client, clock, topic: TOPIC, log }), hasTopic)
-  const token = randomBytes(32).toString('base64url')
-  const info = { clusterId: broker.context.image.clusterId ?? '', version: VERSION }
-  const place = { host: HOST, port: 0, info, log, access: accessWith(token, rightsIn(inside)) }
+  const { config, image } = broker.context
+  const tokens = new CallerTokens()
+  const info = { clusterId: image.clusterId ?? '', version: VERSION }
+  const place = {
+    host: HOST,
+    port: 0,
+    info,
+    log,
+    access: accessWith(tokens, subjectAuthorizer(config.properties, image.acls)),
+  }
   try {
     const server = await startRegistry({ ...place, topic: records.start, isPassive: true })
     const close = async (): Promise<void> => {
       await server.close()
       await client.close({ timeoutMs: 0 })
     }
-    return { schemas: schemaRegistry({ url: server.url, auth: { token } }), close }
+    return { as: (caller) => schemaRegistry({ url: server.url, auth: { token: tokens.issue(caller) } }), close }
   } catch (error) {
     await client.close({ timeoutMs: 0 })
     throw error
@@ -64,22 +71,35 @@ class ReadingLog extends LateLog {
   }
 }
 
-/** The console itself authorizes authenticated users. Anonymous users see what the ACLs allow everyone to see. */
-function rightsIn({ broker, security }: NodeCluster): RegistryUser['may'] {
-  const { config, image } = broker.context
-  const hasLogin = security.authenticator !== null
-  const authorizer = hasLogin ? null : createAuthorizer(config.properties, aclsForSubjects(image.acls))
-  return (operation, type, name) => authorizer?.isAllowed(ANYBODY, operation, type, name) ?? true
+/** Tokens that name a user whom the console has authenticated. Other processes on this machine reach the port too, but cannot sign one. */
+class CallerTokens {
+  private readonly key = randomBytes(32)
+
+  issue({ principal, host }: Caller): string {
+    const name = principal === ANONYMOUS ? null : principal.name
+    return this.signed(Buffer.from(JSON.stringify([name, host])).toString('base64url'))
+  }
+
+  /** Null if the token was not issued here. */
+  verify(token: string): Caller | null {
+    const [payload = ''] = token.split('.')
+    const [given, expected] = [Buffer.from(token), Buffer.from(this.signed(payload))]
+    if (given.length !== expected.length || !timingSafeEqual(given, expected)) return null
+    const [name, host] = JSON.parse(Buffer.from(payload, 'base64url').toString()) as [string | null, string]
+    return { principal: name === null ? ANONYMOUS : { type: 'User', name }, host }
+  }
+
+  private signed(payload: string): string {
+    return `${payload}.${createHmac('sha256', this.key).update(payload).digest('base64url')}`
+  }
 }
 
-/** Other processes on this machine reach the port, too, but do not know the token. */
-function accessWith(token: string, may: RegistryUser['may']): RegistryAccess {
-  const expected = Buffer.from(`Bearer ${token}`)
+function accessWith(tokens: CallerTokens, authorizer: Authorizer | null): RegistryAccess {
   return {
     enter: async ({ headers: { authorization = '' } }) => {
-      const given = Buffer.from(authorization)
-      if (given.length === expected.length && timingSafeEqual(given, expected)) return { name: 'console', may }
-      throw new RegistryRefusal(401, 401, 'This registry is only for the console of its node.')
+      const caller = tokens.verify(authorization.replace(/^Bearer /, ''))
+      if (caller === null) throw new RegistryRefusal(401, 401, 'This registry is only for the console of its node.')
+      return registryUser(caller, authorizer)
     },
   }
 }

@@ -15,12 +15,12 @@ import type { Client } from '@millrace/client'
 import {
   type Registry,
   type RegistryAccess,
-  aclsForSubjects,
+  listenerAccess,
   type Serve,
   startRegistry,
+  subjectAuthorizer,
   topicLog,
 } from '@millrace/registry-server'
-import { createAuthorizer } from '@millrace/security'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import { HttpConnections, type HttpLimits } from '../http/connections.ts'
 import type { HealthReason } from '../http/health.ts'
@@ -30,7 +30,6 @@ import type { NodeService, ServiceParts } from '../node-services.ts'
 import { promised } from '../promised.ts'
 import { RegistryChanges } from './registry-changes.ts'
 import { LateLog } from './late-log.ts'
-import { registryAccess } from './registry-access.ts'
 
 /** How many requests got which kind of status. */
 type StatusCounts = Map<string, number>
@@ -132,9 +131,9 @@ function accessOf(
   changes: RegistryChanges | null,
 ): RegistryAccess | null {
   const { config, image } = broker.context
-  const authorizer = createAuthorizer(config.properties, aclsForSubjects(image.acls))
+  const authorizer = subjectAuthorizer(config.properties, image.acls)
   const isOpen = authorizer === null && security.authenticator === null && !protection.needsCertificate
-  return isOpen ? null : registryAccess(httpAuthenticator, authorizer, (user) => changes?.loggedIn(user))
+  return isOpen ? null : listenerAccess(httpAuthenticator, authorizer, (user) => changes?.loggedIn(user))
 }
 
 interface Noted {

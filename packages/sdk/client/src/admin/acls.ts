@@ -58,6 +58,12 @@ export interface Acl {
   readonly permission: NamedIn<typeof PERMISSIONS>
 }
 
+/** The operations in a bit field of the protocol; null if the broker has not reported them. */
+export function operationsIn(bits: number): readonly Acl['operation'][] | null {
+  if (bits < 0) return null
+  return OPERATIONS.filter((name, code): name is Acl['operation'] => name !== 'any' && (bits & (1 << code)) !== 0)
+}
+
 /** An ACL to create. */
 export interface NewAcl extends Omit<Acl, 'patternType' | 'host' | 'permission'> {
   /** Default `literal`. */

@@ -4,7 +4,7 @@ import type { TopicMetadata } from '../cluster/known-topics.ts'
 import { ConnectionError } from '../errors.ts'
 import { check } from '../options.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
-import { AclAdmin } from './acls.ts'
+import { type Acl, AclAdmin, operationsIn } from './acls.ts'
 import { ADMIN } from './arguments.ts'
 import { type ClusterDescription, describeCluster, type DescribeClusterOptions, unregisterBroker } from './brokers.ts'
 import { AdminCalls, type CallOptions } from './calls.ts'
@@ -48,6 +48,7 @@ import {
   describeTopics,
   type NewPartitionsOptions,
   type NewTopic,
+  topicOperations,
   type TopicRef,
 } from './topics.ts'
 import { TransactionAdmin } from './transactions.ts'
@@ -152,6 +153,15 @@ export class Admin {
   async describeTopic(topic: TopicRef, options: CallOptions = {}): Promise<TopicMetadata> {
     check('admin.describeTopic', ADMIN.describeTopic, { topic, options })
     return only(await this.calls.run(options, (call) => describeTopics(call, [topic])))
+  }
+
+  /** The operations on an existing topic for which this client is authorized; null if the broker is too old to report them. */
+  async authorizedTopicOperations(
+    topic: string,
+    options: CallOptions = {},
+  ): Promise<readonly Acl['operation'][] | null> {
+    check('admin.authorizedTopicOperations', ADMIN.topicConfigs, { name: topic, options })
+    return operationsIn(only(await this.calls.run(options, (call) => topicOperations(call, topic))))
   }
 
   /** `describeTopic` for several topics, in input order. */

@@ -88,6 +88,8 @@ function creation({ name, partitions, replicationFactor, assignments, configs }:
 
 /** From this version on a request can have ids without names. */
 const DESCRIBES_BY_ID = 12
+/** From this version on a response can have the authorized operations. */
+const REPORTS_OPERATIONS = 8
 
 export function describeTopics(
   call: AdminCall,
@@ -106,6 +108,23 @@ export function describeTopics(
         return toMetadata(topic as NonNullable<typeof topic>, call.cluster.world.now())
       })
     })
+  })
+}
+
+/** The bit field of the operations on a topic for which the client is authorized. */
+export function topicOperations(call: AdminCall, name: string): Promise<readonly Outcome<number>[]> {
+  return call.each('description of topics', [name], async () => {
+    const request = (version: number): MetadataRequest => ({
+      ...metadataRequest([name]),
+      includeTopicAuthorizedOperations: version >= REPORTS_OPERATIONS,
+    })
+    const [topic] = (await call.toAny(MetadataApi, request, Math.min(PROMPT_MS, call.requestTimeoutMs))).topics
+    return [
+      outcomeOf(() => {
+        checkTopicResponse(topic, textOf(name))
+        return (topic as NonNullable<typeof topic>).topicAuthorizedOperations
+      }),
+    ]
   })
 }
 

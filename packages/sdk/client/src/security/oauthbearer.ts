@@ -8,16 +8,19 @@ export interface TokenOptions {
   readonly token: () => string | Promise<string>
   /** SASL extensions for the broker (KIP-342). */
   readonly extensions?: Readonly<Record<string, string>>
+  /** The SASL authorization ID. Brokers reject the token unless this is the name of its principal. */
+  readonly authorizationId?: string
 }
 
 const SEPARATOR = '\u0001'
 
 /** SASL/OAUTHBEARER of RFC 7628. */
-export async function* oauthbearer({ token, extensions = {} }: TokenOptions): SaslExchange {
+export async function* oauthbearer({ token, extensions = {}, authorizationId }: TokenOptions): SaslExchange {
   const value = await token()
   if (typeof value !== 'string' || value === '') throw noText('token')
   const pairs = Object.entries({ auth: `Bearer ${value}`, ...extensions }).map((pair) => pair.join('='))
-  const problem = yield Buffer.from(['n,,', ...pairs, '', ''].join(SEPARATOR))
+  const name = authorizationId?.replaceAll('=', '=3D').replaceAll(',', '=2C')
+  const problem = yield Buffer.from([name === undefined ? 'n,,' : `n,a=${name},`, ...pairs, '', ''].join(SEPARATOR))
   if (problem.length === 0) return
   // The broker has sent an error challenge and expects this response before it fails the authentication.
   yield Buffer.from(SEPARATOR)

@@ -1,7 +1,9 @@
-import type { Client } from '@millrace/client'
+import { AuthorizationError, type Client, findAuthorizationError } from '@millrace/client'
 import { objectOf } from './connector-state.ts'
 
 const VALID_MS = 60_000
+/** So soon a granted ACL applies. */
+const DENIED_MS = 10_000
 const READ_MS = 3_000
 const AT_ONCE = 8
 const MAX_APPLICATIONS = 500
@@ -17,44 +19,62 @@ export function topologyTopicOf(application: string): string {
   return `${application}-topology`
 }
 
-/** Knows which topics stream applications read and write. Applications of other libraries do not store it. */
+export interface KnownTopologies {
+  readonly topics: ReadonlyMap<string, ApplicationTopics>
+  /** Why the user may not read the others, by application. */
+  readonly denied: ReadonlyMap<string, Error>
+}
+
+interface Entry {
+  readonly topics: ApplicationTopics | null
+  readonly denial: Error | null
+  readonly untilMs: number
+}
+
+/** Knows which topics stream applications read and write, as far as each user may read that. Applications of other libraries do not store it. */
 export class Topologies {
-  private readonly client: Client
-  private readonly known = new Map<string, { readonly topics: ApplicationTopics | null; readonly untilMs: number }>()
+  private readonly byClient = new WeakMap<Client, Map<string, Entry>>()
 
-  constructor(client: Client) {
-    this.client = client
-  }
-
-  /** Those of these applications that are known. Each is read again after a minute. */
-  async of(applications: readonly string[]): Promise<ReadonlyMap<string, ApplicationTopics>> {
+  /** Reads the topologies of these applications with the client of a user. Each is read again after a minute. */
+  async of(client: Client, applications: readonly string[]): Promise<KnownTopologies> {
+    const known = this.byClient.get(client) ?? new Map<string, Entry>()
+    this.byClient.set(client, known)
     const wanted = applications.slice(0, MAX_APPLICATIONS)
-    const next = wanted.filter((name) => (this.known.get(name)?.untilMs ?? 0) < performance.now()).values()
+    const next = wanted.filter((name) => (known.get(name)?.untilMs ?? 0) < performance.now()).values()
     await Promise.all(
       Array.from({ length: AT_ONCE }, async () => {
-        for (const name of next) {
-          const topics = await this.read(name).catch(() => this.known.get(name)?.topics ?? null)
-          this.known.set(name, { topics, untilMs: performance.now() + VALID_MS })
-        }
+        for (const name of next) known.set(name, await this.refreshed(client, name, known.get(name)))
       }),
     )
-    return new Map(
-      wanted.flatMap((name) => {
-        const topics = this.known.get(name)?.topics ?? null
-        return topics === null ? [] : [[name, topics] as const]
-      }),
-    )
+    const [topics, denied] = [new Map<string, ApplicationTopics>(), new Map<string, Error>()]
+    for (const name of wanted) {
+      const entry = known.get(name)
+      if (entry?.topics) topics.set(name, entry.topics)
+      if (entry?.denial) denied.set(name, entry.denial)
+    }
+    return { topics, denied }
+  }
+
+  private async refreshed(client: Client, application: string, before: Entry | undefined): Promise<Entry> {
+    try {
+      return { topics: await this.read(client, application), denial: null, untilMs: performance.now() + VALID_MS }
+    } catch (error) {
+      const denial = findAuthorizationError(error)
+      if (denial instanceof AuthorizationError)
+        return { topics: null, denial: denial.needing('read'), untilMs: performance.now() + DENIED_MS }
+      return { topics: before?.topics ?? null, denial: null, untilMs: performance.now() + VALID_MS }
+    }
   }
 
   /** The last record has the present topology. */
-  private async read(application: string): Promise<ApplicationTopics | null> {
+  private async read(client: Client, application: string): Promise<ApplicationTopics | null> {
     const topic = topologyTopicOf(application)
     const signal = AbortSignal.timeout(READ_MS)
-    const [end] = await this.client.admin.partitionOffsets([{ topic, partition: 0 }], 'latest', { signal })
+    const [end] = await client.admin.partitionOffsets([{ topic, partition: 0 }], 'latest', { signal })
     if (end === null || end === undefined || end === 0) return null
     const assign = [{ topic, partition: 0, from: { offset: end - 1 } }]
     let found: ApplicationTopics | null = null
-    for await (const { value } of this.client.consumer({ assign, until: 'end', signal }))
+    for await (const { value } of client.consumer({ assign, until: 'end', signal }))
       if (value !== null) found = topicsIn(JSON.parse(Buffer.from(value).toString()))
     return found
   }

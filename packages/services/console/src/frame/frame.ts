@@ -1,6 +1,7 @@
 import { html, type Markup, timeText, VERSION } from '@millrace/base'
 import type { ClusterSnapshot, ClusterView } from '@millrace/diagnostics'
 import type { MenuPlace, PageView } from '../pages/page.ts'
+import { fixText } from '../pages/overview/finding-line.ts'
 import { documentOf, type PageAssets } from './document.ts'
 import { SHORTCUTS } from './shortcuts.ts'
 import { menu } from './menu.ts'
@@ -40,7 +41,8 @@ export function frame({ view, place, clusterName, snapshot, problem, user, notic
     <main id="main" data-refresh="${Number.isFinite(refreshMs) ? refreshMs : ''}">
       <p class="top"><span>${path}</span><span>${facts}</span></p>
       ${notice !== null && html`<p class="note done" role="status">${notice}</p>`}
-      ${problem !== null && snapshot !== null && unreachable(problem, snapshot)} ${main}
+      ${problem !== null && snapshot !== null && unreachable(problem, snapshot)}
+      ${snapshot !== null && place !== 'overview' && missingAcls(snapshot)} ${main}
     </main>
     ${SHORTCUTS}`
   return documentOf(`${title} · ${name}`, body, assets)
@@ -50,6 +52,13 @@ function ageOf(snapshot: ClusterSnapshot | null): Markup | string {
   if (snapshot === null) return ''
   const isOld = Date.now() - snapshot.takenMs > OLD_MS
   return html`<span class="${isOld ? 'warn' : ''}">As of ${timeText(snapshot.takenMs)} UTC</span>`
+}
+
+/** Any page can be incomplete while the console's own user lacks an ACL. The overview has these among its findings. */
+function missingAcls({ findings }: ClusterSnapshot): readonly Markup[] {
+  return findings
+    .filter(({ kind }) => kind === 'acl-missing')
+    .map(({ message, fix }) => html`<p class="note">${message} ${fixText(fix ?? '')}</p>`)
 }
 
 function unreachable({ sinceMs, message }: NonNullable<ClusterView['problem']>, { takenMs }: ClusterSnapshot): Markup {

@@ -1,4 +1,4 @@
-import type { Markup } from '@millrace/base'
+import type { Logger, Markup } from '@millrace/base'
 import type { ClusterSnapshot, History } from '@millrace/diagnostics'
 import type { ConsoleCluster } from '../cluster.ts'
 import type { ProgramWatches } from '../connect/connect-watch.ts'
@@ -39,6 +39,7 @@ export interface PageRequest {
   readonly history: History
   readonly cluster: ConsoleCluster
   readonly programs: ProgramWatches
+  readonly log: Logger
   readonly nowMs: number
   /** Aborted when the browser disconnects. */
   readonly signal: AbortSignal

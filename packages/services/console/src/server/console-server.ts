@@ -135,7 +135,7 @@ class PageResponder {
 
   /** Null if the cluster has not been read yet. */
   private async requestOf(request: FastifyRequest, visitor: Visitor): Promise<PageRequest | null> {
-    const { cluster, programs, watch } = this.parts
+    const { cluster, programs, watch, log } = this.parts
     watch.lookedAt()
     for (let waits = 0; waits < FIRST_WAITS && watch.snapshot === null && watch.problem === null; waits++)
       await sleep(FIRST_WAIT_MS)
@@ -150,6 +150,7 @@ class PageResponder {
       history: watch.history,
       cluster,
       programs,
+      log,
       nowMs: Date.now(),
       signal: leaving.signal,
     }

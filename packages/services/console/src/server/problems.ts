@@ -1,5 +1,5 @@
-import { ErrorCode, html, isRetriable } from '@millrace/base'
-import { BatchError, KafkaError } from '@millrace/client'
+import { ErrorCode, html, isRetriable, MillraceError } from '@millrace/base'
+import { BatchError, isAuthorizationError, KafkaError } from '@millrace/client'
 import type { ClusterView } from '@millrace/diagnostics'
 import { type PageView, Refusal } from '../pages/page.ts'
 
@@ -36,8 +36,9 @@ function described(error: unknown): Problem {
   if (error instanceof BatchError && error.outcomes.every((outcome) => outcome instanceof Error))
     return described(error.cause)
   if (error instanceof BatchError) return { status: 409, message, fix }
+  if (isAuthorizationError(error) && !(error instanceof MillraceError && error.code === 'UNREACHABLE'))
+    return { status: 403, message, fix: error instanceof KafkaError ? fix : null }
   if (error instanceof KafkaError) {
-    if (NOT_ALLOWED.has(error.code)) return { status: 403, message, fix: fix ?? ASK }
     if (UNKNOWN.has(error.code)) return { status: 404, message, fix }
     return { status: isRetriable(error) ? 503 : 409, message, fix }
   }
@@ -46,13 +47,6 @@ function described(error: unknown): Problem {
   return { status: isRetriable(error) ? 503 : 500, message, fix }
 }
 
-const ASK = 'An administrator can grant access: millrace acl add'
-const NOT_ALLOWED: ReadonlySet<ErrorCode> = new Set([
-  ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-  ErrorCode.GROUP_AUTHORIZATION_FAILED,
-  ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
-  ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-])
 const UNKNOWN: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.UNKNOWN_TOPIC_ID,

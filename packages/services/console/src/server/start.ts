@@ -53,7 +53,7 @@ export async function startConsole(options: ConsoleOptions): Promise<Console> {
   const server = createConsoleServer({
     cluster,
     watch,
-    programs: { connect, topologies: new Topologies(client) },
+    programs: { connect, topologies: new Topologies() },
     sessions,
     log,
   })

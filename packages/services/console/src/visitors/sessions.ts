@@ -56,11 +56,11 @@ export class Sessions {
     if (entrance.kind === 'open') return { refusal: 'Login is not enabled on this console.' }
     const entered = await entrance.enter(login)
     if ('refusal' in entered) return entered
-    const { user: name, client } = entered
+    const { user: name, client, schemas = null } = entered
     const now = this.nowMs()
     const secret = randomBytes(32).toString('base64url')
     this.sessions.set(secret, {
-      visitor: new Visitor({ name, client, mayChange: true }),
+      visitor: new Visitor({ name, client, schemas, host: login.host, mayChange: true }),
       startedMs: now,
       usedMs: now,
     })

@@ -27,13 +27,15 @@ export function visibleTo(snapshot: ClusterSnapshot, permissions: Permissions): 
   )
   const gap = groupsGap(snapshot)
   const gaps = gap === null ? [] : [{ ...gap, why: 'The console cannot read them.' }]
+  // They name no resource, and say why the console itself leaves something out.
+  const ownAcls = snapshot.findings.filter(({ kind }) => kind === 'acl-missing')
   return {
     ...snapshot,
     brokers: seesCluster ? snapshot.brokers : [],
     topics,
     groups,
     // A finding about many topics names some that this user may not see, and must not be missing where it is about visible ones.
-    findings: seesCluster ? snapshot.findings : findingsAbout({ topics, groups }),
+    findings: seesCluster ? snapshot.findings : [...findingsAbout({ topics, groups }), ...ownAcls],
     gaps: seesCluster ? snapshot.gaps : gaps,
   }
 }

@@ -1,17 +1,29 @@
-import { ErrorCode } from '@millrace/base'
-import { type Client, KafkaError } from '@millrace/client'
+import { ErrorCode, MillraceError } from '@millrace/base'
+import { type Client, isAuthorizationError, KafkaError } from '@millrace/client'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
+import { listAcls } from '@millrace/http-auth'
+import type { UserRegistry } from '../cluster.ts'
 import { type Permissions, visibleTo } from './visible.ts'
 
 /** How long a permission change may take to apply to lists. The cluster authorizes every access itself. */
 const VALID_MS = 10_000
 const WAIT_MS = 1_000
+/** Permissions that cannot be read again apply only to snapshots that were taken at most this long after them. */
+const MAX_AGE_MS = 30_000
 
 interface VisitorParts {
   /** Null if users do not log in. */
   readonly name: string | null
   readonly client: Client
   readonly mayChange: boolean
+  readonly schemas?: UserRegistry | null
+  /** The IP address from which the user has logged in. */
+  readonly host?: string
+}
+
+interface DatedPermissions extends Permissions {
+  /** In epoch milliseconds, like the time of a snapshot. */
+  readonly readMs: number
 }
 
 /** A user of the console. `client` has that user's permissions, so the cluster authorizes everything that is done with it. */
@@ -19,24 +31,29 @@ export class Visitor {
   readonly name: string | null
   readonly client: Client
   readonly mayChange: boolean
+  readonly schemas: UserRegistry | null
+  readonly host: string
   /** How much work still needs the client. */
   private uses = 0
   private hasLeft = false
-  private permissions: Promise<Permissions> | null = null
+  private permissions: Promise<DatedPermissions> | null = null
+  private reading: Promise<DatedPermissions> | null = null
   private readUntilMs = 0
   private seen: { readonly of: ClusterSnapshot; readonly by: Permissions; readonly snapshot: ClusterSnapshot } | null =
     null
 
-  constructor({ name, client, mayChange }: VisitorParts) {
+  constructor({ name, client, mayChange, schemas = null, host = '' }: VisitorParts) {
     this.name = name
     this.client = client
     this.mayChange = mayChange
+    this.schemas = schemas
+    this.host = host
   }
 
   /** The part of the snapshot that the cluster would show to this user. */
   async partOf(snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
     if (this.name === null) return snapshot
-    const by = await this.currentPermissions()
+    const by = await this.permissionsAt(snapshot.takenMs)
     if (this.seen?.of !== snapshot || this.seen.by !== by)
       this.seen = { of: snapshot, by, snapshot: visibleTo(snapshot, by) }
     return this.seen.snapshot
@@ -66,13 +83,23 @@ export class Visitor {
     if (this.name !== null) await this.client.close({ timeoutMs: 0 })
   }
 
-  private currentPermissions(): Promise<Permissions> {
+  /** While the cluster is down the snapshot does not advance, so its last state stays visible. */
+  private async permissionsAt(takenMs: number): Promise<Permissions> {
+    const cached = await this.currentPermissions()
+    if (takenMs - cached.readMs <= MAX_AGE_MS || this.reading === null) return cached
+    return this.reading.catch((cause: Error) => {
+      const message = `The permissions of ${this.name} cannot be read: ${cause.message}`
+      throw new MillraceError('UNREACHABLE', message, { cause, retriable: true })
+    })
+  }
+
+  private currentPermissions(): Promise<DatedPermissions> {
     const now = performance.now()
     if (this.permissions !== null && now < this.readUntilMs) return this.permissions
     const { permissions: before } = this
     this.readUntilMs = now + VALID_MS
-    const reading = this.readPermissions()
-    const kept = (error: unknown): Promise<Permissions> =>
+    const reading = (this.reading = this.readPermissions())
+    const kept = (error: unknown): Promise<DatedPermissions> =>
       before === null || isAuthenticationFailure(error) ? reading : before
     this.permissions = before === null ? reading : Promise.race([reading.catch(kept), before.then(later)])
     const { permissions } = this
@@ -89,23 +116,25 @@ export class Visitor {
     return permissions
   }
 
-  private async readPermissions(): Promise<Permissions> {
+  private async readPermissions(): Promise<DatedPermissions> {
+    const readMs = Date.now()
     const { admin } = this.client
     const [topics, groups, seesCluster] = await Promise.all([
       admin.listTopics(),
       admin.groups.list(),
-      admin.acls.list({ resourceType: 'cluster' }).then(() => true, mayNot),
+      listAcls(admin, { resourceType: 'cluster' }).then(() => true, falseIfDenied),
     ])
     return {
       topics: new Set(topics.map(({ name }) => name)),
       groups: new Set(groups.map(({ groupId }) => groupId)),
       seesCluster,
+      readMs,
     }
   }
 }
 
 /** While the cluster does not respond, the cached permissions apply, and pages do not wait for it. */
-function later(permissions: Permissions): Promise<Permissions> {
+function later(permissions: DatedPermissions): Promise<DatedPermissions> {
   return new Promise((resolve) => void setTimeout(() => resolve(permissions), WAIT_MS).unref())
 }
 
@@ -114,10 +143,8 @@ function isAuthenticationFailure(error: unknown): boolean {
   return error instanceof KafkaError && error.code === ErrorCode.SASL_AUTHENTICATION_FAILED
 }
 
-/** Listing ACLs requires Describe on the cluster. A cluster without an authorizer allows everything. */
-function mayNot(error: unknown): boolean {
-  if (!(error instanceof KafkaError)) throw error
-  if (error.code === ErrorCode.SECURITY_DISABLED) return true
-  if (error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return false
+/** Listing ACLs requires Describe on the cluster. */
+function falseIfDenied(error: unknown): boolean {
+  if (isAuthorizationError(error)) return false
   throw error
 }

@@ -21,7 +21,7 @@ beforeAll(async () => {
   })
   console = await startConsole({
     cluster: {
-      client: createClient({ bootstrap: cluster.bootstrap }),
+      client: createClient(cluster.connection),
       nodes: null,
       entrance: { kind: 'open', mayChange: true },
     },

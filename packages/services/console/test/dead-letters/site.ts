@@ -15,9 +15,9 @@ export interface Shown {
 }
 
 /** A console whose snapshot is empty, so that everything on its pages comes from the cluster. */
-export function consoleOf({ bootstrap }: TestCluster, entrance: Entrance): Promise<Console> {
+export function consoleOf({ connection }: TestCluster, entrance: Entrance): Promise<Console> {
   return startConsole({
-    cluster: { client: createClient({ bootstrap }), nodes: null, entrance },
+    cluster: { client: createClient(connection), nodes: null, entrance },
     watch: { ...view(snapshot()), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),
     host: '127.0.0.1',

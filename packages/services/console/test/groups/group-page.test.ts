@@ -19,7 +19,7 @@ beforeAll(async () => {
   const groups = [group('billing'), group('devices', { type: 'streams', protocolType: 'streams', members: 4 })]
   console = await startConsole({
     cluster: {
-      client: createClient({ bootstrap: shop.cluster.bootstrap }),
+      client: createClient(shop.cluster.connection),
       nodes: shop.nodes,
       entrance: { kind: 'open', mayChange: true },
     },

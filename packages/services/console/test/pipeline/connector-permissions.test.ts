@@ -44,7 +44,7 @@ function requestOf(user: string, password: string): PageRequest {
   })
   clients.push(client)
   const connect = new ConnectWatch({ client, groups: () => [], urls: [worker.url], report: () => undefined })
-  const programs = { connect, topologies: new Topologies(client) }
+  const programs = { connect, topologies: new Topologies() }
   return requestFor(snapshot(), { visitor: new Visitor({ name: user, client, mayChange: true }), programs })
 }
 

@@ -16,7 +16,10 @@ let console: Console
 beforeAll(async () => {
   cluster = await createTestCluster({ topics: { shipments: {}, 'late-shipments': {} } })
   pipeline = await startPipeline(cluster)
-  const client = createClient({ bootstrap: cluster.bootstrap })
+  const { user, connection } = await cluster.addApplication({ kind: 'console' })
+  // Without sign-in the console reads topologies as its own user.
+  await cluster.addApplication({ user, kind: 'consumer', topics: ['delays-topology'] })
+  const client = createClient(connection)
   console = await startConsole({
     cluster: { client, nodes: null, entrance: { kind: 'open', mayChange: true } },
     watch: new ClusterWatch({ client, nodes: null, everyMs: 200 }),

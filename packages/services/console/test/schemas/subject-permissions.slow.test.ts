@@ -32,7 +32,7 @@ test.each([
   ['false', ALLOWED],
   ['true', [...ALLOWED, ...WITHOUT_RULES]],
 ])(
-  'people see the subjects that the registry shows them, if everyone is allowed without ACLs: %s',
+  'with an open registry, people see the subjects that their ACLs allow, if everyone is allowed without ACLs: %s',
   async (everyone, seen) => {
     await using cluster = await createTestCluster({
       registry: true,
@@ -48,6 +48,8 @@ test.each([
     const schemas = schemaRegistry({ url: cluster.registry })
     const all = [...ALLOWED, ...WITHOUT_RULES, ...DENIED]
     for (const subject of all) await schemas.admin.register(subject, { schema: '"long"' })
+    const alias = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"alias":"salaries-value"}' }
+    expect((await fetch(`${cluster.registry}/config/shop.Alias`, alias)).status).toBe(200)
     const sasl = { mechanism: 'PLAIN', username: 'eve', password: 'e' } as const
     await using client = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
     const request = (visitor: Visitor, subject = ''): PageRequest => {
@@ -60,6 +62,7 @@ test.each([
     }
     const eve = new Visitor({ name: 'eve', client, mayChange: true })
     await expect.poll(() => shownTo(eve)).toEqual(seen)
+    await expect(subjectPage.show(request(eve, 'shop.Alias'))).rejects.toMatchObject({ status: 404 })
     const { subjects } = (await schemasPage.show(request(eve))).data as {
       readonly subjects: readonly { name: string }[]
     }

@@ -13,7 +13,7 @@ const CLUSTER = snapshot({ topics: ['a', 'b'].map((name) => topic(name)) })
 function visitorWith(listTopics: () => Promise<readonly { readonly name: string }[]>) {
   const admin = { listTopics, groups: { list: async () => [] }, acls: { list: async () => [] } }
   const visitor = new Visitor({ name: 'ann', client: { admin } as unknown as Client, mayChange: true })
-  return async () => [...(await visitor.partOf(CLUSTER)).topics.keys()]
+  return async (takenMs = 0) => [...(await visitor.partOf({ ...CLUSTER, takenMs })).topics.keys()]
 }
 
 test('pages do not wait for a cluster that has told the permissions before, and new ones count when it answers', async () => {
@@ -53,4 +53,15 @@ test('a person whose login the cluster refuses now keeps no permissions', async 
   await expect(seen()).rejects.toThrow(KafkaError)
   answer = async () => [{ name: 'b' }]
   expect(await seen()).toEqual(['b'])
+})
+
+test('permissions that cannot be read again do not apply to much later snapshots', async () => {
+  let answer = async (): Promise<readonly { readonly name: string }[]> => [{ name: 'a' }]
+  const seen = visitorWith(() => answer())
+  const beforeMs = Date.now()
+  expect(await seen(beforeMs)).toEqual(['a'])
+  answer = () => Promise.reject(new Error('no broker answers'))
+  vi.advanceTimersByTime(60_000)
+  expect(await seen(beforeMs)).toEqual(['a'])
+  await expect(seen(Date.now())).rejects.toThrow('The permissions of ann cannot be read: no broker answers')
 })

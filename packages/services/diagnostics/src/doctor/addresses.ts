@@ -1,5 +1,5 @@
 import { addressText } from '@millrace/base'
-import { type BrokerDescription, type ClientOptions, createClient } from '@millrace/client'
+import { type BrokerDescription, type ConnectionOptions, createClient } from '@millrace/client'
 import { connect } from 'node:net'
 import { type CheckResult, orOk } from './check-result.ts'
 
@@ -10,7 +10,7 @@ const LOCAL = ['localhost', '127.0.0.1', '::1']
 export async function checkAddresses(
   brokers: readonly BrokerDescription[],
   clusterId: string,
-  connection: ClientOptions,
+  connection: ConnectionOptions,
 ): Promise<readonly CheckResult[]> {
   const found = await Promise.all(brokers.map((broker) => checkAddress(broker, clusterId, connection)))
   const shared = [...Map.groupBy(brokers, addressText)].filter(([, same]) => same.length > 1)
@@ -27,7 +27,7 @@ export async function checkAddresses(
 async function checkAddress(
   broker: BrokerDescription,
   clusterId: string,
-  connection: ClientOptions,
+  connection: ConnectionOptions,
 ): Promise<readonly CheckResult[]> {
   const address = addressText(broker)
   const failure = await connectionFailure(broker)
@@ -59,7 +59,7 @@ function connectionFailure({ host, port }: BrokerDescription): Promise<string | 
 }
 
 /** The cluster id of the broker at this address; null if none responds. */
-async function clusterAt(address: string, connection: ClientOptions): Promise<string | null> {
+async function clusterAt(address: string, connection: ConnectionOptions): Promise<string | null> {
   const options = { ...connection, bootstrap: [address], clientId: 'millrace-doctor', retryTimeoutMs: TIMEOUT_MS }
   const client = createClient(options)
   try {

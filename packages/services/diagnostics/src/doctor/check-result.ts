@@ -9,6 +9,7 @@ export interface CheckResult {
     | 'settings'
     | 'versions'
     | 'clocks'
+    | 'permissions'
   /** `problem`: something does not work now. `warning`: it works, but something needs attention, or could not be checked. */
   readonly severity: 'ok' | 'warning' | 'problem'
   readonly message: string

@@ -1,4 +1,6 @@
+import { findAuthorizationError } from '@millrace/client'
 import { type CheckResult, orOk } from './check-result.ts'
+import { messageAndCommand } from './permissions.ts'
 
 /** What the HTTP endpoint of a node reported. */
 export interface NodeReport {
@@ -31,6 +33,16 @@ export function checkClocks(asked: readonly NodeReport[]): readonly CheckResult[
 }
 
 function notChecked({ node, url, failure }: NodeReport): CheckResult {
+  const denial = findAuthorizationError(failure)
+  if (denial !== null) {
+    const { message, fix } = messageAndCommand(denial)
+    return {
+      check: 'clocks',
+      severity: 'warning',
+      message: `The clock of broker ${node} was not checked: ${message}`,
+      fix,
+    }
+  }
   const [why, fix] =
     failure !== undefined
       ? [

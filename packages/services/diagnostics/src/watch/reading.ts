@@ -89,8 +89,10 @@ export async function partly<T>(
   }
 }
 
+/** A message that ends with a command gets no full stop, so that the command can be copied. */
 export function sentence(message: string): string {
-  return `${message.charAt(0).toUpperCase()}${message.slice(1).replace(/\.$/, '')}.`
+  const end = message.includes('millrace acl add ') ? '' : '.'
+  return `${message.charAt(0).toUpperCase()}${message.slice(1).replace(/\.$/, '')}${end}`
 }
 
 export function* chunksOf<T>(items: readonly T[], size: number): Iterable<readonly T[]> {

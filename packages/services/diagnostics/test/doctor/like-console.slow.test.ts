@@ -3,6 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { checkDisks, checkPartitions, type CheckResult, ClusterWatch, type Finding } from '../../src/index.ts'
 import { fullPathsIn } from '../../src/watch/broker-track.ts'
 import { FAST } from '../watch/fast-world.ts'
+import { nodeEndpoints } from '../node-endpoints.ts'
 
 const lines = (found: readonly (CheckResult | Finding)[]): readonly string[] =>
   found.flatMap(({ severity, message, fix }) => (severity === 'ok' ? [] : `${severity}: ${message} ${fix}`)).toSorted()
@@ -77,5 +78,5 @@ it('the metrics of a node name its full log directory by the path that clients k
     properties: { 'log.dir.min.free.bytes': String(2 ** 52) },
   })
   const paths = (await cluster.client.admin.logDirs.describe()).map(({ path }) => path)
-  await expect.poll(async () => fullPathsIn(await (await fetch(`${cluster.http[0]}/metrics`)).text())).toEqual(paths)
+  await expect.poll(async () => fullPathsIn(await nodeEndpoints(cluster).get(1, '/metrics'))).toEqual(paths)
 })

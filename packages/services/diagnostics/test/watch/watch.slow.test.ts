@@ -3,6 +3,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterEach, describe, expect, it } from 'vitest'
 import { expiryOf } from '../../src/doctor/certificates.ts'
 import { type ClusterSnapshot, ClusterWatch, type NodeEndpoints, overviewOf } from '../../src/index.ts'
+import { nodeEndpoints } from '../node-endpoints.ts'
 import { FAST } from './fast-world.ts'
 
 const HOUR_MS = 3_600_000
@@ -19,10 +20,6 @@ function watching({ client }: Pick<TestCluster, 'client'>, nodes: NodeEndpoints 
   return watch
 }
 
-function endpoints(http: readonly string[]): NodeEndpoints {
-  return { get: async (node, path) => (await fetch(`${http[node - 1]}${path}`)).text() }
-}
-
 const records = (count: number) => Array.from({ length: count }, () => ({ value: 'v' }))
 
 describe('a watch', () => {
@@ -33,7 +30,7 @@ describe('a watch', () => {
     await admin.createTopic({ name: 'more', partitions: 1 })
     await cluster.send('orders', records(10))
     await admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 0 }])
-    const watch = watching(cluster, endpoints(cluster.http))
+    const watch = watching(cluster, nodeEndpoints(cluster))
     await expect
       .poll(async () => {
         await cluster.send('more', records(1))

@@ -45,6 +45,8 @@ export interface DecoderOptions {
   readonly key?: DecoderName | undefined
   /** Forces this decoder for all values. Default: detected from the bytes of each. */
   readonly value?: DecoderName | undefined
+  /** If the registry denies a schema: `throw` (default) stops the work, and `report` gives each such record the error, for lists that show every record. */
+  readonly onForbidden?: 'throw' | 'report'
 }
 
 const TYPES: Readonly<Partial<Record<DecoderName, SchemaType>>> = {
@@ -68,10 +70,10 @@ export class RecordDecoder {
   /** Null where a decoder without schemas was chosen. */
   private readonly schemas: Readonly<Record<RecordPart, SchemaDecoder | null>>
 
-  constructor({ registry = null, key, value }: DecoderOptions = {}) {
+  constructor({ registry = null, key, value, onForbidden = 'throw' }: DecoderOptions = {}) {
     const schemas = (part: RecordPart, chosen: DecoderName | undefined): SchemaDecoder | null => {
       const type = chosen === undefined ? null : TYPES[chosen]
-      return type === undefined ? null : new SchemaDecoder({ registry, part, type })
+      return type === undefined ? null : new SchemaDecoder({ registry, part, type, onForbidden })
     }
     this.chosen = { key: key ?? null, value: value ?? null }
     this.schemas = { key: schemas('key', key), value: schemas('value', value) }

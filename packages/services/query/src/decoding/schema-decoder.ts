@@ -20,7 +20,7 @@ export type SchemaResult = {
 /** The registry's response for a schema. `isUnknown`: it has none with this id or GUID. */
 type Answer =
   | { readonly type: SchemaType; readonly isOnlyForValues: boolean }
-  | { readonly missing: string; readonly isUnknown: boolean }
+  | { readonly missing: string; readonly isUnknown: boolean; readonly denial?: RegistryError }
 
 /** Binary data can look as if each record named another schema. After this many that do not exist, no further ones are requested. */
 const MAX_MISSING = 200
@@ -35,6 +35,7 @@ interface SchemaDecoderOptions {
   readonly part: FormatContext['part']
   /** The schema type that all must have. Null: any. */
   readonly type: SchemaType | null
+  readonly onForbidden: 'throw' | 'report'
 }
 
 /** Decodes keys or values with the schemas of a registry. An error is returned as part of the result. */
@@ -53,7 +54,7 @@ export class SchemaDecoder {
     this.format = registry?.values(type === null ? {} : { type }) ?? null
   }
 
-  /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry is unavailable. */
+  /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry is unavailable, or denies a schema. */
   prepare(records: readonly ConsumedRecord[]): Promise<void> | undefined {
     const { registry, part } = this.options
     if (registry === null) return undefined
@@ -63,7 +64,22 @@ export class SchemaDecoder {
       const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
       if (key !== null && this.mustAsk(key)) open.set(key, record)
     }
-    return open.size === 0 ? undefined : this.load(registry, open)
+    if (open.size > 0) return this.load(registry, open).then(() => this.rejectDenied(records))
+    return this.rejectDenied(records)
+  }
+
+  /** A binary key can look as if it named the schema of another topic, which is no reason to stop. */
+  private rejectDenied(records: readonly ConsumedRecord[]): Promise<never> | undefined {
+    const { part, onForbidden } = this.options
+    if (onForbidden === 'report' || this.missing.size === 0) return undefined
+    for (const record of records) {
+      const bytes = record[part]
+      const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
+      const answer = key === null ? undefined : this.answers.get(key)
+      const denial = answer !== undefined && 'missing' in answer ? answer.denial : undefined
+      if (denial !== undefined && this.decode(record) !== null) return Promise.reject(denial)
+    }
+    return undefined
   }
 
   private mustAsk(key: SchemaKey): boolean {
@@ -82,6 +98,11 @@ export class SchemaDecoder {
         this.missing.delete(key)
       } catch (error) {
         const { message } = error as Error
+        if (isForbidden(error)) {
+          this.answers.set(key, { missing: message, isUnknown: false, denial: error })
+          this.missing.set(key, performance.now())
+          continue
+        }
         if (isRetriable(error)) {
           this.failure = message
           if (!this.missing.has(key)) throw error
@@ -99,7 +120,7 @@ export class SchemaDecoder {
   private async isOnlyForValues({ admin }: SchemaRegistry, key: SchemaKey): Promise<boolean> {
     if (this.options.part !== 'key' || typeof key !== 'number') return false
     const versions = await admin.versionsWithId(key).catch((error: unknown) => {
-      if (isRetriable(error)) throw error
+      if (isRetriable(error) && !isForbidden(error)) throw error
       return []
     })
     return versions.length > 0 && versions.every(({ subject }) => subject.endsWith('-value'))
@@ -118,7 +139,9 @@ export class SchemaDecoder {
     // Keys are often binary. A value is more likely a corrupt record, unless the registry has no such schema.
     const isBinaryKey = mayBeBinary && part === 'key'
     if ('missing' in answer) {
-      const isBinary = answer.isUnknown ? mayBeBinary : isBinaryKey && this.format === null
+      const isBinary = answer.isUnknown
+        ? mayBeBinary
+        : isBinaryKey && (this.format === null || answer.denial !== undefined)
       return isBinary ? null : { schema: key, type, error: answer.missing }
     }
     if (isBinaryKey && answer.isOnlyForValues) return null
@@ -146,4 +169,8 @@ export class SchemaDecoder {
   private contextOf({ topic, headers }: ConsumedRecord): FormatContext {
     return { topic, part: this.options.part, headers }
   }
+}
+
+function isForbidden(error: unknown): error is RegistryError {
+  return error instanceof RegistryError && error.status === 403
 }

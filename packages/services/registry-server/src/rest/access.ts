@@ -1,6 +1,15 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { type Acl, type Acls, Operation, ResourceType } from '@millrace/security'
+import { grantCommand, type MissingPermission } from '@millrace/client'
+import {
+  type Acl,
+  type Acls,
+  type Authorizer,
+  type Caller,
+  createAuthorizer,
+  Operation,
+  ResourceType,
+} from '@millrace/security'
 import type { Draft } from '../subjects/draft.ts'
 import { parseSubject, subjectOfReference } from '../subjects/names.ts'
 import { RegistryRefusal } from '../subjects/refusal.ts'
@@ -58,6 +67,24 @@ export function aclsForSubjects(acls: Acls): Acls {
   }
 }
 
+/** The authorizer of a node with these properties and ACLs, for subjects; null if the node has none. */
+export function subjectAuthorizer(properties: Parameters<typeof createAuthorizer>[0], acls: Acls): Authorizer | null {
+  return createAuthorizer(properties, aclsForSubjects(acls))
+}
+
+/** A user whom an authorizer over {@link aclsForSubjects} authorizes. Without an authorizer the user may do everything. */
+export function registryUser(caller: Caller, authorizer: Authorizer | null): RegistryUser {
+  return {
+    name: caller.principal.name,
+    may: (operation, type, name) => authorizer?.isAllowed(caller, operation, type, name) ?? true,
+  }
+}
+
+/** Whether the user has this permission on a subject. An alias must have been resolved. */
+export function hasPermission(user: RegistryUser, permission: Permission, subject: string): boolean {
+  return user.may(Operation[permission], ResourceType.TOPIC, parseSubject(subject).name)
+}
+
 const DECORATOR = 'permissions'
 /** No authentication and no ACLs. */
 const ANYBODY: RegistryUser = { name: 'ANONYMOUS', may: () => true }
@@ -113,10 +140,11 @@ export class Permissions {
   /** For operations that affect all subjects, or those of a context. */
   checkCluster(): void {
     if (!this.user.may(Operation.ALTER_CONFIGS, ResourceType.CLUSTER, 'kafka-cluster'))
-      throw this.forbidden(
-        'alter the settings of the cluster, which this request requires',
-        '--cluster --allow alter-configs',
-      )
+      throw this.forbidden('alter the configs of the cluster, which this request requires', {
+        resourceType: 'cluster',
+        resourceName: 'kafka-cluster',
+        operation: 'alter-configs',
+      })
   }
 
   checkSettings(permission: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS', subject: string): void {
@@ -174,40 +202,37 @@ export class Permissions {
     const { id } = schemas[0] ?? { id: 'ID' }
     throw this.forbidden(
       `describe the topic of any subject that has the schema ${id} (an administrator finds its subject with "millrace schema show --id ${id}")`,
-      '--topic TOPIC --allow describe',
+      { resourceType: 'topic', resourceName: 'TOPIC', operation: 'describe' },
     )
   }
 
   private has(permission: Permission, subject: string): boolean {
-    return this.user.may(Operation[permission], ResourceType.TOPIC, parseSubject(subject).name)
+    return hasPermission(this.user, permission, subject)
   }
 
   /** The same whether or not the subject exists. Only a user with the permission on an alias learns which subject is behind it. */
   private refusal(permission: Permission, resolved: string, asked = resolved): RegistryRefusal {
     const subject = this.has(permission, asked) ? resolved : asked
     const topic = topicOf(parseSubject(subject).name)
-    const operation = permission.toLowerCase().replace('_', '-')
-    return this.forbidden(
-      `${VERBS[permission]} the topic ${topic}, which this request to the subject ${subject} requires`,
-      `--topic ${shellWord(topic)} --allow ${operation}`,
-    )
+    const [operation, verb] = OPERATIONS[permission]
+    return this.forbidden(`${verb} the topic ${topic}, which this request to the subject ${subject} requires`, {
+      resourceType: 'topic',
+      resourceName: topic,
+      operation,
+    })
   }
 
-  private forbidden(action: string, aclOptions: string): RegistryRefusal {
-    const { name } = this.user
-    const command = `millrace acl add --user ${shellWord(name)} ${aclOptions}`
-    return new RegistryRefusal(40301, 403, `User:${name} is not authorized to ${action}. Grant it with: ${command}`)
+  private forbidden(action: string, missing: MissingPermission): RegistryRefusal {
+    const principal = `User:${this.user.name}`
+    const message = `${principal} is not authorized to ${action}. Grant it with: ${grantCommand(principal, missing)}`
+    return new RegistryRefusal(40301, 403, message)
   }
 }
 
-const VERBS: Readonly<Record<Permission, string>> = {
-  DESCRIBE: 'describe',
-  WRITE: 'write to',
-  DELETE: 'delete',
-  DESCRIBE_CONFIGS: 'describe the settings of',
-  ALTER_CONFIGS: 'alter the settings of',
-}
-
-function shellWord(text: string): string {
-  return /^[\w.:@/=+-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
+const OPERATIONS: Readonly<Record<Permission, readonly [operation: MissingPermission['operation'], verb: string]>> = {
+  DESCRIBE: ['describe', 'describe'],
+  WRITE: ['write', 'write to'],
+  DELETE: ['delete', 'delete'],
+  DESCRIBE_CONFIGS: ['describe-configs', 'describe the configs of'],
+  ALTER_CONFIGS: ['alter-configs', 'alter the configs of'],
 }

@@ -1,80 +1,49 @@
-import { ErrorCode, type Logger, MillraceError } from '@millrace/base'
-import { type Acl as ListedAcl, type Client, type ClientOptions, KafkaError, type SaslOptions } from '@millrace/client'
-import { type Acl, AclTable, type Authorizer, Operation, ResourceType, StandardAuthorizer } from '@millrace/security'
+import { MillraceError } from '@millrace/base'
+import { type ConnectionOptions, isAuthorizationError } from '@millrace/client'
 import { ClusterAuthenticator } from '@millrace/http-auth'
 import { RegistryRefusal } from '../subjects/refusal.ts'
-import { type RegistryAccess, type RegistryUser, aclsForSubjects } from './access.ts'
+import type { RegistryAccess, RegistryUser, RequestSource } from './access.ts'
+import { ClusterAuthorizer, type ClusterAuthorizerDeps } from './cluster-authorizer.ts'
 
-/** How long a change of the ACLs may take to apply. */
-const VALID_MS = 10_000
-
-/** What the authorizer of the nodes knows beside its ACLs. */
-export interface AuthorizerSettings {
-  readonly superUsers: readonly string[]
-  readonly allowWithoutAcls: boolean
-}
-
-interface ClusterAccessParts {
-  readonly client: Client
-  readonly log: Logger
-  readonly authenticator: ClusterAuthenticator
-  readonly settings: AuthorizerSettings
+interface ClusterAccessOptions extends ClusterAuthorizerDeps {
+  /** See `ClusterAuthenticatorOptions`. */
+  readonly claim?: string | undefined
 }
 
 /** Authenticates the users of a cluster, and authorizes them by its ACLs. */
 export class ClusterAccess implements RegistryAccess {
-  private readonly parts: ClusterAccessParts
-  /** Null if the cluster has no authorizer, so that every authenticated user may do everything. */
-  private authorizer: Authorizer | null = null
-  private readUntilMs = 0
-  private reading: Promise<void> | null = null
+  private readonly authenticator: ClusterAuthenticator
+  private readonly authorizer: ClusterAuthorizer
 
-  private constructor(parts: ClusterAccessParts) {
-    this.parts = parts
+  private constructor(authenticator: ClusterAuthenticator, authorizer: ClusterAuthorizer) {
+    this.authenticator = authenticator
+    this.authorizer = authorizer
   }
 
-  /** Rejects if the registry may not read the ACLs. */
-  static async open(
-    parts: Omit<ClusterAccessParts, 'authenticator'>,
-    connection: ClientOptions & { readonly sasl: SaslOptions },
-  ): Promise<ClusterAccess> {
+  /** Resolves when the ACLs are known. Rejects if the connection has no `sasl`, or the registry may not read the ACLs. */
+  static async open({ claim, ...deps }: ClusterAccessOptions, connection: ConnectionOptions): Promise<ClusterAccess> {
     const authenticator = new ClusterAuthenticator({
       connection: { ...connection, clientId: 'schema-registry-logins' },
-      claim: 'sub',
+      claim,
     })
-    const access = new ClusterAccess({ ...parts, authenticator })
-    await access.read()
-    return access
+    const authorizer = new ClusterAuthorizer(deps)
+    await authorizer.read().catch((error: Error) => {
+      if (!isAuthorizationError(error)) throw error
+      const message = `The user of the registry may not read the ACLs of the cluster: ${error.message}`
+      throw new MillraceError('REQUEST_REFUSED', message, { cause: error })
+    })
+    return new ClusterAccess(authenticator, authorizer)
   }
 
-  async enter({ headers, host }: Parameters<RegistryAccess['enter']>[0]): Promise<RegistryUser> {
-    const login = await this.parts.authenticator.check(headers.authorization)
+  /** Reads the ACLs again if they are due, so that a failure is logged also while no requests come. */
+  refresh(): Promise<void> {
+    return this.authorizer.refreshIfDue()
+  }
+
+  async enter({ headers, host }: RequestSource): Promise<RegistryUser> {
+    const login = await this.authenticator.check(headers.authorization)
     if ('problem' in login) throw refusalFor(login.problem)
-    await this.refresh()
-    const { authorizer } = this
-    const caller = { principal: { type: 'User', name: login.user }, host }
-    return {
-      name: login.user,
-      may: (operation, type, name) => authorizer?.isAllowed(caller, operation, type, name) ?? true,
-    }
-  }
-
-  /** While the cluster does not respond, the ACLs stay as they were. */
-  private async refresh(): Promise<void> {
-    if (performance.now() < this.readUntilMs) return
-    this.reading ??= this.read()
-      .catch((error: unknown) => {
-        this.readUntilMs = performance.now() + VALID_MS
-        this.parts.log.warn({ error }, 'the ACLs of the cluster cannot be read, those read before still apply')
-      })
-      .finally(() => (this.reading = null))
-    await this.reading
-  }
-
-  private async read(): Promise<void> {
-    const listed = await this.parts.client.admin.acls.list().catch(withoutAuthorizer)
-    this.authorizer = listed === null ? null : authorizerWith(listed, this.parts.settings)
-    this.readUntilMs = performance.now() + VALID_MS
+    return this.authorizer.user(login.user, host)
   }
 }
 
@@ -86,36 +55,4 @@ function refusalFor(problem: 'needs login' | 'busy'): RegistryRefusal {
         401,
         'Authenticate as a user of the cluster: HTTP Basic with its password, or a bearer token.',
       )
-}
-
-function withoutAuthorizer(error: unknown): null {
-  if (!(error instanceof KafkaError)) throw error
-  if (error.code === ErrorCode.SECURITY_DISABLED) return null
-  if (error.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) throw error
-  throw new MillraceError('REQUEST_REFUSED', 'The user of the registry may not read the ACLs of the cluster.', {
-    cause: error,
-    fix: 'Allow it to describe the cluster: millrace acl add --cluster --user NAME --allow describe,describe-configs',
-  })
-}
-
-function authorizerWith(listed: readonly ListedAcl[], settings: AuthorizerSettings): Authorizer {
-  const acls = new AclTable()
-  for (const one of listed) {
-    const acl = aclOf(one)
-    if (acl !== null) acls.add(acl)
-  }
-  return new StandardAuthorizer(aclsForSubjects(acls), settings)
-}
-
-/** Null for what only newer brokers know. */
-function aclOf({ resourceType, patternType, operation, permission, ...rest }: ListedAcl): Acl | null {
-  const type = numberOf(ResourceType, resourceType)
-  const allowed = numberOf(Operation, operation)
-  if (type === null || allowed === null || patternType === 'unknown' || permission === 'unknown') return null
-  return { ...rest, resourceType: type, operation: allowed, pattern: patternType, permission }
-}
-
-/** The client has the names of the protocol in lower case and with hyphens. */
-function numberOf<T extends number>(numbers: Readonly<Record<string, T>>, name: string): T | null {
-  return numbers[name.toUpperCase().replaceAll('-', '_')] ?? null
 }

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os'
 import { HTTP_CHALLENGE, isRetriable, type Logger, RateLimitedLog } from '@millrace/base'
+import { isAuthorizationError } from '@millrace/client'
 import { handleBadUrl, handleUnknownPaths, isFromBrowser, localDomains, originProblem } from '@millrace/http-auth'
 import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { InvalidSchema } from '../languages/language.ts'
@@ -101,6 +102,9 @@ function refusalFor(error: unknown): RegistryRefusal {
   const { statusCode, message, code } = error as { readonly [name: string]: unknown }
   // Fastify rejects some requests itself, such as one that is too large.
   if (typeof statusCode === 'number') return new RegistryRefusal(statusCode, statusCode, String(message))
+  // A 403 would blame the user of the request.
+  if (isAuthorizationError(error))
+    return new RegistryRefusal(50003, 503, `The schema registry itself lacks a permission: ${String(message)}`)
   // Clients retry a request after this status, perhaps at another instance.
   return code === 'TIMED_OUT' || isRetriable(error)
     ? new RegistryRefusal(50002, 503, `Operation timed out: ${String(message)}`)

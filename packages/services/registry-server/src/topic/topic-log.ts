@@ -35,6 +35,11 @@ export function topicLog(options: TopicLogOptions): OpenRegistryLog {
   }
 }
 
+/** All instances of a group write with this id, so that each fences the others. */
+export function registryTransactionalId(group: string): string {
+  return `schema-registry-${group}`
+}
+
 class TopicLog implements RegistryLog {
   private readonly topic: string
   private readonly timeoutMs: number
@@ -47,7 +52,7 @@ class TopicLog implements RegistryLog {
   constructor(options: TopicLogOptions, listener: ReaderListener, preview: Preview) {
     const { client, topic = DEFAULT_TOPIC, group = 'schema-registry', timeoutMs = 10_000, log = null } = options
     const { clock = PROCESS_CLOCK } = options
-    const transactionalId = `schema-registry-${group}`
+    const transactionalId = registryTransactionalId(group)
     this.topic = topic
     this.timeoutMs = timeoutMs
     this.openTimeoutMs = options.openTimeoutMs ?? timeoutMs

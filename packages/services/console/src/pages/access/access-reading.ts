@@ -1,4 +1,5 @@
 import type { Acl, ClientQuotas, ScramUser } from '@millrace/client'
+import { listAcls } from '@millrace/http-auth'
 import type { Visitor } from '../../visitors/visitor.ts'
 import { type Known, known } from '../known.ts'
 
@@ -11,7 +12,7 @@ export interface AccessState {
 
 export async function readAccess({ client: { admin } }: Visitor): Promise<AccessState> {
   const [rules, users, quotas] = await Promise.all([
-    known(admin.acls.list()),
+    known(listAcls(admin)),
     known(admin.scram.list()),
     known(admin.quotas.list()),
   ])

@@ -1,5 +1,5 @@
 import { CHANGES_TOPIC as TOPIC, ErrorCode } from '@millrace/base'
-import { type Client, KafkaError } from '@millrace/client'
+import { AuthorizationError, type Client, findAuthorizationError, KafkaError } from '@millrace/client'
 import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
 
 /** An entry of the audit log. */
@@ -40,22 +40,15 @@ export async function readChanges(
   try {
     return await read(client, options)
   } catch (error) {
-    const why = error instanceof KafkaError ? REASONS.get(error.code) : undefined
-    if (why === undefined) throw error
-    return { why }
+    const denial = findAuthorizationError(error)
+    if (denial instanceof AuthorizationError)
+      return { why: `You are not authorized to view the audit log: ${denial.needing('read').message}` }
+    if (!(error instanceof KafkaError) || error.code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) throw error
+    return {
+      why: `The cluster has no topic ${TOPIC}. Millrace nodes create it with the first change; Apache Kafka keeps no audit log.`,
+    }
   }
 }
-
-const REASONS = new Map<ErrorCode, string>([
-  [
-    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-    `The cluster has no topic ${TOPIC}. Millrace nodes create it with the first change; Apache Kafka keeps no audit log.`,
-  ],
-  [
-    ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-    `You are not authorized to view the audit log. An administrator can grant access: millrace acl add --topic ${TOPIC} --user NAME --allow read`,
-  ],
-])
 
 async function read(
   client: Client,

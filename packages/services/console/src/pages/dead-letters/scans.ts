@@ -3,6 +3,7 @@ import { bytesOf, copyOf, type DecodedRecord, RecordDecoder } from '@millrace/qu
 import { type Job, VisitorJobs } from '../jobs/visitor-jobs.ts'
 import { type PageRequest, Refusal } from '../page.ts'
 import { type Call, DeadLetterJob } from './job.ts'
+import { userRegistry } from '../schemas/user-schemas.ts'
 
 /** The page reads this many offsets of a topic, divided among the ends of its partitions. */
 const MAX_OFFSETS = 100_000
@@ -86,7 +87,7 @@ export function scanCauses(request: PageRequest, source: Source): Promise<Scan<D
 /** Reads the rows of one cause and the data of the chart. */
 export function scanRecords(request: PageRequest, source: Source, cause: string): Promise<Scan<Sample>> {
   const { client } = request.visitor
-  const decoder = new RecordDecoder({ registry: request.cluster.schemas })
+  const decoder = new RecordDecoder({ registry: userRegistry(request), onForbidden: 'report' })
   return cached(samples, request, {
     key: [source.name, source.topicId, source.sentMs, cause],
     call: (options) => sampleOf(client, source.name, { ...options, last: lastOf(source), cause, decoder }),

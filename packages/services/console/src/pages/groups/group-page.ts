@@ -21,12 +21,24 @@ export const groupPage: Page = {
     const { params, cluster, visitor, snapshot } = request
     const name = params['group'] ?? ''
     const group = await readGroup(visitor.client, cluster.nodes, name)
-    if (group !== null) return viewOf(group, await readReset(request, group), request)
+    if (group !== null) {
+      const visible = (await visitor.seesCluster()) ? group : withoutCauseDetails(group)
+      return viewOf(visible, await readReset(request, group), request)
+    }
     const known = snapshot.groups.get(name)
     // The group may have been deleted since the snapshot. Only of this type the client cannot know more.
     if (known?.type === 'streams') return shortView(known, request)
     throw new Refusal(404, `There is no group ${name}.`, 'A group disappears when it has neither members nor offsets.')
   },
+}
+
+/** The console reads the causes of rebalances with its own permissions, and their details can name topics that the user may not see. */
+function withoutCauseDetails(group: GroupDetails): GroupDetails {
+  const rebalances = group.rebalances?.map((rebalance) => ({
+    ...rebalance,
+    causes: rebalance.causes.map((cause) => ({ ...cause, detail: '' })),
+  }))
+  return { ...group, rebalances: rebalances ?? null }
 }
 
 /** The page for what was read. */

@@ -2,6 +2,7 @@ import { commandText, countOf, ErrorCode, html, type Markup } from '@millrace/ba
 import { KafkaError } from '@millrace/client'
 import type { ConnectorState } from '../../connect/connector-state.ts'
 import { changePanel } from '../change-panel.ts'
+import { grantText } from '../grants.ts'
 import { addressOf, type Change, type ChangeRequest, type PageRequest, Refusal } from '../page.ts'
 import { type Chosen, chosenIn, connectorUrl, connectorsFor, type FoundConnector } from './connectors.ts'
 
@@ -144,7 +145,8 @@ export const changeConnector: Change = {
  * Workers do not know the cluster's users, so the console authorizes connector changes: they require AlterConfigs on the cluster. The cluster checks
  * that with a no-op change.
  */
-async function requirePermission({ visitor }: ChangeRequest): Promise<void> {
+async function requirePermission(request: ChangeRequest): Promise<void> {
+  const { visitor } = request
   if (visitor.name === null) return
   const nothing = [{ type: 'broker', name: '', changes: {} }] as const
   await visitor.client.admin.configs.alter(nothing, { validateOnly: true }).catch((error: Error) => {
@@ -152,7 +154,7 @@ async function requirePermission({ visitor }: ChangeRequest): Promise<void> {
       throw new Refusal(
         403,
         `${visitor.name} may not change connectors.`,
-        'This requires the alter-configs permission on the cluster.',
+        `This requires the alter-configs permission on the cluster. ${grantText(request, 'alter-configs')}`,
       )
     throw error
   })

@@ -25,12 +25,12 @@ export const taskPage: Page = { ...connectorPage, path: '/pipeline/:connector/:t
 
 async function view(request: PageRequest, chosen: Chosen | null): Promise<PageView> {
   const { snapshot, query, programs: watches } = request
-  const programs = await programsFor(request)
+  const { programs, gaps: denied } = await programsFor(request)
   const main = programs.filter(({ kind }) => kind !== 'readers')
   const rows = main.slice(0, rowsIn(query))
   const part = partOf(programs)
   const seesAll = await request.visitor.seesCluster()
-  const { gaps } = seesAll ? watches.connect : { gaps: [] }
+  const gaps = [...(seesAll ? watches.connect.gaps : []), ...denied]
   const isWhole = knowsAllConnectors(request, seesAll)
   const content = html`${part.programs.length > 0 && pictureOf(part.programs, snapshot)} ${leftOut(part, programs)}
   ${tableOf(rows, { snapshot, chosen })}

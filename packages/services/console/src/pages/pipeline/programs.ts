@@ -1,5 +1,5 @@
 import { countOf, countText, durationText } from '@millrace/base'
-import type { ClusterSnapshot, GroupState } from '@millrace/diagnostics'
+import type { ClusterSnapshot, Gap, GroupState } from '@millrace/diagnostics'
 import { type ConnectorState, failedTasks } from '../../connect/connector-state.ts'
 import { type ApplicationTopics, topologyTopicOf } from '../../connect/topologies.ts'
 import { addressOf, type PageRequest } from '../page.ts'
@@ -22,19 +22,26 @@ export interface Program {
   readonly behindMs: number | null
 }
 
-/** All programs that are known, the worst first. */
-export async function programsFor(request: PageRequest): Promise<readonly Program[]> {
-  const { snapshot, programs } = request
+/** All programs that are known, the worst first, and what a missing permission hides of them. */
+export async function programsFor(
+  request: PageRequest,
+): Promise<{ readonly programs: readonly Program[]; readonly gaps: readonly Gap[] }> {
+  const { snapshot, programs, visitor } = request
   const connectors = await connectorsFor(request)
   const groups = [...snapshot.groups.values()]
   const stored = groups.filter(
     ({ name, protocolType }) => protocolType === 'streams' && snapshot.topics.has(topologyTopicOf(name)),
   )
-  const topologies = await programs.topologies.of(stored.map(({ name }) => name))
-  const found = programsOf(snapshot, connectors, topologies)
-  return found.toSorted(
+  const names = stored.map(({ name }) => name)
+  const { topics, denied } = await programs.topologies.of(visitor.client, names)
+  const sorted = programsOf(snapshot, connectors, topics).toSorted(
     (a, b) => weightOf(b) - weightOf(a) || (b.behindMs ?? 0) - (a.behindMs ?? 0) || (a.name < b.name ? -1 : 1),
   )
+  const gaps = Array.from(denied, ([name, { message }]) => ({
+    what: `The outputs of ${name}`,
+    why: `Cannot read its topology: ${message}`,
+  }))
+  return { programs: sorted, gaps }
 }
 
 function weightOf({ tone, kind }: Program): number {

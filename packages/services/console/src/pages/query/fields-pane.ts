@@ -3,6 +3,7 @@ import { readPage, RecordDecoder, valueOf } from '@millrace/query'
 import { Decimal, hasFields } from '@millrace/registry'
 import { addressOf, type PageRequest } from '../page.ts'
 import { isFailure } from '../failures.ts'
+import { userRegistry } from '../schemas/user-schemas.ts'
 
 const COLUMNS = [
   ['time', 'time, UTC'],
@@ -73,12 +74,13 @@ export async function fieldsPane(request: PageRequest, topic: string | null): Pr
 
 /** The fields with their types, or why they are unknown. */
 async function fieldsOf(
-  { visitor, cluster, signal }: PageRequest,
+  request: PageRequest,
   topic: string,
 ): Promise<readonly (readonly [name: string, type: string])[] | string> {
+  const { visitor, signal } = request
   try {
     const { records } = await readPage(visitor.client, { topic, at: 'newest', count: SAMPLE, signal })
-    const decoded = await new RecordDecoder({ registry: cluster.schemas ?? null }).decodeAll(records)
+    const decoded = await new RecordDecoder({ registry: userRegistry(request) }).decodeAll(records)
     const types = new Map<string, Set<string>>()
     for (const { decoded: parts } of decoded) if (parts.value !== null) collect(valueOf(parts.value), [], types)
     return [...types].slice(0, MAX_FIELDS).map(([name, found]) => [name, [...found].join(' or ')])

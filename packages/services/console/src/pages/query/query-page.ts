@@ -17,6 +17,7 @@ import {
 import { fieldsPane } from './fields-pane.ts'
 import { QueryJob } from './query-job.ts'
 import { fileOf, resultOf } from './query-result.ts'
+import { userRegistry } from '../schemas/user-schemas.ts'
 
 const GB = 1_000_000_000
 /** How much a query may read, by the value in the URL. */
@@ -178,7 +179,7 @@ function earlierQueries({ visitor, nowMs }: PageRequest, shown: QueryJob | null)
 export const startQuery: Change = { path: '/query', changesNothing: true, make: start }
 
 async function start(request: ChangeRequest): Promise<Changed> {
-  const { form, visitor, cluster } = request
+  const { form, visitor } = request
   const sql = (form['sql'] ?? '').replaceAll('\r\n', '\n').trim()
   const max = scanLimitOf(form['max'])
   if (sql === '') throw new Refusal(400, 'There is no statement.', 'Write one, such as: select * from orders limit 10')
@@ -197,7 +198,7 @@ async function start(request: ChangeRequest): Promise<Changed> {
   const job = new QueryJob({
     client: visitor.client,
     sql,
-    decode: new RecordDecoder({ registry: cluster.schemas ?? null }),
+    decode: new RecordDecoder({ registry: userRegistry(request) }),
     maxBytes: MAX_READ[max],
     bytesOf: (topic) => bytesOf(request, topic),
   })

@@ -1,5 +1,7 @@
 import { countOf, html, type Markup } from '@millrace/base'
+import { grantText } from '../grants.ts'
 import { footOf, matching, rowsIn } from '../lists.ts'
+import { fixText } from '../overview/finding-line.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
 import { type SubjectState, subjectsOf } from './subjects.ts'
 
@@ -24,10 +26,11 @@ async function view(request: PageRequest): Promise<PageView> {
   const all = await subjectsOf(request)
   const found = all.filter(matching(query['q'] ?? ''))
   const rows = found.slice(0, rowsIn(query))
+  const isFiltered = request.visitor.name !== null
   return {
     title: 'Schemas',
     main: html`<h1>
-        ${all.length === 0 ? 'No schema is registered.' : `Schemas of ${countOf(all.length, 'subject')}`}
+        ${all.length === 0 ? (isFiltered ? 'There is no schema that you may view.' : 'No schema is registered.') : `Schemas of ${countOf(all.length, 'subject')}`}
       </h1>
       ${
         all.length === 0
@@ -37,7 +40,8 @@ async function view(request: PageRequest): Promise<PageView> {
             </p>`
           : html`${filterForm(query['q'] ?? '')} ${tableOf(rows)}
             ${footOf('schemas', query, { found: found.length, shown: rows.length })}`
-      }`,
+      }
+      ${isFiltered && html`<p class="foot">Only the subjects of topics that you may describe are listed. ${fixText(grantText(request, 'describe', 'TOPIC'))}</p>`}`,
     data: { total: all.length, found: found.length, subjects: rows },
   }
 }

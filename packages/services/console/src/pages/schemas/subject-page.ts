@@ -1,13 +1,15 @@
 import { html, type Markup, type MarkupPart } from '@millrace/base'
 import { type RegisteredSchema, RegistryError, type SchemaRegistry, type SchemaWarning } from '@millrace/registry'
+import { grantText } from '../grants.ts'
 import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
 import { type Line, lineDifferences } from './line-differences.ts'
 import { schemaText } from './schema-text.ts'
 import { TYPE_NAMES } from './schemas-page.ts'
-import { maySeeSubject } from './subject-permissions.ts'
 import { registryOf, topicOfSubject } from './subjects.ts'
+import { subjectFilter } from './user-schemas.ts'
 
 const MAX_VERSIONS = 100
+const ALIAS_FIX = 'It is an alias. Viewing it requires the describe permission on the topic of the subject behind it.'
 
 /** A version of a subject, and what is different from another one. */
 export const subjectPage: Page = { path: '/schemas/:subject', place: 'schemas', show: view }
@@ -16,11 +18,11 @@ async function view(request: PageRequest): Promise<PageView> {
   const { params, query, snapshot } = request
   const subject = params['subject'] ?? ''
   const registry = registryOf(request)
-  if (!(await maySeeSubject(subject, request)))
-    throw new Refusal(
-      404,
-      `There is no subject ${subject}, or you may not see it.`,
-      'Viewing a schema requires the describe permission on its topic.',
+  const sees = await subjectFilter(request)
+  if (!sees(subject))
+    throw hidden(
+      subject,
+      `Viewing a schema requires a permission on its topic. ${grantText(request, 'describe', 'TOPIC')}`,
     )
   const versions = await versionsOf(registry, subject)
   const version = chosen(versions, query['version']) ?? (versions[0] as number)
@@ -30,6 +32,8 @@ async function view(request: PageRequest): Promise<PageView> {
     other === null ? null : registry.admin.schema(subject, other),
     levelOf(registry, subject),
   ])
+  // The name may be an alias, which gives no permission on the subject behind it.
+  if (!sees(schema.subject) || (compared !== null && !sees(compared.subject))) throw hidden(subject, ALIAS_FIX)
   const warnings = compared === null ? [] : await warningsBetween(registry, [schema, compared])
   const topic = topicOfSubject(subject, snapshot)
   return {
@@ -59,9 +63,13 @@ async function versionsOf({ admin }: SchemaRegistry, subject: string): Promise<r
   const versions = await admin.versions(subject).catch((error: unknown) => {
     if (error instanceof RegistryError && error.status === 404)
       throw new Refusal(404, `There is no subject ${subject}.`, 'All subjects are in the list of schemas.')
-    throw error
+    throw error instanceof RegistryError && error.status === 403 ? hidden(subject, error.message) : error
   })
   return versions.toSorted((a, b) => b - a)
+}
+
+function hidden(subject: string, fix: string): Refusal {
+  return new Refusal(404, `There is no subject ${subject}, or you may not see it.`, fix)
 }
 
 function chosen(versions: readonly number[], given: string | undefined): number | null {

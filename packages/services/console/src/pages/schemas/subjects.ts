@@ -1,7 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import type { SchemaRegistry, SchemaType } from '@millrace/registry'
 import { type PageRequest, Refusal } from '../page.ts'
-import { visibleSubjects } from './subject-permissions.ts'
+import { subjectFilter, userRegistry } from './user-schemas.ts'
 
 /** The latest version of a subject. */
 export interface SubjectState {
@@ -14,6 +15,8 @@ export interface SubjectState {
 }
 
 const FRESH_MS = 10_000
+/** How long a page waits for a new list before it shows the cached one. */
+const WAIT_MS = 1_000
 /** An older list is not shown. */
 const KEPT_MS = 60_000
 
@@ -24,11 +27,12 @@ interface Read {
   readonly atMs: number
 }
 
-/** A registry can have thousands of subjects, so all users share one cache. */
+/** A registry can have thousands of subjects, so the list is cached for each of its clients. */
 const lists = new WeakMap<SchemaRegistry, Read>()
 
-export function registryOf({ cluster }: PageRequest): SchemaRegistry {
-  if (cluster.schemas) return cluster.schemas
+export function registryOf(request: PageRequest): SchemaRegistry {
+  const registry = userRegistry(request)
+  if (registry !== null) return registry
   throw new Refusal(
     404,
     'This console has no schema registry.',
@@ -39,12 +43,9 @@ export function registryOf({ cluster }: PageRequest): SchemaRegistry {
 /** All subjects that the user may see. */
 export async function subjectsOf(request: PageRequest): Promise<readonly SubjectState[]> {
   const all = await latestOf(registryOf(request), request.nowMs)
-  const visible = await visibleSubjects(
-    all.map(({ name }) => name),
-    request,
-  )
+  const sees = await subjectFilter(request)
   return all
-    .filter(({ name }) => visible.has(name))
+    .filter(({ name }) => sees(name))
     .map((subject) => ({ ...subject, topic: topicOfSubject(subject.name, request.snapshot) }))
 }
 
@@ -62,8 +63,8 @@ async function latestOf(registry: SchemaRegistry, nowMs: number): Promise<readon
     // The next request retries, and shows the error.
     () => lists.delete(registry),
   )
-  if (known === undefined) await done
-  return known?.subjects ?? subjects
+  await (known === undefined ? done : Promise.race([done, sleep(WAIT_MS, undefined, { ref: false })]))
+  return lists.get(registry)?.subjects ?? subjects
 }
 
 /**

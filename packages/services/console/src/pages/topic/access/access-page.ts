@@ -1,8 +1,10 @@
-import { countText, ErrorCode, html, type Markup } from '@millrace/base'
-import { type Acl, KafkaError } from '@millrace/client'
+import { countText, html, type Markup } from '@millrace/base'
+import type { Acl } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
+import { listAcls } from '@millrace/http-auth'
 import { wordsOf } from '../../access/access-page.ts'
 import { grouped, resourceText, type AclGroup, userText } from '../../access/acls.ts'
+import { isKnown, known } from '../../known.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'
 import { topicOf, topicView } from '../topic-frame.ts'
 
@@ -21,23 +23,11 @@ async function view(request: PageRequest): Promise<PageView> {
   })
 }
 
-const REASONS = new Map<ErrorCode, string>([
-  [ErrorCode.SECURITY_DISABLED, 'This cluster has no authorizer: every client has full access.'],
-  [
-    ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
-    'You are not authorized to view ACLs. An administrator can grant access: millrace acl add --cluster --user NAME --allow describe',
-  ],
-])
-
 /** The ACLs that concern the topic, or why there are none to show. */
 async function topicAclsOf({ visitor }: PageRequest, { name }: TopicState): Promise<readonly Acl[] | string> {
-  try {
-    return await visitor.client.admin.acls.list({ resourceType: 'topic', resourceName: name, patternType: 'match' })
-  } catch (error) {
-    const reason = error instanceof KafkaError ? REASONS.get(error.code) : undefined
-    if (reason === undefined) throw error
-    return reason
-  }
+  const filter = { resourceType: 'topic', resourceName: name, patternType: 'match' } as const
+  const acls = await known(listAcls(visitor.client.admin, filter))
+  return isKnown(acls) ? acls : acls.why
 }
 
 function tableOf({ name }: TopicState, rules: readonly Acl[]): Markup {

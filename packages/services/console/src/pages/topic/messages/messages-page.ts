@@ -15,6 +15,7 @@ import { recordPane } from './record-pane.ts'
 import { renewSearch, searchBegunMs, searchFor } from './search-job.ts'
 import { searchResults } from './search-results.ts'
 import { recordData, recordRows } from './record-rows.ts'
+import { userRegistry } from '../../schemas/user-schemas.ts'
 
 const LIVE_MS = 250
 const SEARCHING_MS = 500
@@ -27,14 +28,16 @@ export const messagesPage: Page = { path: '/topics/:topic', place: 'topics', sho
 async function view(request: PageRequest): Promise<PageView> {
   const topic = await topicOf(request)
   const address = readMessagesUrl({ ...request, nowMs: searchBegunMs(request) })
-  const { schemas: registry } = request.cluster
-  const decoder = new RecordDecoder({
-    registry,
+  const options = {
+    registry: userRegistry(request),
     key: address.decoders.key ?? undefined,
     value: address.decoders.value ?? undefined,
-  })
+  }
+  // A search must not pass over records whose schema is denied.
+  const strict = new RecordDecoder(options)
+  const decoder = new RecordDecoder({ ...options, onForbidden: 'report' })
   const [search, list, pane] = await Promise.all([
-    address.filter === '' ? null : shownOrWhy(request, () => searched(topic, address, { request, decoder })),
+    address.filter === '' ? null : shownOrWhy(request, () => searched(topic, address, { request, decoder: strict })),
     shownOrWhy(request, () => listOf(topic, address, { request, decoder })),
     address.open === null ? null : shownOrWhy(request, () => paneOf(address, { request, decoder })),
   ])

@@ -1,6 +1,6 @@
 import { type DecodedPart, type DecodedRecord, readPage, type RecordDecoder, type RecordPart } from '@millrace/query'
 import { addressOf, type PageRequest } from '../../page.ts'
-import { maySeeSubject } from '../../schemas/subject-permissions.ts'
+import { subjectFilter, userRegistry } from '../../schemas/user-schemas.ts'
 
 /** The record that a URL opens, or the next one if there is none at its offset. */
 export interface OpenedRecord {
@@ -39,13 +39,15 @@ export async function openRecord(request: PageRequest, { partition, offset, deco
 /** Records carry only the schema id. If several subjects have it, the topic's subject is preferred. */
 async function placeOf(request: PageRequest, usual: string, part: DecodedPart | null): Promise<SchemaPlace | null> {
   const id = part?.schemaId ?? null
-  const { schemas } = request.cluster
-  if (!schemas || id === null) return null
+  const schemas = userRegistry(request)
+  if (schemas === null || id === null) return null
   // The record can be shown without the name.
-  const all = await schemas.admin.versionsWithId(id).catch(() => [])
+  const all = await Promise.all([schemas.admin.versionsWithId(id), subjectFilter(request)]).then(
+    ([versions, sees]) => versions.filter(({ subject }) => sees(subject)),
+    () => [],
+  )
   const place = all.find(({ subject }) => subject === usual) ?? all[0]
-  if (place === undefined || !(await maySeeSubject(place.subject, request).catch(() => false)))
-    return { name: `schema ${id}`, address: null }
+  if (place === undefined) return { name: `schema ${id}`, address: null }
   const { subject, version } = place
   return { name: `${subject}, version ${version}`, address: addressOf(['schemas', subject], { version }) }
 }

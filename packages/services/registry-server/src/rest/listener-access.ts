@@ -1,6 +1,13 @@
-import { type RegistryAccess, RegistryRefusal } from '@millrace/registry-server'
-import { ANONYMOUS, type Authorizer } from '@millrace/security'
-import type { HttpAuthenticator, AuthenticationProblem } from '../http/access.ts'
+import { ANONYMOUS, type Authorizer, type Caller } from '@millrace/security'
+import { RegistryRefusal } from '../subjects/refusal.ts'
+import { type RegistryAccess, registryUser, type RequestSource } from './access.ts'
+
+type AuthenticationProblem = 'needs certificate' | 'needs login' | 'too many failures'
+
+/** Authenticates HTTP requests as a Kafka listener of a node does. */
+export interface ListenerAuthenticator {
+  callerOf(source: RequestSource): Promise<Caller | AuthenticationProblem>
+}
 
 const REFUSALS: Readonly<Record<AuthenticationProblem, readonly [status: number, message: string]>> = {
   'needs certificate': [403, 'The schema registry needs a client certificate, as the Kafka listener does.'],
@@ -12,10 +19,10 @@ const REFUSALS: Readonly<Record<AuthenticationProblem, readonly [status: number,
 }
 
 /** Opens the registry to the users of the Kafka listener; without an authorizer they are unrestricted. `entered` receives the authenticated name. */
-export function registryAccess(
-  httpAuthenticator: HttpAuthenticator,
+export function listenerAccess(
+  httpAuthenticator: ListenerAuthenticator,
   authorizer: Authorizer | null,
-  entered: (user: string) => void,
+  entered?: (user: string) => void,
 ): RegistryAccess {
   return {
     enter: async (source) => {
@@ -24,11 +31,8 @@ export function registryAccess(
         const [status, message] = REFUSALS[caller]
         throw new RegistryRefusal(status, status, message)
       }
-      if (caller.principal !== ANONYMOUS) entered(caller.principal.name)
-      return {
-        name: caller.principal.name,
-        may: (operation, type, name) => authorizer?.isAllowed(caller, operation, type, name) ?? true,
-      }
+      if (caller.principal !== ANONYMOUS) entered?.(caller.principal.name)
+      return registryUser(caller, authorizer)
     },
   }
 }

@@ -1,0 +1,154 @@
+import { type Logger, MillraceError } from '@millrace/base'
+import { type Acl as ListedAcl, type Client, findAuthorizationError } from '@millrace/client'
+import { listAcls } from '@millrace/http-auth'
+import { type Acl, AclTable, type Authorizer, Operation, ResourceType, StandardAuthorizer } from '@millrace/security'
+import { aclsForSubjects, type RegistryUser, registryUser } from './access.ts'
+
+/** How long a change of the ACLs may take to apply. */
+const VALID_MS = 10_000
+/** While the ACLs cannot be read, the last ones apply until they are this old. After that nobody is served. */
+const MAX_AGE_MS = 30_000
+const RETRY_MS = 1_000
+const TIMEOUT_MS = 5_000
+const REMINDER_MS = 60_000
+/** The settings are asked of this many brokers, because one may be down. */
+const ASKED_BROKERS = 3
+
+const SUPER_USERS = 'super.users'
+const ALLOW_EVERYONE = 'allow.everyone.if.no.acl.found'
+
+/** What the authorizer of the nodes knows beside its ACLs. */
+export interface AuthorizerSettings {
+  readonly superUsers: readonly string[]
+  readonly allowWithoutAcls: boolean
+}
+
+/** The authorizer settings that a properties file or a broker has. */
+export function authorizerSettings(properties: ReadonlyMap<string, string | null>): Partial<AuthorizerSettings> {
+  const superUsers = properties.get(SUPER_USERS) ?? null
+  const allowEveryone = properties.get(ALLOW_EVERYONE) ?? null
+  return {
+    ...(superUsers !== null && { superUsers: superUsers.split(';').map((user) => user.trim()) }),
+    ...(allowEveryone !== null && { allowWithoutAcls: allowEveryone.trim().toLowerCase() === 'true' }),
+  }
+}
+
+export interface ClusterAuthorizerDeps {
+  /** Must be authorized to describe the cluster and its configs. */
+  readonly client: Client
+  readonly log: Logger
+  /** They take precedence over those of the brokers, which Apache Kafka hides. */
+  readonly settings?: Partial<AuthorizerSettings>
+}
+
+/** Authorizes access to subjects outside the nodes: with their authorizer, over a recent copy of their ACLs and settings. */
+export class ClusterAuthorizer {
+  private readonly deps: ClusterAuthorizerDeps
+  /** `authorizer` is null if the cluster has none. */
+  private known: { readonly authorizer: Authorizer | null; readonly readMs: number } | null = null
+  private failure: { readonly error: Error; readonly atMs: number } | null = null
+  private reading: Promise<void> | null = null
+  private readonly warnedMs = new Map<string, number>()
+
+  constructor(deps: ClusterAuthorizerDeps) {
+    this.deps = deps
+  }
+
+  /** Rejects with a retriable error if the current ACLs are unknown. */
+  async user(name: string, host: string): Promise<RegistryUser> {
+    await this.refreshIfDue()
+    const { known, failure } = this
+    if (known !== null && (failure === null || performance.now() - known.readMs < MAX_AGE_MS))
+      return registryUser({ principal: { type: 'User', name }, host }, known.authorizer)
+    const message = `Nobody can be authorized, because the ACLs of the cluster cannot be read: ${failure?.error.message}`
+    throw new MillraceError('UNREACHABLE', message, { retriable: true, cause: failure?.error })
+  }
+
+  /** Reads the ACLs and the settings now. */
+  async read(): Promise<void> {
+    const readMs = performance.now()
+    const listed = await listAcls(this.deps.client.admin)
+    const authorizer = listed === null ? null : authorizerWith(listed, await this.readSettings())
+    this.known = { authorizer, readMs }
+    this.failure = null
+  }
+
+  /** Never rejects: a failure is logged. */
+  async refreshIfDue(): Promise<void> {
+    const { known, failure } = this
+    const dueMs = failure === null ? (known?.readMs ?? -Infinity) + VALID_MS : failure.atMs + RETRY_MS
+    if (performance.now() < dueMs) return
+    this.reading ??= this.read()
+      .catch((error: Error) => {
+        this.failure = { error, atMs: performance.now() }
+        this.warn(
+          { error },
+          `cannot read the ACLs; all requests fail once the last ones are ${MAX_AGE_MS / 1000} s old`,
+        )
+      })
+      .finally(() => (this.reading = null))
+    await this.reading
+  }
+
+  /** A setting that the brokers hide grants nothing. */
+  private async readSettings(): Promise<AuthorizerSettings> {
+    const { settings: own = {} } = this.deps
+    const overridden = [
+      ...(own.superUsers === undefined ? [] : [SUPER_USERS]),
+      ...(own.allowWithoutAcls === undefined ? [] : [ALLOW_EVERYONE]),
+    ]
+    const needed = [SUPER_USERS, ALLOW_EVERYONE].filter((key) => !overridden.includes(key))
+    const ofBrokers = needed.length === 0 ? new Map<string, null>() : await this.brokerSettings()
+    const keys = needed.filter((key) => ofBrokers.get(key) === null)
+    if (keys.length > 0)
+      this.warn({ keys }, 'the brokers do not expose these settings, so only ACLs grant access; set them in --config')
+    return { superUsers: [], allowWithoutAcls: false, ...authorizerSettings(ofBrokers), ...own }
+  }
+
+  /** A hidden value is null. Empty if the brokers deny the request. */
+  private async brokerSettings(): Promise<ReadonlyMap<string, string | null>> {
+    const { admin } = this.deps.client
+    const limits = { timeoutMs: TIMEOUT_MS }
+    const { brokers } = await admin.describeCluster(limits)
+    try {
+      const configs = await Promise.any(
+        brokers.slice(0, ASKED_BROKERS).map(({ id }) => admin.brokerConfigs(id, limits)),
+      )
+      return new Map(configs.map(({ name, value }) => [name, value]))
+    } catch (all) {
+      const error = findAuthorizationError(all)
+      if (error === null) throw (all as AggregateError).errors[0] ?? all
+      this.warn({ error }, `cannot read ${SUPER_USERS} and ${ALLOW_EVERYONE}, so only ACLs grant access to subjects`)
+      return new Map()
+    }
+  }
+
+  private warn(fields: Parameters<Logger['warn']>[0], event: string): void {
+    const now = performance.now()
+    if (now - (this.warnedMs.get(event) ?? -Infinity) < REMINDER_MS) return
+    this.warnedMs.set(event, now)
+    this.deps.log.warn(fields, event)
+  }
+}
+
+function authorizerWith(listed: readonly ListedAcl[], settings: AuthorizerSettings): Authorizer {
+  const acls = new AclTable()
+  for (const one of listed) {
+    const acl = aclOf(one)
+    if (acl !== null) acls.add(acl)
+  }
+  return new StandardAuthorizer(aclsForSubjects(acls), settings)
+}
+
+/** Null for what only newer brokers know. */
+function aclOf({ resourceType, patternType, operation, permission, ...rest }: ListedAcl): Acl | null {
+  const type = numberOf(ResourceType, resourceType)
+  const allowed = numberOf(Operation, operation)
+  if (type === null || allowed === null || patternType === 'unknown' || permission === 'unknown') return null
+  return { ...rest, resourceType: type, operation: allowed, pattern: patternType, permission }
+}
+
+/** The client has the names of the protocol in lower case and with hyphens. */
+function numberOf<T extends number>(numbers: Readonly<Record<string, T>>, name: string): T | null {
+  return numbers[name.toUpperCase().replaceAll('-', '_')] ?? null
+}

@@ -1,0 +1,39 @@
+import { type Admin, AuthorizationError, findAuthorizationError } from '@millrace/client'
+import { registryTransactionalId } from './topic-log.ts'
+
+const LIMITS = { timeoutMs: 5_000 }
+const WRITING = 'Schemas cannot be registered or changed'
+const NEEDED = [
+  ['read', 'Schemas cannot be read'],
+  ['write', WRITING],
+  ['describe-configs', 'The cleanup policy of the schemas topic cannot be checked'],
+] as const
+
+interface RegistryIdentity {
+  readonly topic: string
+  readonly group: string
+  /** For messages; null if the credentials do not reveal it. */
+  readonly principal: string | null
+}
+
+/** An error for each ACL that a registry lacks on its topic and its transactional id. Otherwise only its first write would show that. */
+export async function missingTopicAcls(
+  admin: Admin,
+  { topic, group, principal }: RegistryIdentity,
+): Promise<readonly AuthorizationError[]> {
+  const transactionalId = registryTransactionalId(group)
+  const [allowed, transactionDenial] = await Promise.all([
+    admin.authorizedTopicOperations(topic, LIMITS).catch((error: unknown) => {
+      if (error instanceof AuthorizationError) return []
+      throw error
+    }),
+    admin.transactions.describe([transactionalId], LIMITS).then(() => null, findAuthorizationError),
+  ])
+  const ofTopic = NEEDED.filter(([operation]) => allowed?.some((one) => one === operation) === false).map(
+    ([operation, effect]) =>
+      new AuthorizationError(effect, { principal, resourceType: 'topic', resourceNames: [topic], operation }),
+  )
+  if (transactionDenial === null) return ofTopic
+  const resource = { resourceType: 'transactional-id', resourceNames: [transactionalId] } as const
+  return [...ofTopic, new AuthorizationError(WRITING, { principal, ...resource, operation: 'write' })]
+}
