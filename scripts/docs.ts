@@ -22,6 +22,7 @@ const pages = [
     .filter((name) => name.endsWith('.md'))
     .map((name) => join('docs', name)),
   ...Array.from(workspacePackages(ROOT).values(), ({ folder }) => join(folder, 'README.md')),
+  'examples/shop/README.md',
 ]
 
 /** A path with a placeholder, as in `apis/NN-name.ts`, names no file. */

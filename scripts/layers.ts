@@ -309,6 +309,22 @@ function checkEndToEnd(): void {
   checkFiles(folder)
 }
 
+/** The shop shows what users can do, so it imports only its own files and the packages that they can install. */
+function checkShop(): void {
+  const folder = join(ROOT, 'examples', 'shop')
+  const { dependencies = {} } = readManifest(folder)
+  for (const name of Object.keys(dependencies))
+    if (packages.get(workspaceName(name) ?? '')?.manifest.private === true)
+      problems.push(`examples/shop/package.json: ${name} is not published`)
+  for (const path of filesUnder(folder))
+    for (const [, specifier = ''] of readFileSync(path, 'utf8').matchAll(/from\s*'([^']+)'/g)) {
+      const isOwn = specifier.startsWith('.') && join(dirname(path), specifier).startsWith(folder + sep)
+      if (!isOwn && !specifier.startsWith('node:') && !Object.hasOwn(dependencies, specifier))
+        problems.push(`${pathFromRoot(path)}: ${specifier} is neither a file of the shop nor in its dependencies`)
+    }
+  checkFiles(folder)
+}
+
 function checkCycles(imports: ReadonlyMap<string, readonly string[]>): void {
   const reachable = new Map(Array.from(imports.keys(), (path) => [path, reachableFrom(path, imports)]))
   for (const [path, files] of imports) {
@@ -343,6 +359,7 @@ for (const [name, one] of packages) {
   checkFiles(sourceOf(name))
 }
 checkEndToEnd()
+checkShop()
 checkRoot()
 for (const directory of CYCLIC_DIRECTORIES)
   if (!cyclic.has(directory)) problems.push(`scripts/layers.ts: remove ${directory} from CYCLIC_DIRECTORIES`)

@@ -28,7 +28,6 @@ const COMMANDS = {
   'example:revenue': ['packages/sdk/streams/test/example/revenue.ts'],
   'example:word-count': ['packages/sdk/streams/test/example/word-count.ts'],
   'example:fraud': ['packages/sdk/streams/test/example/fraud.ts'],
-  'example:schemas': ['packages/sdk/registry/test/example/invoices.ts'],
   e2e: ['test-e2e/src/main.ts'],
   conformance: ['test-e2e/conformance/main.ts'],
   sim: ['packages/verify/sim/src/cli.ts'],

@@ -14,6 +14,7 @@ import { S3Server } from '../../packages/core/s3/test/s3-server.ts'
 import { FIRST_RELEASE, releasedFile, releases } from '../src/harness/cluster/released-program.ts'
 import { testOwnConnector } from './own-connector.ts'
 import { testProjectKinds, TOOLS } from './project-kinds.ts'
+import { testPackedShop } from './shop/packed.ts'
 import { HAS_WINE, runOnWindows } from '../src/compat/windows/wine.ts'
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
@@ -330,4 +331,8 @@ describe.skipIf(NODE_22 === undefined)('A service with the tarballs', () => {
 
 describe.skipIf(NODE_22 === undefined)('The connector of the manual', () => {
   testOwnConnector(join(folder, 'own-connector'), () => pack().then(() => tarballs), INSTALL_TIMEOUT_MS)
+})
+
+describe.skipIf(NODE_22 === undefined)('The shop outside the checkout', () => {
+  testPackedShop(join(folder, 'shop'), () => pack().then(() => tarballs), INSTALL_TIMEOUT_MS)
 })

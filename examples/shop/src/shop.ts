@@ -79,9 +79,12 @@ export class Shop {
     return shop
   }
 
-  /** Starts one service, or all. A service that exits is restarted, and reads its properties file again. */
-  start(service?: Service): void {
-    for (const program of this.#select(service)) program.start()
+  /**
+   * Starts one service, or all. A service that exits is restarted, and reads its properties file again. `variables` are added to its environment:
+   * with `{ ORDER_VERSION: '2' }`, checkout writes the second version of its schema.
+   */
+  start(service?: Service, variables?: Record<string, string>): void {
+    for (const program of this.#select(service)) program.start(variables)
   }
 
   /** Stops one service, or all, until the next `start`. */
@@ -177,7 +180,6 @@ export class Shop {
       // A worker finds the connector packages in `node_modules` above its working directory.
       cwd: import.meta.dirname,
       env: {
-        ...process.env,
         DATABASE_URL: this.databaseUrl,
         LEDGER_DIRECTORY: directory,
         STATE_DIRECTORY: join(directory, 'state'),

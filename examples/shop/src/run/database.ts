@@ -36,8 +36,8 @@ interface ServerSettings {
 
 /** Starts an empty PostgreSQL server on a free port, with the installed programs or else with Docker. */
 export async function startDatabase(): Promise<DatabaseServer> {
+  if (!(await canStartDatabase())) throw new Error(NOT_INSTALLED)
   const binaries = findBinaries()
-  if (binaries === undefined && !(await hasDocker())) throw new Error(NOT_INSTALLED)
   const directory = mkdtempSync(join(tmpdir(), 'millrace-shop-postgres-'))
   const settings = { directory, port: await freePort(), password: randomBytes(16).toString('hex') }
   const url = `postgres://shop:${settings.password}@127.0.0.1:${settings.port}/postgres`
@@ -56,6 +56,10 @@ export async function startDatabase(): Promise<DatabaseServer> {
     await close()
     throw error
   }
+}
+
+export async function canStartDatabase(): Promise<boolean> {
+  return findBinaries() !== undefined || (await hasDocker())
 }
 
 function findBinaries(): string | undefined {
@@ -100,7 +104,7 @@ function inDocker({ port, password }: ServerSettings): Omit<ProgramOptions, 'log
   const options = ['--rm', `--publish=127.0.0.1:${port}:5432`, '--env=POSTGRES_USER=shop', '--env=POSTGRES_PASSWORD']
   return {
     command: ['docker', 'run', ...options, 'postgres:17', '--wal_level=logical'],
-    env: { ...process.env, POSTGRES_PASSWORD: password },
+    env: { POSTGRES_PASSWORD: password },
   }
 }
 

@@ -26,6 +26,7 @@ export class Program {
   #child: ChildProcess | null = null
   #restart: NodeJS.Timeout | undefined
   #isWanted = false
+  #variables: NodeJS.ProcessEnv = {}
 
   constructor(options: ProgramOptions) {
     this.#options = options
@@ -45,7 +46,9 @@ export class Program {
     return this.#isWanted
   }
 
-  start(): void {
+  /** `variables` are added to its environment, for this and all later runs. */
+  start(variables: NodeJS.ProcessEnv = {}): void {
+    this.#variables = { ...this.#variables, ...variables }
     this.#isWanted = true
     clearTimeout(this.#restart)
     if (this.#child !== null) return
@@ -59,6 +62,7 @@ export class Program {
     // In its own process group, it does not get the terminal's Ctrl-C, and can finish its work for the verdict.
     const child = spawn(file, args, {
       ...options,
+      env: { ...process.env, ...options.env, ...this.#variables },
       detached: true,
       windowsHide: true,
       stdio: ['ignore', output, output],

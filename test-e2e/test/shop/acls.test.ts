@@ -1,0 +1,45 @@
+// A few of the shop's ACLs, one for each situation. `npm run e2e -- shop-acls` removes all of them, and holds each to 30 s.
+import { expect, it, onTestFinished } from 'vitest'
+import { AclTrial, namesAcl, type Removal, REMOVALS } from '../../src/features/shop-acls/removals.ts'
+import { HAS_DATABASE } from './run.ts'
+
+const NAMES = [
+  'emails alter-configs group emails',
+  'revenue describe-configs topic revenue',
+  'billing write topic invoices',
+  'support write topic emails',
+]
+
+function removal(name: string): Removal {
+  const found = REMOVALS.find((one) => one.name === name)
+  if (found === undefined) throw new Error(`the shop has no ACL "${name}"`)
+  return found
+}
+
+it.skipIf(!HAS_DATABASE)(
+  'a service names its missing ACL, and skips nothing once it is granted',
+  { timeout: 900_000 },
+  async () => {
+    const trial = new AclTrial({ timeoutMs: 120_000 })
+    onTestFinished(() => trial.close())
+    const { outcomes, verdict } = await trial.run(NAMES.map(removal))
+    expect(outcomes.map(({ name }) => name)).toEqual(NAMES)
+    expect(outcomes.filter(({ namedAfterMs }) => namedAfterMs === null)).toEqual([])
+    expect(verdict.problems).toEqual([])
+  },
+)
+
+it('only the command for the very ACL counts as naming it', () => {
+  const { acl } = removal('billing write topic invoices')
+  const message =
+    'User:billing is not authorized. Grant it with: millrace acl add --user billing --topic invoices --allow write'
+  expect(namesAcl(message, acl)).toBe(true)
+  for (const [right, wrong] of [
+    ['User:billing', 'the user'],
+    ['--user billing', '--user emails'],
+    ['--topic', '--group'],
+    ['invoices', 'invoices-2'],
+    ['write', 'describe'],
+  ] as const)
+    expect(namesAcl(message.replace(right, wrong), acl)).toBe(false)
+})

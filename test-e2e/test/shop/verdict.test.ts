@@ -1,0 +1,72 @@
+import { expect, it } from 'vitest'
+import { type Facts, judge } from '../../../examples/shop/src/verdict/judge.ts'
+
+const hour = '2026-01-31T12:00:00Z'
+const order = (id: string, country: string, cents: number) => ({
+  id,
+  hour,
+  country,
+  cents,
+  acknowledgement: { orderId: id, partition: 0, offset: 0 },
+})
+const [A, B, UNKNOWN] = [
+  { orderId: 'a', cents: 100 },
+  { orderId: 'b', cents: 250 },
+  { orderId: 'unknown', cents: 7 },
+]
+const DE = { hour, country: 'DE', orders: 2, cents: 350 }
+const WITH_UNKNOWN = { ...DE, orders: 3, cents: 357 }
+
+/** Two acknowledged orders, of which one was a dead letter, and an order with an unknown outcome that was not written. */
+const CLEAN: Facts = {
+  orders: [order('a', 'DE', 100), order('b', 'DE', 250), { ...order('unknown', 'DE', 7), acknowledgement: null }],
+  invoices: [A, B],
+  revenue: [DE],
+  emailsSent: ['a', 'b'],
+  deadLetters: ['b'],
+  sentBack: ['b'],
+  lag: { billing: 0, revenue: 0 },
+}
+
+it.each<[string, Partial<Facts>]>([
+  ['an order with an unknown outcome counts nowhere', {}],
+  ['it counts everywhere', { invoices: [A, B, UNKNOWN], revenue: [WITH_UNKNOWN], emailsSent: ['a', 'b', 'unknown'] }],
+  ['an e-mail is sent twice', { emailsSent: ['a', 'b', 'a'] }],
+  ['two dead letters of one e-mail are each sent back', { deadLetters: ['b', 'b'], sentBack: ['b', 'b'] }],
+])('the verdict is clean if %s', (_, change) => {
+  expect(judge({ ...CLEAN, ...change })).toEqual({ orders: 2, problems: [] })
+})
+
+it.each<[string, Partial<Facts>, RegExp]>([
+  ['nothing was sold', { orders: [], invoices: [], revenue: [], emailsSent: [] }, /^no order was acknowledged/],
+  ['a service is behind', { lag: { billing: 3 } }, /billing has not processed: 3/],
+  ['an invoice is missing', { invoices: [A] }, /without an invoice: 1, such as order b/],
+  ['an order is billed twice', { invoices: [A, B, A] }, /several invoices: 1, such as order a/],
+  ['an invoice has the wrong amount', { invoices: [A, { ...B, cents: 251 }] }, /invoices that match no order/],
+  ['an invoice has no order', { invoices: [A, B, { orderId: 'x', cents: 1 }] }, /match no order: 1, such as order x/],
+  ['revenue is missing', { revenue: [] }, /DE at .* is missing, but the ledger has 350 cents/],
+  ['revenue has the wrong sum', { revenue: [{ ...DE, cents: 349 }] }, /is 349 cents from 2 orders/],
+  ['revenue has the wrong count', { revenue: [{ ...DE, orders: 3 }] }, /is 350 cents from 3 orders/],
+  ['revenue has another country', { revenue: [DE, { ...DE, country: 'JP' }] }, /JP at .* the ledger has none/],
+  ['revenue has another hour', { revenue: [DE, { ...DE, hour: '2026-01-31T13:00:00Z' }] }, /T13.* has none/],
+  ['an unknown order counts only in revenue', { revenue: [WITH_UNKNOWN] }, /is 357 cents/],
+  [
+    'an unknown order is billed but not in revenue',
+    { invoices: [A, B, UNKNOWN], emailsSent: ['a', 'b', 'unknown'] },
+    /the ledger has 357 cents/,
+  ],
+  [
+    'an unknown order is billed twice',
+    { invoices: [A, B, UNKNOWN, UNKNOWN], revenue: [WITH_UNKNOWN], emailsSent: ['a', 'b', 'unknown'] },
+    /several invoices/,
+  ],
+  ['an e-mail is missing', { emailsSent: ['a', 'a'] }, /without an e-mail: 1, such as order b/],
+  [
+    'an e-mail announces an invoice that does not exist',
+    { emailsSent: ['a', 'b', 'unknown'] },
+    /e-mails that match no order/,
+  ],
+  ['a dead letter is sent back twice', { sentBack: ['b', 'b'] }, /sent back twice: 1, such as order b/],
+])('the verdict fails if %s', (_, damage, problem) => {
+  expect(judge({ ...CLEAN, ...damage }).problems).toEqual([expect.stringMatching(problem)])
+})
