@@ -7,7 +7,9 @@ import { canStartDatabase } from '../../../examples/shop/src/run/database.ts'
 
 export const HAS_DATABASE = await canStartDatabase()
 if (!HAS_DATABASE)
-  process.stdout.write('Skipping the tests of the shop, which need PostgreSQL. To get it: apt install postgresql, or start Docker\n')
+  process.stdout.write(
+    'Skipping the tests of the shop, which need PostgreSQL. To get it: apt install postgresql, or start Docker\n',
+  )
 
 export interface ShopRun {
   /** The first line with this `event`, once it has been printed. */

@@ -3,7 +3,13 @@ import { json } from '@millrace/client'
 import { type Email, type Invoice, type Order, ORDER_V1 } from '../records.ts'
 import { client, registry } from './environment.ts'
 
-const consumer = client.consumer({ group: 'billing', topics: ['orders'], value: registry.avro({ schema: ORDER_V1 }) })
+// With a fixed instance ID, a restarted process takes over at once, instead of waiting for the old one's session to expire.
+const consumer = client.consumer({
+  group: 'billing',
+  instanceId: 'billing-1',
+  topics: ['orders'],
+  value: registry.avro({ schema: ORDER_V1 }),
+})
 const producer = client.producer({ transactionalId: 'billing-1', value: json<Invoice | Email>() })
 process.once('SIGTERM', () => void client.close())
 
